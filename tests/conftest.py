@@ -10,7 +10,7 @@ from typing import Final
 import pytest
 from hypothesis import HealthCheck, settings
 
-from tests.examples import examples
+from tests.example_counts import examples
 
 # Deadlines measure the machine, not the code; a failure prints the blob that replays it.
 settings.register_profile(

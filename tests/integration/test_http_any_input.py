@@ -11,7 +11,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from tests.examples import examples
+from tests.example_counts import examples
 from tests.http_client import Browser
 
 if TYPE_CHECKING:

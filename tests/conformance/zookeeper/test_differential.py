@@ -26,7 +26,7 @@ from raftkafka.model.zookeeper.sessions import ConnectRequest
 from raftkafka.wire.zookeeper.session import ClientSession
 from tests.clusters import PATIENCE_S, Cluster, _free_port
 from tests.conformance.zookeeper.real import MISSING, real_zookeeper
-from tests.examples import examples
+from tests.example_counts import examples
 
 pytestmark = [pytest.mark.skipif(MISSING is not None, reason=MISSING or ""), pytest.mark.timeout(600)]
 

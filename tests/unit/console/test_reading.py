@@ -17,7 +17,7 @@ from raftkafka.console.matching import Filter
 from raftkafka.console.reading import Budget, Reading
 from raftkafka.model.errors import ApiError
 from raftkafka.record.iterate import Record
-from tests.examples import examples
+from tests.example_counts import examples
 
 ALL: Final = Filter()
 Logs = list[list[Record]]

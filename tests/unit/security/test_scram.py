@@ -12,7 +12,7 @@ from raftkafka.model.errors import LoginRefusedError, ProtocolError
 from raftkafka.model.rights import ITERATIONS_MIN, ScramCredential
 from raftkafka.model.rights import ScramMechanism as Mechanism
 from raftkafka.security.scram import ScramClient, ScramServer, salted_password
-from tests.examples import examples
+from tests.example_counts import examples
 
 COVER = b"a secret of the cluster"
 

@@ -26,7 +26,7 @@ from raftkafka.record.header import (
 from raftkafka.record.iterate import decode_records
 from raftkafka.record.varint import encode_varint
 from raftkafka.storage import compaction
-from tests.examples import examples
+from tests.example_counts import examples
 
 SMALL = {"segment_bytes": 600, "index_interval_bytes": 100, "cleanup_policy": "compact"}
 HOUR_MS = 3_600_000

@@ -23,7 +23,7 @@ from raftkafka.record.iterate import decode_records
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.log import Log
 from raftkafka.storage.open_segments import OpenSegments
-from tests.examples import examples
+from tests.example_counts import examples
 
 SMALL = {"segment_bytes": 1_000, "index_interval_bytes": 200}
 

@@ -12,7 +12,7 @@ from raftkafka.record.build import encode_values
 from raftkafka.record.header import iter_headers, stamp
 from raftkafka.replica.producers import SEQUENCE_MAX, ProducerTable
 from raftkafka.storage.producer_state import decode, encode, snapshot_offsets
-from tests.examples import examples
+from tests.example_counts import examples
 
 
 def produced(producer_id, epoch, sequence, count=1, timestamp=1_000):

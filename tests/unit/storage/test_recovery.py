@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from raftkafka.model.errors import CorruptionError, StorageError
 from raftkafka.record.header import read_header
-from tests.examples import examples
+from tests.example_counts import examples
 
 LOG = "/data/orders-0/00000000000000000000.log"
 SMALL = {"segment_bytes": 1_000, "index_interval_bytes": 200}

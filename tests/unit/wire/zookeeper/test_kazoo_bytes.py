@@ -26,7 +26,7 @@ from raftkafka.model.zookeeper.ops import (
 from raftkafka.model.zookeeper.sessions import ConnectRequest
 from raftkafka.wire.zookeeper.session import ClientSession, ServerSession
 from tests import zookeeper_values as zv
-from tests.examples import examples
+from tests.example_counts import examples
 
 QUICK = settings(max_examples=examples(50), deadline=None)
 
