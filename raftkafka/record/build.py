@@ -1,7 +1,7 @@
-"""Records into a batch: the public encoder, and the header.
+"""Encodes records into a batch and writes its header.
 
-Layer 1, pure. `layout` lays the records out; this module chooses how, by what the records have in common. The result is one
-mutable buffer: header and records come out of the same `join`, so that a list of buffers would save no copy.
+Layer 1, pure. This module picks a function from `layout` based on what the records have in common. The result is one
+mutable buffer. A single `join` produces header and records, so a list of buffers would not save a copy.
 """
 
 from __future__ import annotations
@@ -23,12 +23,12 @@ from raftkafka.record.varint import TWO_BYTE_DELTAS
 RECORD_OVERHEAD_MAX: Final = 36
 """The most bytes that a record without headers takes beyond its key and value."""
 
-_FEW: Final = 4  # records up to which a loop is faster than finding out what they have in common
+_FEW: Final = 4  # up to this many records, a plain loop is faster than choosing a layout
 _CRC: Final = Struct(">I")
 
 
 def estimated_size(key: bytes | None, value: bytes | None, headers: Headers = ()) -> int:
-    """An upper bound of the bytes that a record adds to a batch, cheap enough for the path of every record."""
+    """An upper bound on the bytes that a record adds to a batch. It is cheap enough to call for every record."""
     size = RECORD_OVERHEAD_MAX
     if key is not None:
         size += len(key)
@@ -50,9 +50,9 @@ def encode_values(
     compression: int = NO_COMPRESSION,
     checksum: bool = True,
 ) -> bytearray:
-    """One batch of records without keys and headers, all of one time (milliseconds since the epoch, UTC).
+    """Encode a batch of records with one timestamp (milliseconds since the epoch, UTC) and no keys or headers.
 
-    `checksum` False leaves it to `header.set_producer`, which has to come: the batch is none before.
+    If `checksum` is False, the batch is invalid until the caller runs `header.set_producer`.
 
     Raises:
         ValueError: no values, or more than fit the 31-bit lengths of a batch.
@@ -124,7 +124,7 @@ def _seal(
     compression: int,
     checksum: bool = True,
 ) -> bytearray:
-    """Write the header into the room before the records."""
+    """Write the header into the space reserved before the records."""
     if compression != NO_COMPRESSION:
         out[HEADER_BYTES:] = compress(compression, out[HEADER_BYTES:])
     length = len(out) - LENGTH_OVERHEAD

@@ -1,12 +1,12 @@
-"""The wire forms of snappy, lz4 and zstd in record batches, written as Kafka's Java client does, and read more widely.
+"""The snappy, lz4 and zstd formats of record batches. Writes the Java client's formats and also reads variants.
 
-Layer 1, pure. The compressors are cramjam's, imported when the first batch asks for them. Every reader takes the bytes that it
-may give at most; beyond them it stops (decompression bombs), having made no more than that.
+Layer 1, pure. The compressors come from cramjam, which is imported on first use. Every decompressor takes an output
+limit and never produces more, as a guard against decompression bombs.
 
-- snappy: the stream of xerial's snappy-java (a header of 16 bytes, then chunks of at most 32 KiB, each after its length);
-  librdkafka's plain snappy is read too.
-- lz4: the frame format, with independent blocks of 64 KiB and no checksums: Java readers refuse blocks that depend on each
-  other. Any frame is read.
+- snappy: the stream format of xerial's snappy-java (a 16-byte header, then length-prefixed chunks of at most 32 KiB).
+  librdkafka's plain snappy is also read.
+- lz4: the frame format without checksums. Blocks of 64 KiB are independent, because Java readers refuse linked blocks.
+  Any frame is read.
 - zstd: one frame at level 3.
 """
 
@@ -25,20 +25,20 @@ _XERIAL_MAGIC: Final = b"\x82SNAPPY\0"
 _XERIAL_HEADER: Final = _XERIAL_MAGIC + b"\0\0\0\1\0\0\0\1"  # version 1, readable from version 1 on
 _XERIAL_CHUNK_BYTES: Final = 32 << 10
 
-_LZ4_HEADER: Final = b"\x04\x22\x4d\x18\x60\x40\x82"  # magic, independent blocks, of 64 KiB, checksum of the last two
+_LZ4_HEADER: Final = b"\x04\x22\x4d\x18\x60\x40\x82"  # magic, independent blocks, 64 KiB blocks, descriptor checksum
 _LZ4_BLOCK_BYTES: Final = 64 << 10
 _LZ4_PLAIN: Final = 1 << 31  # the bit of a block that is not compressed
 _LZ4_END: Final = b"\0\0\0\0"
 
 _ZSTD_LEVEL: Final = 3
-_FIRST_ROOM: Final = 8  # how often a batch unfolds, as a first guess
+_FIRST_ROOM: Final = 8  # the first guess at the compression ratio
 
 _BIG: Final = Struct(">i")
 _LITTLE: Final = Struct("<I")
 
 
 class UnfoldsTooFarError(Exception):
-    """More would come out than the caller takes."""
+    """The decompressed size would exceed the caller's limit."""
 
 
 def snappy_compress(plain: Packed) -> bytes:
@@ -78,7 +78,7 @@ def _snappy_chunk(packed: Packed, max_bytes: int) -> bytes:
     from cramjam import DecompressionError, snappy
 
     try:
-        # The length stands before the chunk; the decompressor gives so many bytes or an error.
+        # A chunk starts with its decompressed length. The decompressor produces exactly that many bytes or fails.
         if snappy.decompress_raw_len(packed) > max_bytes:
             raise UnfoldsTooFarError
         return bytes(snappy.decompress_raw(packed))
@@ -121,7 +121,7 @@ def zstd_decompress(packed: Packed, max_bytes: int) -> bytes:
 
 
 def _bounded(name: str, into: Callable[[Packed, bytearray], int], packed: Packed, max_bytes: int) -> bytes:
-    """What comes out, in room that grows to `max_bytes`: nobody can say beforehand how much it is."""
+    """Decompress into a buffer that grows up to `max_bytes`, because the output size is not known in advance."""
     from cramjam import DecompressionError
 
     room = min(max_bytes, max(_LZ4_BLOCK_BYTES, _FIRST_ROOM * len(packed)))
@@ -130,7 +130,7 @@ def _bounded(name: str, into: Callable[[Packed, bytearray], int], packed: Packed
         try:
             return bytes(memoryview(out)[: into(packed, out)])
         except DecompressionError as failure:
-            # cramjam has one exception for both; a test holds these words.
+            # cramjam raises the same exception for a full buffer and for bad input. A test checks this message.
             if "write whole buffer" not in str(failure):
                 raise CorruptionError(f"{name}: {failure}") from failure
         if room >= max_bytes:

@@ -1,4 +1,4 @@
-"""The records of a batch as columns: what both ways of reading give and all public forms are put together from.
+"""The records of a batch as columns. Both decoders produce them, and all public results are built from them.
 
 Layer 1, pure.
 """
@@ -12,7 +12,7 @@ Headers = tuple[tuple[str, bytes | None], ...]
 
 
 class Columns(NamedTuple):
-    """One entry per record in each column; a column that is None stands for the commonest value in every place."""
+    """Each column has one entry per record. A column is None if every record has the default value."""
 
     offsets: Sequence[int]
     time_deltas: Sequence[int] | None  # None: all zero

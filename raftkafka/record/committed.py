@@ -1,6 +1,6 @@
-"""Record batches without what aborted transactions have written, for consumers that cannot leave it out themselves.
+"""Removes aborted records from batches, for consumers that cannot filter them.
 
-Layer 1, pure. An aborted batch becomes a batch without records: the consumer's position passes it.
+Layer 1, pure. An aborted batch becomes an empty batch, so the consumer's position still advances.
 """
 
 from __future__ import annotations
@@ -13,7 +13,9 @@ from raftkafka.record.rewrite import emptied
 
 
 def without_aborted(records: Buffer, aborted: Iterable[tuple[int, int]]) -> bytes:
-    """`aborted` are producer ids and first offsets of all aborted transactions that reach into `records`, which are whole batches."""
+    """`records` holds whole batches. `aborted` lists (producer id, first offset) of each overlapping aborted
+    transaction.
+    """
     coming = sorted(aborted, key=lambda each: each[1], reverse=True)
     current: set[int] = set()
     view = memoryview(records)

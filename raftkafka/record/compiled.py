@@ -1,8 +1,8 @@
-"""The compiled record codec where the package was built with a compiler, else functions that leave everything to Python.
+"""The compiled record codec, or stand-ins that defer to Python if the package was built without a compiler.
 
-Layer 1, pure. Each function gives what the Python code gives, or None: then ask the Python code, which does the work or raises
-the right error (malformed bytes, numbers beyond 64 bits, objects of unusual types). So the Python code is the reference, the
-fallback, and the only place that explains what is wrong.
+Layer 1, pure. Each function returns the same result as the Python codec, or None for malformed bytes, numbers beyond 64
+bits and unusual types. On None the caller runs the Python codec, which does the work or raises the error. The Python
+codec is therefore the reference, the fallback and the only source of error messages.
 """
 
 from __future__ import annotations
@@ -22,15 +22,15 @@ try:
     from raftkafka.record._codec import lay_out_records, lay_out_values, read_records, read_values
 
     IS_COMPILED: Final = True
-except ImportError:  # no compiler was there, or none for this interpreter
+except ImportError:  # the module was not compiled for this interpreter
     IS_COMPILED: Final = False  # type: ignore[misc]
 
     def lay_out_values(values: Sequence[bytes], /) -> bytearray | None:
-        """Room for the header, then null-keyed records of the values, all of one time."""
+        """Encode the values as records with null keys and one timestamp, after space for the header."""
         return None
 
     def lay_out_records(records: Sequence[RecordFields], /) -> tuple[bytearray, int, int] | None:
-        """Room for the header, then the records; the first and the largest time."""
+        """Encode the records after space for the header. Also return the first and the largest timestamp."""
         return None
 
     def read_values(
@@ -51,7 +51,7 @@ except ImportError:  # no compiler was there, or none for this interpreter
         record_type: type[_Record],
         /,
     ) -> list[_Record] | None:
-        """The records in `section[at:end]`; `append_time` is the time of all of them where there is one."""
+        """The records in `section[at:end]`. If `append_time` is set, it is the timestamp of every record."""
         return None
 
 

@@ -1,7 +1,7 @@
-"""Compressed record sections: the codecs by number and name, and how much they may unfold to.
+"""Compresses and decompresses record sections, and maps codec names to numbers.
 
-Layer 1, pure. gzip is in the standard library, `codecs` has the others. Invariant: a few bytes never unfold into more than
-the caller allows (decompression bombs), neither in what is returned nor on the way there.
+Layer 1, pure. gzip comes from the standard library and the others from `codecs`. Invariant: neither the result nor an
+intermediate buffer exceeds the caller's limit (decompression bombs).
 """
 
 from __future__ import annotations
@@ -25,22 +25,22 @@ from raftkafka.record.codecs import (
 from raftkafka.record.header import GZIP, LZ4, NO_COMPRESSION, SNAPPY, ZSTD
 
 UNFOLDED_BYTES_MAX: Final = 64 << 20
-"""The default bound of what one batch may unfold to, in bytes."""
+"""The default limit on the decompressed size of one batch, in bytes."""
 
 CODECS: Final[Mapping[str, int]] = MappingProxyType(
     {"none": NO_COMPRESSION, "gzip": GZIP, "snappy": SNAPPY, "lz4": LZ4, "zstd": ZSTD}
 )
-"""What a producer's `compression.type` may be, and the attribute bits 0 to 2 that say it."""
+"""Maps the values of a producer's `compression.type` to attribute bits 0 to 2."""
 
 PRODUCER: Final = "producer"
-"""The `compression.type` of a topic that keeps what producers chose."""
+"""The `compression.type` of a topic that keeps the producer's codec."""
 
 _TARGETS: Final[Mapping[str, int | None]] = MappingProxyType(
     {**{name: codec for name, codec in CODECS.items() if codec}, "uncompressed": NO_COMPRESSION, PRODUCER: None}
 )
 
 _GZIP_WINDOW = zlib.MAX_WBITS | 16  # zlib's way of asking for a gzip header and trailer
-_GZIP_LEVEL: Final = 1  # measured: the higher levels cost four times the time for a few per cent
+_GZIP_LEVEL: Final = 1  # higher levels take four times as long and save only a few percent
 
 
 def codec_of(name: str) -> int:
@@ -59,7 +59,7 @@ def target_of(name: str) -> int | None:
     """The codec that a topic's `compression.type` asks for; None for "producer".
 
     Raises:
-        ValueError: no topic can have it.
+        ValueError: the name is not valid for a topic.
     """
     if name not in _TARGETS:
         raise ValueError(f"{name!r} is none of {', '.join(_TARGETS)}")
@@ -81,11 +81,11 @@ def compress(codec: int, records: Packed) -> Packed:
 
 
 def decompress(codec: int, records: bytes | memoryview, *, max_bytes: int = UNFOLDED_BYTES_MAX) -> bytes:
-    """The plain record section, at most `max_bytes` of it.
+    """Decompress a record section to at most `max_bytes`.
 
     Raises:
         ApiError: UNSUPPORTED_COMPRESSION_TYPE, or RECORD_LIST_TOO_LARGE beyond `max_bytes`.
-        CorruptionError: not what the codec writes, or not whole.
+        CorruptionError: the compressed data is invalid or incomplete.
     """
     if codec == NO_COMPRESSION:
         return bytes(records)

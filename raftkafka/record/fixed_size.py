@@ -1,8 +1,8 @@
-"""Batches whose records all have one size: verified and cut in columns, without a step per record.
+"""Decodes batches of equal-sized records column by column, without a loop over the records.
 
-Layer 1, pure. The sizes of the first record's key and value tell what the whole section must look like; every byte that is
-neither key nor value is then compared, as columns with a stride of one record, before anything is cut. So a batch that
-only resembles such a one is left to `walk`, and never gives a wrong record.
+Layer 1, pure. The key and value sizes of the first record determine the layout of the whole section. Every byte outside
+keys and values is first compared with that layout, using a stride of one record. A batch that does not match exactly is
+left to `walk`, so it never yields a wrong record.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from raftkafka.record.varint import (
     decode_varint,
 )
 
-_BLOCK: Final = 64  # records that one step of a compiled struct cuts
+_BLOCK: Final = 64  # records unpacked by one call of a compiled struct
 _UNZIGZAG: Final = tuple((rest >> 1) ^ -(rest & 1) for rest in range(0x80))
 
 
@@ -33,8 +33,8 @@ def read_equal(section: bytes, start: int, end: int, header: BatchHeader) -> Col
     count = header.records_count
     if not 1 < count <= TWO_BYTE_DELTAS or count != header.last_offset_delta + 1:
         return None
-    # The first record shows the sizes: length, attributes, time delta, offset delta, key. It may be of another shape, and
-    # then what is read here means nothing, not even that the record is malformed.
+    # Read the sizes from the first record: length, attributes, time delta, offset delta, key. If the record has another
+    # layout, these values are meaningless and do not prove that it is malformed.
     try:
         _, at = decode_varint(section, start, VARINT_BYTES_MAX)
         key_bytes, at = decode_varint(section, at + 3, VARINT_BYTES_MAX)
@@ -80,7 +80,7 @@ def read_equal(section: bytes, start: int, end: int, header: BatchHeader) -> Col
 
 
 class _Shape(NamedTuple):
-    """Where the bytes stand that records of one size share, and the struct format that cuts their keys and values."""
+    """The positions of the bytes that equal-sized records share, and the struct format for their keys and values."""
 
     stride: int
     constants: tuple[tuple[int, bytes], ...]
@@ -110,7 +110,7 @@ def _shape(key_bytes: int, value_bytes: int, width: int) -> _Shape:
 
 
 def _cut(fields: str, section: bytes, start: int, number: int) -> list[bytes]:
-    """Keys and values of `number` equal records: 64 records by each step of a compiled struct, then the rest."""
+    """Unpack the keys and values of `number` equal-sized records, 64 at a time and then the rest."""
     cut: list[bytes] = []
     rest = number % _BLOCK
     if number >= _BLOCK:

@@ -25,8 +25,8 @@ Buffer = bytes | bytearray | memoryview
 
 HEADER_BYTES: Final = 61
 MAGIC: Final = 2
-BATCH_LENGTH_MIN: Final = 49  # what `batch_length` counts of the header itself
-LENGTH_OVERHEAD: Final = 12  # what it does not count: base_offset and itself
+BATCH_LENGTH_MIN: Final = 49  # header bytes included in `batch_length`
+LENGTH_OVERHEAD: Final = 12  # header bytes not included: base_offset and batch_length
 CRC_START: Final = 21  # the checksum covers from here to the end of the batch
 
 COMPRESSION_MASK: Final = 0x07
@@ -34,7 +34,7 @@ LOG_APPEND_TIME: Final = 0x08
 TRANSACTIONAL: Final = 0x10
 CONTROL: Final = 0x20
 DELETE_HORIZON: Final = 0x40
-"""Compaction has put the time from which the batch's tombstones may go into its base timestamp (KIP-534)."""
+"""The base timestamp holds the time after which compaction may remove the batch's tombstones (KIP-534)."""
 
 NO_COMPRESSION: Final = 0
 GZIP: Final = 1
@@ -108,14 +108,14 @@ class BatchHeader(NamedTuple):
 
 _unpack = HEADER.unpack_from
 _new_tuple = tuple.__new__
-"""Half the time of `BatchHeader._make`, which is a function of Python around it; the struct has as many fields."""
+"""Twice as fast as `BatchHeader._make`, which wraps it in Python. The struct has the same number of fields."""
 
 
 def read_header(buffer: Buffer, position: int = 0) -> BatchHeader:
-    """The header at `position`, checked for shape alone: it may promise more bytes than the buffer holds.
+    """Parse the header at `position` and check only its plausibility. The batch may extend past the buffer.
 
     Raises:
-        CorruptionError: fewer than 61 bytes are there, or no batch of version 2 can look like this.
+        CorruptionError: fewer than 61 bytes remain, or they are not a version 2 batch header.
     """
     if position < 0 or len(buffer) - position < HEADER_BYTES:
         raise CorruptionError(f"{len(buffer) - position} bytes at position {position} are no batch header")
@@ -134,7 +134,7 @@ def read_header(buffer: Buffer, position: int = 0) -> BatchHeader:
 
 
 def crc_ok(buffer: Buffer, position: int, size: int) -> bool:
-    """Whether the batch of `size` bytes at `position` is whole and carries the checksum of its content."""
+    """Whether the batch of `size` bytes at `position` is complete and has a valid checksum."""
     end = position + size
     if position < 0 or size < HEADER_BYTES or end > len(buffer):
         return False
@@ -143,10 +143,10 @@ def crc_ok(buffer: Buffer, position: int, size: int) -> bool:
 
 
 def iter_headers(buffer: Buffer, position: int = 0) -> Iterator[tuple[int, BatchHeader]]:
-    """Walk back-to-back batches: `(position, header)` of each. Checksums are not looked at, see `crc_ok`.
+    """Yield `(position, header)` for consecutive batches. Checksums are not verified (see `crc_ok`).
 
     Raises:
-        CorruptionError: a header is implausible, or the last batch is not whole.
+        CorruptionError: a header is implausible, or the last batch is incomplete.
     """
     end = len(buffer)
     while position < end:
@@ -167,11 +167,11 @@ def stamp(buffer: bytearray | memoryview, position: int, base_offset: int, leade
 def set_log_append_time(buffer: bytearray | memoryview, position: int, timestamp_ms: int) -> None:
     """Mark the batch at `position` with the broker's time (`message.timestamp.type=LogAppendTime`, KIP-32).
 
-    All its records then carry `timestamp_ms` (milliseconds since the epoch, UTC). The checksum is renewed, so the batch
-    must have been validated before: damage would be sealed in.
+    All its records then carry `timestamp_ms` (milliseconds since the epoch, UTC). The caller must validate the batch
+    first, because the recomputed checksum would hide any damage.
 
     Raises:
-        CorruptionError: the batch is not whole.
+        CorruptionError: the batch is incomplete.
     """
     size = read_length(buffer, position) + LENGTH_OVERHEAD
     attributes: int = _ATTRIBUTES.unpack_from(buffer, position + 21)[0]
@@ -183,10 +183,10 @@ def set_log_append_time(buffer: bytearray | memoryview, position: int, timestamp
 def set_producer(
     buffer: bytearray | memoryview, position: int, *, producer_id: int, producer_epoch: int, base_sequence: int
 ) -> None:
-    """Write who produced the batch at `position`, and as which of its records (KIP-98); the checksum is renewed.
+    """Set the producer id, epoch and base sequence of the batch at `position` (KIP-98), and recompute the checksum.
 
     Raises:
-        CorruptionError: the batch is not whole.
+        CorruptionError: the batch is incomplete.
     """
     size = read_length(buffer, position) + LENGTH_OVERHEAD
     _PRODUCER.pack_into(buffer, position + 43, producer_id, producer_epoch, base_sequence)
@@ -194,10 +194,10 @@ def set_producer(
 
 
 def set_attributes(buffer: bytearray | memoryview, position: int, attributes: int) -> None:
-    """Replace the attributes of the batch at `position`; the checksum is renewed.
+    """Replace the attributes of the batch at `position` and recompute the checksum.
 
     Raises:
-        CorruptionError: the batch is not whole.
+        CorruptionError: the batch is incomplete.
     """
     size = read_length(buffer, position) + LENGTH_OVERHEAD
     _ATTRIBUTES.pack_into(buffer, position + 21, attributes)
@@ -205,10 +205,10 @@ def set_attributes(buffer: bytearray | memoryview, position: int, attributes: in
 
 
 def read_length(buffer: Buffer, position: int) -> int:
-    """`batch_length` of the batch at `position`, which must be whole.
+    """The `batch_length` of the batch at `position`.
 
     Raises:
-        CorruptionError: it is not.
+        CorruptionError: the batch is incomplete.
     """
     room = len(buffer) - position - LENGTH_OVERHEAD
     if position < 0 or room < BATCH_LENGTH_MIN:
@@ -220,15 +220,15 @@ def read_length(buffer: Buffer, position: int) -> int:
 
 
 def validate_produced(buffer: memoryview, *, message_max_bytes: int) -> list[BatchHeader]:
-    """Check what a producer sent for one partition: one or more whole batches and nothing else.
+    """Check that a producer's data for one partition consists of one or more complete batches.
 
-    Records are not decoded: the checksum vouches for what the producer wrote, and the consumer's decoder is bounded.
-    Base offset and leader epoch are the broker's to set and are ignored. `message_max_bytes` limits each batch, as
-    Kafka's `max.message.bytes` does.
+    Records are not decoded: the checksum protects them, and the consumer's decoder is bounded. Base offset and leader
+    epoch are ignored, because the broker sets them. `message_max_bytes` limits each batch, like Kafka's
+    `max.message.bytes`.
 
     Raises:
         ApiError: CORRUPT_MESSAGE (shape or checksum), MESSAGE_TOO_LARGE, UNSUPPORTED_COMPRESSION_TYPE, or
-            INVALID_RECORD (well-formed, but not for a producer to send).
+            INVALID_RECORD (well-formed, but not allowed from a producer).
     """
     headers: list[BatchHeader] = []
     position = 0

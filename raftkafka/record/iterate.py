@@ -1,10 +1,11 @@
-"""A batch into records, the batch as a whole.
+"""Decodes a whole batch into records.
 
-Layer 1, pure. A batch whose records have one size is read in columns (`stride`), any other is walked (`walk`); the three
-public forms put the columns together. Each reads one batch; `header.iter_headers` gives the positions of several.
+Layer 1, pure. `fixed_size` decodes batches of equal-sized records, and `walk` decodes all others. The three public
+functions build their results from the columns. Each reads one batch. Use `header.iter_headers` to find the positions of
+several.
 
-Invariant (I15): malformed records raise `CorruptionError`, never an `IndexError`, and never yield a wrong record; what a
-compressed batch may unfold to is bounded.
+Invariant (I15): malformed records raise `CorruptionError`. They never raise `IndexError` or yield a wrong record. The
+decompressed size of a batch is bounded.
 """
 
 from __future__ import annotations
@@ -47,8 +48,8 @@ def decode_values(
     """The values of the batch at `position`, in order; None is a tombstone.
 
     Raises:
-        CorruptionError: the batch is not whole, its checksum is wrong, or its records are malformed.
-        ApiError: UNSUPPORTED_COMPRESSION_TYPE, or RECORD_LIST_TOO_LARGE when it unfolds to more than `max_bytes`.
+        CorruptionError: the batch is incomplete, its checksum is wrong, or its records are malformed.
+        ApiError: UNSUPPORTED_COMPRESSION_TYPE, or RECORD_LIST_TOO_LARGE if it decompresses to more than `max_bytes`.
     """
     header = _whole(buffer, position, check_crc)
     section = _section(buffer, position, header, max_bytes)
@@ -110,7 +111,7 @@ def _whole(buffer: Buffer, position: int, check_crc: bool) -> BatchHeader:
 
 
 def _section(buffer: Buffer, position: int, header: BatchHeader, max_bytes: int) -> tuple[bytes | memoryview, int, int]:
-    """Where the plain records stand: a buffer, from where and to where in it."""
+    """Return the buffer that holds the uncompressed records, and their start and end in it."""
     start, end = position + HEADER_BYTES, position + header.batch_size
     if header.compression != NO_COMPRESSION:
         section = decompress(header.compression, bytes(memoryview(buffer)[start:end]), max_bytes=max_bytes)

@@ -1,10 +1,9 @@
-"""The bytes of a batch's records, laid out for the batch as a whole.
+"""Encodes all records of a batch at once.
 
-Layer 1, pure. The cost of a pure-Python encoder is the number of objects it makes per record. So none is made for the
-commonest batch (values of one size, one timestamp, no keys): the bytes between two values are the same but for the
-offset delta, one `join` with that separator lays the batch out, and the deltas are then painted in as columns, with a
-stride of one record. Other batches are laid out column by column, and only records with headers, or nulls among others, or
-times far apart take a loop.
+Layer 1, pure. The cost of a Python encoder depends on the number of objects that it creates per record. The most common
+batch (equal-sized values, one timestamp, no keys) needs none. The bytes between its values differ only in the offset
+delta, so one `join` lays out the batch and strided assignments fill in the deltas. Other batches are laid out column by
+column. Only headers, a mix of null and non-null fields, or distant timestamps need a loop.
 """
 
 from __future__ import annotations
@@ -35,10 +34,10 @@ _GAP: Final = bytes(HEADER_BYTES)  # room for the header
 
 
 def lay_out_equal(values: Sequence[bytes], size: int) -> bytearray:
-    """Room for the header, then null-keyed records of `size` bytes each, at most 8,192 of them."""
+    """Encode at most 8,192 values of `size` bytes each with null keys, after space for the header."""
     length = VARINTS[size]
-    # What stands between two values: header count of the one, then length, attributes, timestamp delta, offset delta,
-    # null key and value length of the other.
+    # The bytes between two values: the header count of one record, then the length, attributes, timestamp delta, offset
+    # delta, null key and value length of the next.
     short = b"".join((b"\0", VARINTS[size + len(length) + 5], b"\0\0", b"\0", _NULL, length))
     first, last = [_GAP[:-1], *values[:ONE_BYTE_DELTAS]], b"\0"
     count = len(values)
@@ -60,7 +59,7 @@ def lay_out_equal(values: Sequence[bytes], size: int) -> bytearray:
 
 
 def lay_out(keys: Sequence[bytes] | None, values: Sequence[bytes], time_deltas: Sequence[int] | None) -> bytearray:
-    """Room for the header, then records without headers, column by column; time deltas take one byte each."""
+    """Encode headerless records column by column, after space for the batch header. Time deltas take one byte."""
     count = len(values)
     parts = [_GAP[:-1]]
     start, width = 0, 1
@@ -93,11 +92,11 @@ def _interleave(columns: Sequence[Iterable[bytes]], count: int) -> list[bytes]:
 
 
 def lay_out_one_by_one(records: Sequence[RecordFields], base_timestamp: int) -> bytearray:
-    """Room for the header, then any records."""
+    """Encode arbitrary records after space for the header."""
     parts = [_GAP]
     varints = VARINTS
     if len(records) == 1 and not records[0][3] and records[0][2] == base_timestamp:
-        # One record of one time, as who sends one at a time has it: deltas and header count are zero.
+        # Fast path for producers that send one record at a time: the deltas and the header count are zero.
         key, value = records[0][0], records[0][1]
         keyed = _NULL if key is None else varints[len(key)] + key
         valued = _NULL if value is None else varints[len(value)] + value
@@ -118,9 +117,9 @@ def lay_out_one_by_one(records: Sequence[RecordFields], base_timestamp: int) -> 
 
 
 class _Openings(dict[int, bytes]):
-    """What stands before the first varying field of a record, by the bytes that its key and value take.
+    """Maps the encoded size of a key and value to the bytes before the record's first varying field.
 
-    That is: the header count of the record before, the length, the attributes, and the time delta when it is zero.
+    These are the previous record's header count, the length, the attributes, and the time delta if it is zero.
     """
 
     __slots__ = ("fixed_bytes", "tail")
@@ -138,7 +137,7 @@ class _Openings(dict[int, bytes]):
 
 
 class _FieldBytes(dict[int, int]):
-    """The bytes that a field of so many bytes takes with its length before it."""
+    """Maps the size of a field to its size including the length prefix."""
 
     __slots__ = ()
 
@@ -153,7 +152,7 @@ _varint = VARINTS.__getitem__
 _field_bytes = _FieldBytes().__getitem__
 
 
-@cache  # at most a dozen: widths of an offset delta by with and without key and time
+@cache  # at most a dozen entries: each offset delta width, with and without key and time
 def _openings(fixed_bytes: int, zero_time: bool) -> Callable[[int], bytes]:
     return _Openings(fixed_bytes, b"\0\0" if zero_time else b"\0").__getitem__
 

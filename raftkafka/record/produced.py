@@ -1,7 +1,7 @@
-"""What a topic's configuration demands of a producer's records beyond their form.
+"""Applies a topic's rules on timestamps, keys and compression to produced records.
 
-Layer 1, pure. Only topics that ask for it pay: records are decoded where timestamps have a lower limit and where the topic is
-compacted, and packed anew for a topic with a codec of its own.
+Layer 1, pure. Records are decoded only if the topic is compacted or has a lower timestamp limit. They are recompressed
+only if the topic sets its own codec.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from raftkafka.record.header import (
 from raftkafka.record.iterate import Record, decode_pairs, decode_records
 
 NAMED_MAX: Final = 3
-"""Records that a refusal names, as in Kafka."""
+"""The most records that an error message lists, as in Kafka."""
 
 _CRC: Final = Struct(">I")
 
@@ -37,8 +37,8 @@ def check_times(
 ) -> None:
     """Compare the time of every record with the broker's limits (KIP-32, KIP-937). A record without a time (-1) passes.
 
-    The header has the largest time, so an upper limit alone costs two comparisons. No header tells the smallest one: with a
-    lower limit, records are decoded. A batch may unfold to `max_bytes`.
+    The header holds the largest timestamp, so an upper limit costs two comparisons. A lower limit requires decoding the
+    records. `max_bytes` limits the decompressed size of a batch.
 
     Raises:
         ApiError: INVALID_TIMESTAMP, which names the records; CORRUPT_MESSAGE, RECORD_LIST_TOO_LARGE.
@@ -66,7 +66,7 @@ def _check_each(
         if refused:
             raise _out_of_range(refused, earliest_ms, latest_ms)
     if header.max_timestamp > latest_ms:
-        # Retention goes by the header: a time that no record has must not keep a segment.
+        # Retention uses the header, so a timestamp that no record has must not keep a segment alive.
         raise ApiError(
             ErrorCode.INVALID_TIMESTAMP, f"the header of the batch tells {header.max_timestamp}, no record has it"
         )
@@ -89,9 +89,9 @@ def _out_of_range(refused: list[tuple[int, int]], earliest_ms: int, latest_ms: i
 
 
 def require_keys(records: Buffer, headers: Sequence[BatchHeader], *, max_bytes: int) -> None:
-    """Compaction keeps the last record of every key, so a record without one has no place in a compacted topic.
+    """Reject records without a key, which a compacted topic cannot hold.
 
-    A batch may unfold to `max_bytes`.
+    `max_bytes` limits the decompressed size of a batch.
 
     Raises:
         ApiError: INVALID_RECORD, CORRUPT_MESSAGE for malformed records, RECORD_LIST_TOO_LARGE.
@@ -110,12 +110,12 @@ def require_keys(records: Buffer, headers: Sequence[BatchHeader], *, max_bytes: 
 def repacked(
     records: memoryview, headers: Sequence[BatchHeader], codec: int, *, message_max_bytes: int, max_bytes: int
 ) -> tuple[memoryview, list[BatchHeader]]:
-    """The batches with their records packed by `codec`, as a topic's `compression.type` asks; what has it stays as it is.
+    """Recompress the batches with the topic's `codec`. Batches that already use it are unchanged.
 
-    As in Kafka the size counts after that: a packed batch is at most `message_max_bytes` large, an unpacked one `max_bytes`.
+    As in Kafka, `message_max_bytes` applies to the recompressed batch. `max_bytes` limits the decompressed size.
 
     Raises:
-        ApiError: CORRUPT_MESSAGE for what cannot be unpacked, RECORD_LIST_TOO_LARGE, MESSAGE_TOO_LARGE.
+        ApiError: CORRUPT_MESSAGE if decompression fails, RECORD_LIST_TOO_LARGE, MESSAGE_TOO_LARGE.
     """
     if all(header.compression == codec for header in headers):
         return records, list(headers)
@@ -126,7 +126,7 @@ def repacked(
         batch = records[position : position + header.batch_size]
         position += header.batch_size
         if header.compression != codec:
-            batch, header = _packed_by(codec, batch, header, max_bytes)  # noqa: PLW2901 - the same batch, otherwise packed
+            batch, header = _packed_by(codec, batch, header, max_bytes)  # noqa: PLW2901 - the same batch, recompressed
             if len(batch) > message_max_bytes:
                 raise ApiError(
                     ErrorCode.MESSAGE_TOO_LARGE,

@@ -1,8 +1,9 @@
-"""One batch without the records that compaction drops.
+"""Rewrites a batch without the records that compaction removes.
 
-Layer 1, pure. Base offset, last offset, epoch and producer of a batch never change, so that offsets, truncation by epoch and
-producer state are the same before and after (Kafka's `MemoryRecords.filterTo`). Records that stay are copied byte for
-byte, unless the batch gets a delete horizon: that stands in the base timestamp (KIP-534), so times are counted from there.
+Layer 1, pure. The base offset, last offset, epoch and producer of a batch never change. This preserves offsets,
+truncation by epoch and producer state (Kafka's `MemoryRecords.filterTo`). Remaining records are copied byte for byte,
+unless the batch gets a delete horizon. The horizon replaces the base timestamp (KIP-534), so the time deltas are
+recomputed.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ _CRC: Final = Struct(">I")
 
 
 class RawRecord(NamedTuple):
-    """Where a record lies in its section: from `start` to `stop`; `rest` is behind its time delta."""
+    """A record spans `start` to `stop` in its section. `rest` is the position after its time delta."""
 
     start: int
     stop: int
@@ -49,7 +50,7 @@ def section_of(batch: Buffer, header: BatchHeader, *, max_bytes: int = UNFOLDED_
 
     Raises:
         ApiError: UNSUPPORTED_COMPRESSION_TYPE, or RECORD_LIST_TOO_LARGE beyond `max_bytes`.
-        CorruptionError: the section cannot be unfolded.
+        CorruptionError: the section cannot be decompressed.
     """
     return decompress(header.compression, bytes(memoryview(batch)[HEADER_BYTES:]), max_bytes=max_bytes)
 
@@ -87,14 +88,14 @@ def raw_records(section: bytes, header: BatchHeader) -> Iterator[RawRecord]:
 
 
 def delete_horizon_ms(header: BatchHeader) -> int | None:
-    """From when on the tombstones of the batch may go (milliseconds since the epoch, UTC); None until one is set."""
+    """The time after which the batch's tombstones may be removed (milliseconds since the epoch, UTC), or None."""
     return header.base_timestamp if header.attributes & DELETE_HORIZON else None
 
 
 def rebuild(
     section: bytes, header: BatchHeader, kept: Sequence[RawRecord], *, horizon_ms: int | None = None
 ) -> bytearray:
-    """The batch with the records `kept` alone, at least one; a `horizon_ms` becomes its delete horizon."""
+    """Rebuild the batch from the `kept` records (at least one). If `horizon_ms` is set, it becomes the delete horizon."""
     base, attributes = header.base_timestamp, header.attributes
     if horizon_ms is None:
         parts = [section[record.start : record.stop] for record in kept]
@@ -110,7 +111,7 @@ def rebuild(
 
 
 def emptied(header: BatchHeader) -> bytearray:
-    """The batch without any record: it goes on saying who wrote up to its last offset, when, and in which epoch."""
+    """The batch without its records. The header keeps the producer, last offset, timestamp and epoch."""
     attributes = header.attributes & ~(COMPRESSION_MASK | DELETE_HORIZON) | NO_COMPRESSION
     return _sealed(header, b"", attributes, (header.max_timestamp, header.max_timestamp), 0)
 

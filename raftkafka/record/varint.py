@@ -1,7 +1,7 @@
 """Zigzag varints of the record format, as tables: most lengths and offset deltas of a batch are small and repeat.
 
 Layer 1, pure. The encoding is protobuf's sint32/sint64, which Kafka's records use
-(https://kafka.apache.org/documentation/#record). A table remembers a bounded number of small values only, so that foreign
+(https://kafka.apache.org/documentation/#record). A table remembers a bounded number of small values only, so that untrusted
 sizes cannot make it grow.
 """
 

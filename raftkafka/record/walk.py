@@ -1,4 +1,4 @@
-"""Any batch, record after record.
+"""Decodes any batch, one record at a time.
 
 Layer 1, pure. Bounds are checked by arithmetic: every field moves the position forward, and a record that does not end
 exactly where its length says is refused, whatever was read on the way.
@@ -14,7 +14,7 @@ from raftkafka.record.varint import VARINT_BYTES_MAX, VARLONG_BYTES_MAX, decode_
 def walk(section: bytes, at: int, end: int, header: BatchHeader) -> Columns:
     """The columns of the records in `section[at:end]`.
 
-    The varints of one and two bytes are written out: a call per number would take two thirds of the time.
+    Varints of one and two bytes are decoded inline, because function calls would take two thirds of the time.
 
     Raises:
         IndexError, ValueError: a record is malformed, or offsets do not ascend within the batch.

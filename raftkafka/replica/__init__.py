@@ -1,1 +1,1 @@
-"""Layer 1: replication's arithmetic - follower progress to ISR and high watermark, where to truncate, epoch history. Pure."""
+"""Layer 1, pure: the rules of replication. Computes the ISR, high watermark, truncation points and epoch history."""

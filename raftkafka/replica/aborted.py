@@ -1,7 +1,7 @@
-"""The aborted transactions of one partition: what consumers with `read_committed` have to leave out.
+"""The aborted transactions of one partition, which `read_committed` consumers skip.
 
-Layer 1, pure. Kafka's TransactionIndex. Invariants: the rows follow from the batches of the log alone, in the order of their markers; a row that is
-there already is not added again, so an index may be read from files whose contents overlap.
+Layer 1, pure. Corresponds to Kafka's TransactionIndex. Invariants: the rows derive only from the log's batches and are
+in marker order. Duplicate rows are ignored, so the index may be loaded from overlapping files.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ _COLUMNS: Final = 4
 
 @frozen_tuple
 class Aborted(NamedTuple):
-    """`first_offset` of the first record, `last_offset` of the marker; `stable_offset`: the last stable offset after the marker."""
+    """The offsets of the transaction's first record and of its marker, and the last stable offset after the marker."""
 
     producer_id: int
     first_offset: int
@@ -48,18 +48,20 @@ class AbortedTransactions:
             rows.extend(aborted)
 
     def between(self, start: int, end: int) -> list[Aborted]:
-        """Those that reach into the offsets from `start` to `end`, which is not above the last stable offset."""
+        """The transactions that overlap the offsets from `start` to `end`. `end` must not exceed the last stable
+        offset.
+        """
         found: list[Aborted] = []
         for at in range(self._place(start), len(self)):
             row = self._row(at)
             if row.first_offset < end:
                 found.append(row)
             if row.stable_offset >= end:
-                break  # every transaction that began below `end` has its marker above this place
+                break  # all later rows begin at or after `end`
         return found
 
     def _place(self, offset: int) -> int:
-        """Of the first row whose marker is not below `offset`."""
+        """The index of the first row whose marker is at or after `offset`."""
         rows, low, high = self._rows, 0, len(self)
         while low < high:
             middle = (low + high) // 2
@@ -70,15 +72,15 @@ class AbortedTransactions:
         return low
 
     def discard(self, last_offset: int) -> None:
-        """The marker at this offset and everything that it has aborted leave the log."""
+        """Remove the row of the marker at this offset, once the marker and its aborted records leave the log."""
         at = self._place(last_offset)
         if at < len(self) and self._row(at).last_offset == last_offset:
             del self._rows[at * _COLUMNS : (at + 1) * _COLUMNS]
 
     def truncate(self, end: int) -> None:
-        """The log was cut at `end`."""
+        """Remove the rows whose markers were lost when the log was truncated at `end`."""
         del self._rows[self._place(end) * _COLUMNS :]
 
     def drop_below(self, start: int) -> None:
-        """The log begins at `start`."""
+        """Remove the rows whose markers are below the new log start."""
         del self._rows[: self._place(start) * _COLUMNS]

@@ -1,4 +1,4 @@
-"""Which leader epoch wrote which offsets: the history by which two logs find out where they part.
+"""Records which leader epoch wrote which offsets, so that two replicas can find where their logs diverge.
 
 Layer 1, pure. Invariant: epochs and start offsets both rise strictly from entry to entry. Rules: KIP-101 (truncate by
 epoch, never to the high watermark), KIP-279 (largest epoch <= the one asked), KIP-320 (end offsets in fetches).
@@ -58,10 +58,10 @@ class EpochHistory:
         return self._starts[-1] if self._starts else NO_OFFSET
 
     def assign(self, epoch: LeaderEpoch, start_offset: Offset) -> bool:
-        """Note that `epoch` begins at `start_offset`; True when that changed anything.
+        """Record that `epoch` begins at `start_offset`. Return True if the history changed.
 
-        Entries that contradict the new one (an epoch as high, or a start as late) give way: the log that is being
-        written is the truth.
+        Entries with an equal or higher epoch or start offset are removed, because the log being written is
+        authoritative.
         """
         if epoch < 0 or start_offset < 0:
             return False
@@ -75,10 +75,10 @@ class EpochHistory:
         return True
 
     def end_offset_for(self, epoch: LeaderEpoch, log_end_offset: Offset) -> tuple[LeaderEpoch, Offset]:
-        """The largest epoch <= `epoch`, and the offset behind its last record.
+        """The largest epoch <= `epoch`, and the offset after its last record. (-1, -1) if unknown.
 
-        (-1, -1) when nothing is known. An epoch older than the history ends where the history starts: retention has
-        removed its records, so nothing above that point can be its own.
+        An epoch older than the history ends where the history starts. Retention has removed its records, so no later
+        offset can belong to it.
         """
         if epoch < 0 or not self._epochs:
             return NO_EPOCH, NO_OFFSET
@@ -94,23 +94,24 @@ class EpochHistory:
         return self._epochs[above - 1] if above else NO_EPOCH
 
     def span_at(self, offset: int) -> tuple[LeaderEpoch, int | None]:
-        """The epoch of the batch that begins at `offset`, and the offset where the next one begins; None while it is the newest.
+        """The epoch of the batch at `offset`, and the start of the next epoch (None if there is none).
 
-        The log start may lie within a batch (DeleteRecords), which then begins before the history: it is of its first epoch.
+        After DeleteRecords the log may start inside a batch. That batch begins before the history and belongs to its
+        first epoch.
         """
         above = bisect_right(self._starts, offset)
         epoch = self._epochs[max(above - 1, 0)] if self._epochs else NO_EPOCH
         return epoch, self._starts[above] if above < len(self._starts) else None
 
     def truncate_from_end(self, offset: Offset) -> bool:
-        """Forget the epochs that begin at or behind `offset`, the new log end; True when there were any."""
+        """Remove the epochs that begin at or after `offset`, the new log end. Return True if there were any."""
         keep = bisect_left(self._starts, offset)
         changed = keep < len(self._starts)
         del self._epochs[keep:], self._starts[keep:]
         return changed
 
     def truncate_from_start(self, offset: Offset) -> bool:
-        """Move the beginning to `offset`, the new log start: the epoch in force there begins there now."""
+        """Trim the history to the new log start. The epoch that contains `offset` now begins there."""
         first = bisect_right(self._starts, offset) - 1
         if first < 0 or (first == 0 and self._starts[0] == offset):
             return False
@@ -133,7 +134,7 @@ class EpochHistory:
         """The history written by `encode`.
 
         Raises:
-            CorruptionError: not such a file, or not rising.
+            CorruptionError: the file is malformed or not in ascending order.
         """
         try:
             lines = content.decode("ascii").splitlines()

@@ -1,7 +1,7 @@
-"""The asking side of an incremental fetch session (KIP-227), for followers and consumers alike.
+"""The client side of an incremental fetch session (KIP-227), used by followers and consumers.
 
-Layer 1, pure. Invariant: `rows` is what the leader believes this side to ask for. After anything that leaves that in doubt
-(`lost`) the next request is whole.
+Layer 1, pure. Invariant: `rows` matches the leader's copy of the session. If that is in doubt (`lost`), the next
+request is a full fetch.
 """
 
 from __future__ import annotations
@@ -24,8 +24,11 @@ def next_epoch(epoch: int) -> int:
 
 
 class AskingSession:
-    """One per leader. Call `ask` and `forget` for what has changed, `take_forgotten` and the ids for the request, then
-    `answered` or `lost`. `refused`: the leader's last answer gave no session, so every request is whole."""
+    """The session with one leader.
+
+    Call `ask` and `forget` for changed partitions. Build the request from `take_forgotten` and the ids, then call
+    `answered` or `lost`. `refused` means that the leader granted no session, so every request is a full fetch.
+    """
 
     __slots__ = ("_forgotten", "epoch", "refused", "rows", "session_id")
 
@@ -38,28 +41,28 @@ class AskingSession:
 
     @property
     def is_whole(self) -> bool:
-        """The next request has to name every partition."""
+        """Whether the next request must list every partition."""
         return self.epoch == INITIAL_EPOCH
 
     def ask(self, key: TopicIdPartition, row: FetchPartition) -> None:
-        """`row` is in the next request."""
+        """Record that the next request includes `row`."""
         self.rows[key] = row
         self._forgotten.pop(key, None)
 
     def forget(self, key: TopicIdPartition) -> None:
-        """The partition is not asked for any more."""
+        """Stop fetching the partition."""
         if self.rows.pop(key, None) is not None and not self.is_whole:
             self._forgotten[key] = None
 
     def take_forgotten(self) -> tuple[ForgottenPartition, ...]:
-        """What the next request has to take out of the session."""
+        """The partitions that the next request must remove from the session."""
         if not self._forgotten:
             return ()
         forgotten, self._forgotten = self._forgotten, {}
         return tuple([ForgottenPartition(topic_id=key.topic_id, partition=key.partition) for key in forgotten])
 
     def answered(self, answer: FetchResponse) -> bool:
-        """False when the leader does not know the session, or not in this epoch: ask again, whole."""
+        """Return False if the leader rejects the session or its epoch. The caller then sends a full fetch."""
         if answer.error_code is not ErrorCode.NONE:
             self.lost(gone=answer.error_code is ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
             return False
@@ -72,9 +75,9 @@ class AskingSession:
         return True
 
     def lost(self, *, gone: bool = False) -> None:
-        """Begin again. The old session is closed by the way, unless it is `gone` already."""
+        """Start a new session. The next request also closes the old one, unless it is already `gone`."""
         if gone:
             self.session_id = NO_SESSION
         self.epoch = INITIAL_EPOCH
-        self.rows = {}  # a new one: an answer may still be read against the old one
+        self.rows = {}  # a new dict, because a response may still be matched against the old one
         self._forgotten.clear()

@@ -1,8 +1,7 @@
-"""The follower's side of one partition: where its log has to be cut, and where it has to begin again.
+"""Decides where a follower truncates or restarts its log.
 
-Layer 1, pure. Invariant I3: a log is cut only where the leader's epochs prove that it differs, never to a high watermark. One
-answer need not find the point where the logs part, but every cut moves towards it, and the next fetch asks again (KIP-101,
-KIP-279).
+Layer 1, pure. Invariant I3: a log is truncated only where the leader's epochs prove that it diverges, never to a high
+watermark. Finding that point may take several fetches, and each truncation moves closer to it (KIP-101, KIP-279).
 """
 
 from __future__ import annotations
@@ -13,11 +12,11 @@ from raftkafka.replica.epochs import EpochHistory
 
 
 def truncation_offset(*, epochs: EpochHistory, log_end_offset: Offset, diverging: EpochEndOffset) -> Offset:
-    """Where to cut the follower's log, whose history is `epochs`; may lie before its start, then it begins anew there.
+    """The offset at which to truncate the follower's log. If it is below the log start, the log restarts there.
 
-    `diverging` is the leader's largest epoch <= the follower's last one, and the end of that in the leader's log. Where the
-    follower has this epoch, both logs agree up to the smaller end. Where it has not, it cuts to the end of its own largest
-    epoch below, and the next fetch asks the leader about that one.
+    `epochs` is the follower's history. `diverging` holds the leader's largest epoch <= the follower's last epoch, and
+    its end offset on the leader. If the follower has this epoch, the logs agree up to the smaller end. Otherwise the
+    follower truncates to the end of its next lower epoch, and the next fetch checks that one.
     """
     epoch, own_end = epochs.end_offset_for(diverging.epoch, log_end_offset)
     if epoch < 0 or diverging.end_offset < 0:
@@ -31,11 +30,11 @@ def truncation_offset(*, epochs: EpochHistory, log_end_offset: Offset, diverging
 def restart_offset(
     *, log_start_offset: Offset, log_end_offset: Offset, leader_log_start_offset: Offset
 ) -> Offset | None:
-    """After OFFSET_OUT_OF_RANGE: the offset at which to begin an empty log, None to leave the log alone and ask again.
+    """After OFFSET_OUT_OF_RANGE, return the offset at which to start an empty log, or None to keep the log and retry.
 
-    A log that ends before the leader's begins has missed what retention removed: it drops all it has. A log beyond the
-    leader's end is not cut for this error: an epoch has to prove that it differs, and the answer to the next fetch does. Only
-    an empty log carries no epoch to be asked about, and it has nothing to lose either.
+    A log that ends before the leader's log start has missed records that retention removed, so it is discarded. A log
+    that extends past the leader's end is kept until the next fetch proves the divergence by epoch. An empty log is the
+    exception, because it has no epoch to compare and no records to lose.
     """
     if log_end_offset < leader_log_start_offset:
         return leader_log_start_offset

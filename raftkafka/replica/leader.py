@@ -51,11 +51,11 @@ class Follower:
         self.last_fetch_at = _NEVER
         self.last_fetch_leader_end: Offset = NO_OFFSET
         self.told_watermark: Offset = NO_OFFSET
-        """The high watermark in the last answer to it: up to there it can serve consumers, if the answer arrived."""
+        """The high watermark last sent to the follower. If it arrived, the follower can serve consumers up to there."""
 
 
 class LeaderState:
-    """One leadership of one partition: a new leader epoch takes a new one. Attributes are for reading."""
+    """The leader's state for one partition and one leader epoch. Attributes are read-only."""
 
     __slots__ = (
         "_counted",
@@ -106,7 +106,7 @@ class LeaderState:
         self._counted = counted_offset
         self._min_insync_replicas = min_insync_replicas
         self._lag_time_max_s = lag_time_max_s
-        # Members of the ISR get the grace of one lag time to find the new leader; for others nothing is known.
+        # ISR members get one lag interval to find the new leader. The progress of other replicas is unknown.
         self._followers = {
             replica: Follower(caught_up_at=now if replica in isr else _NEVER)
             for replica in replicas
@@ -114,8 +114,9 @@ class LeaderState:
         }
         self._in_sync: tuple[Follower, ...] = ()
         self.can_commit = False
-        """False while the committed ISR is too small, by the reckoning of this node or of the controller: acks=all is
-        refused, and the high watermark stands still. An attribute, because every append asks twice."""
+        """False while this node or the controller considers the committed ISR too small. acks=all is then refused and
+        the high watermark is frozen. It is an attribute because every append reads it twice.
+        """
         self._choose_in_sync()
 
     @property
@@ -129,16 +130,18 @@ class LeaderState:
         return self._counted
 
     def hw_serves_consumers(self) -> bool:
-        """False (OFFSET_NOT_AVAILABLE) until the watermark has reached this epoch's start: it may still be behind what the
-        last leader showed (KIP-207, I7)."""
+        """False (OFFSET_NOT_AVAILABLE) until the high watermark reaches the start of this epoch.
+
+        Before that it may be lower than the one that the previous leader reported (KIP-207, I7).
+        """
         return self.high_watermark >= self.epoch_start_offset
 
     def follower(self, node_id: NodeId) -> Follower | None:
-        """What is known of a replica other than the leader."""
+        """The state of a replica other than the leader."""
         return self._followers.get(node_id)
 
     def set_replicas(self, replicas: tuple[NodeId, ...]) -> None:
-        """The replicas have changed in this leader epoch: of a new one nothing is known, of one that is gone nothing is left."""
+        """Change the replicas within this leader epoch. New ones start with unknown progress, removed ones are dropped."""
         self.replicas = replicas
         self._followers = {
             replica: self._followers.get(replica) or Follower(caught_up_at=_NEVER)
@@ -158,9 +161,10 @@ class LeaderState:
     def on_fetch(
         self, node_id: NodeId, *, fetch_offset: Offset, counted_offset: Offset, broker_epoch: BrokerEpoch, now: float
     ) -> bool:
-        """A follower has everything below `fetch_offset`; only fetches whose last epoch agreed with this log may be given
-        here. True when the high watermark moved. Ignored: a node that is no replica, and an offset beyond this log's end,
-        which no log that agrees with this one can have.
+        """Record that a follower has all records below `fetch_offset`. Return True if the high watermark moved.
+
+        The caller must first check that the fetch's last epoch matches this log. Fetches from non-replicas are ignored.
+        So are offsets past the log end, which a matching log cannot have.
         """
         follower = self._followers.get(node_id)
         end = self.log_end_offset
@@ -168,13 +172,13 @@ class LeaderState:
             return False
         if broker_epoch != follower.broker_epoch:
             if broker_epoch < follower.broker_epoch:
-                # A fetch of an earlier incarnation that was still under way says nothing of the disk as it is now.
+                # A delayed fetch from before the follower restarted does not describe its current log.
                 return False
             if follower.broker_epoch != NO_BROKER_EPOCH:
                 follower.last_fetch_at, follower.last_fetch_leader_end = _NEVER, NO_OFFSET
             follower.broker_epoch = broker_epoch
-        # Kafka's rule (Replica.updateFetchStateOrThrow): who now has all that the leader had at the previous fetch was
-        # caught up at the time of that fetch. Without it a follower of a busy leader would never count as caught up.
+        # Kafka's rule (Replica.updateFetchStateOrThrow): a follower that reaches the log end of its previous fetch was
+        # caught up at the time of that fetch. Otherwise a follower of a busy leader would never count as caught up.
         if fetch_offset >= end:
             follower.caught_up_at = now
         elif fetch_offset >= follower.last_fetch_leader_end and follower.last_fetch_at > follower.caught_up_at:
@@ -187,7 +191,7 @@ class LeaderState:
         return before <= self.high_watermark < follower.counted_offset and self._advance()
 
     def on_same_fetch(self, node_id: NodeId, *, broker_epoch: BrokerEpoch, now: float) -> None:
-        """A follower repeats its last fetch, which a fetch session spares it to spell out (KIP-227)."""
+        """Record a fetch that a follower repeats implicitly through its fetch session (KIP-227)."""
         follower = self._followers.get(node_id)
         if follower is not None and follower.fetch_offset >= 0:
             self.on_fetch(
@@ -201,10 +205,10 @@ class LeaderState:
     # ISR
 
     def isr_proposal(self, now: float, is_eligible: Callable[[NodeId], bool]) -> tuple[IsrMember, ...] | None:
-        """The ISR that the controller should be asked for; None when it is right as it is, or while one is proposed.
+        """The ISR to propose to the controller, or None if no change is needed or a proposal is pending.
 
         `is_eligible` says whether a broker may join (registered, unfenced, not shutting down). The leader is always a
-        member; the broker epoch of the leader and of members that have not fetched from it is -1, "the registered one".
+        member. The leader and members that have not fetched yet get broker epoch -1, which means the registered epoch.
         """
         if self.proposed_isr is not None:
             return None
@@ -221,28 +225,27 @@ class LeaderState:
     def on_isr_committed(
         self, isr: tuple[NodeId, ...], partition_epoch: PartitionEpoch, elr: tuple[NodeId, ...] = ()
     ) -> bool:
-        """The controller's ISR and ELR in this leader epoch, by its answer or by the image. True when the watermark moved.
+        """Apply the ISR and ELR that the controller committed in this leader epoch. Return True if the watermark moved.
 
-        Both tell, in any order: an epoch that is not newer says nothing new, and does not end a proposal either, because it
-        may have been on its way since before that.
+        Both the controller's response and the image report them, in any order. An update without a newer partition
+        epoch is ignored. It does not end a pending proposal, because it may predate that proposal.
         """
         if partition_epoch <= self.partition_epoch:
             return False
         self.partition_epoch = partition_epoch
         self.isr = isr
         self.elr = elr
-        # A proposal was for an older epoch: by now it has been committed, or never will be.
+        # Any pending proposal was for an older epoch, so it is either committed or can no longer be.
         self.proposed_isr = None
         self._choose_in_sync()
         return self._advance()
 
     def on_isr_refused(self, *, partition_epoch: PartitionEpoch) -> bool:
-        """The controller answered that it did not take the proposal; `partition_epoch` is the one that it has in force. True
-        when the watermark moved.
+        """Handle a refused proposal. `partition_epoch` is the controller's. Return True if the watermark moved.
 
-        Not to be called for a lost answer: the outcome is unknown, and the watermark has to wait for both ISRs until the
-        image, or the answer to the same proposal sent again, tells. Nor does a refusal end the proposal when the epoch in
-        force is a newer one, because an earlier try may have made it: `on_isr_committed` will tell.
+        Do not call this for a lost response. The outcome is then unknown, and the watermark must wait for both ISRs
+        until the image or a retry settles it. A refusal with a newer epoch also leaves the proposal pending until
+        `on_isr_committed`, because an earlier attempt may have succeeded.
         """
         if partition_epoch != self.partition_epoch:
             return False
@@ -263,7 +266,7 @@ class LeaderState:
         if follower is None:
             return True
         if node_id in self.isr:
-            # Who has the whole log is in sync however long nothing was appended (and however slow the last poll was).
+            # A follower that has the whole log is in sync, regardless of the time since the last append or fetch.
             return follower.fetch_offset >= self.log_end_offset or now - follower.caught_up_at <= self._lag_time_max_s
         return (
             follower.counted_offset >= self.high_watermark

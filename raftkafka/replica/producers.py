@@ -1,12 +1,14 @@
-"""What a partition knows of its idempotent producers: which batch comes next, and which have been written already.
+"""Tracks the idempotent producers of a partition: their next sequence numbers and their recent batches.
 
-Layer 1, pure. Kafka's rules (ProducerStateManager, ProducerAppendInfo; KIP-98, KIP-360): of every producer id the epoch and
-the last five batches are known. One of these again is answered with its offset and not appended, an older epoch is
-refused, a new epoch begins with sequence 0, and within an epoch no sequence is left out. A producer id that is not known
-(any more) may begin with any sequence, as since Kafka 2.5. The first transactional batch of a producer opens a transaction, and a marker ends
-it. Invariants (I8, T12): the table follows from the batch headers of the
-log below `end` alone, in their order, so that leaders, followers and restarted nodes come to the same one; taking the
-log back to an earlier end takes the table back to what it was there.
+Layer 1, pure. The rules are Kafka's (ProducerStateManager, ProducerAppendInfo, KIP-98, KIP-360):
+- The table holds the epoch and the last five batches of each producer id.
+- A retry of one of these batches gets the original offset and is not appended.
+- An older epoch is refused. A new epoch begins with sequence 0, and sequences within an epoch have no gaps.
+- An unknown or expired producer id may begin with any sequence, as in Kafka since 2.5.
+- A producer's first transactional batch opens a transaction, and a marker ends it.
+
+Invariants (I8, T12): the table derives only from the batch headers below `end`, in log order, so leaders, followers and
+restarted nodes agree on it. Truncating the log restores the table as of the new end.
 """
 
 from __future__ import annotations
@@ -21,20 +23,20 @@ from raftkafka.model.frozen import frozen_tuple
 from raftkafka.replica.aborted import Aborted
 
 BATCHES_REMEMBERED: Final = 5
-"""Kafka's NUM_BATCHES_TO_RETAIN: what an idempotent producer may have under way."""
+"""Kafka's NUM_BATCHES_TO_RETAIN: the most batches that an idempotent producer may have in flight."""
 
 SEQUENCE_MAX: Final = (1 << 31) - 1
-"""After it comes 0 again."""
+"""Sequence numbers wrap to 0 after this value."""
 
 PRODUCERS_MAX: Final = 10_000
-"""Producer ids of one partition; the one that was silent for the longest time is forgotten first."""
+"""The most producer ids per partition. The longest-idle producer is evicted first."""
 
 UNDO_MAX: Final = 128
-"""Appends that can be taken back without reading the log: what a new leader has not got is rarely more."""
+"""The number of appends that can be undone without reading the log. A leader change rarely truncates more."""
 
 
 class BatchHeader(Protocol):
-    """What is asked of a batch here: `record.header.BatchHeader` without its bytes."""
+    """The fields of `record.header.BatchHeader` that this module reads."""
 
     @property
     def producer_id(self) -> int: ...
@@ -54,7 +56,7 @@ class BatchHeader(Protocol):
 
 @frozen_tuple
 class Written(NamedTuple):
-    """A batch of a producer that stands in the log. `timestamp_ms` is the batch's largest."""
+    """A producer's batch in the log. `timestamp_ms` is its largest timestamp."""
 
     base_sequence: int
     last_sequence: int
@@ -65,9 +67,10 @@ class Written(NamedTuple):
 
 @frozen_tuple
 class ProducerEntry(NamedTuple):
-    """`batches` are all of `epoch`, oldest first, at most five; none where only a marker has this epoch.
+    """`batches` holds up to five batches of `epoch`, oldest first. It is empty if only a marker has this epoch.
 
-    `coordinator_epoch` and `marked_ms` are those of the newest marker, `open_from` is the first offset of the open transaction; -1 for none.
+    `coordinator_epoch` and `marked_ms` describe the newest marker. `open_from` is the first offset of the open
+    transaction. Each is -1 if absent.
     """
 
     epoch: int
@@ -90,7 +93,7 @@ class ProducerEntry(NamedTuple):
 
 
 class Duplicate(NamedTuple):
-    """Where the batches of a repeated request stand."""
+    """The offsets at which the batches of a retried request were first written."""
 
     first_offset: int
     last_offset: int
@@ -105,12 +108,12 @@ class _Undo(NamedTuple):
 
 
 def sequence_after(sequence: int, records: int) -> int:
-    """`sequence` and `records` more, modulo 2^31 as Kafka counts."""
+    """`sequence` plus `records`, modulo 2^31 as in Kafka."""
     return (sequence + records) & SEQUENCE_MAX
 
 
 class ProducerTable:
-    """The producers of one log, by id. `end`: the offset below which everything has been noted."""
+    """The producers of one log, by id. All batches below the offset `end` have been applied."""
 
     __slots__ = ("_decided", "_heard_from", "_may_open", "_open", "_undo", "_undo_from", "end", "entries")
 
@@ -121,24 +124,27 @@ class ProducerTable:
         self._undo: deque[_Undo] = deque()
         self._undo_from = end
         self._open: dict[int, int] = {}
-        """First offsets of open transactions by producer id, rising."""
+        """First offsets of open transactions by producer id, in ascending order."""
         self._decided: deque[tuple[int, int]] = deque()
-        """First offset and marker of transactions whose markers the high watermark had not passed when it was looked at last."""
+        """The first offset and marker offset of each transaction whose marker the last seen high watermark had not
+        passed.
+        """
         self._find_open()
         self._may_open: dict[int, int] = {}
-        """Epochs by producer id: its coordinator has confirmed a transaction that the next batch opens here. Only leaders know it."""
+        """Maps producer ids to the epoch in which the coordinator confirmed a new transaction. Only leaders have this."""
         self._heard_from = 0
-        """Who has written from here on has been heard since `expire` was called last."""
+        """A producer with a batch at or after this offset has written since the last call of `expire`."""
 
     # Checking
 
     def check(self, headers: Sequence[BatchHeader]) -> Duplicate | None:
-        """Judge the batches of one append together, in their order; where they stand if all have been written before.
+        """Validate the batches of one append in order. If all are duplicates, return their original offsets.
 
         Raises:
-            ApiError: OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_PRODUCER_EPOCH; DUPLICATE_SEQUENCE_NUMBER when only some of
-                the batches are here, or not back to back: then one answer cannot tell the offsets, send them one by one;
-                TRANSACTION_ABORTABLE when a batch would open a transaction that its coordinator has not confirmed.
+            ApiError: OUT_OF_ORDER_SEQUENCE_NUMBER or INVALID_PRODUCER_EPOCH. DUPLICATE_SEQUENCE_NUMBER if only some
+                batches are duplicates or they are not adjacent in the log: one response cannot give their offsets, so
+                the client must send them one by one. TRANSACTION_ABORTABLE if a batch would open a transaction that its
+                coordinator has not confirmed.
         """
         if len(headers) == 1:
             header = headers[0]
@@ -149,7 +155,7 @@ class ProducerTable:
                 and header.base_sequence == (entry.last_sequence + 1) & SEQUENCE_MAX
                 and (entry.open_from >= 0) == header.is_transactional
             ):
-                return None  # what nearly every request brings: the one batch that is due
+                return None  # the common case: one batch with the expected sequence
         repeated: list[Written] = []
         new = 0
         ahead: dict[int, tuple[int, int]] = {}
@@ -188,7 +194,7 @@ class ProducerTable:
             ahead[producer_id] = (epoch, sequence_after(sequence, header.last_offset_delta))
         return _duplicate(repeated, new) if repeated else None
 
-    # Noting what the log has
+    # Applying the log's batches
 
     def note(  # noqa: PLR0917 - positional, because it is called per batch
         self,
@@ -200,9 +206,9 @@ class ProducerTable:
         timestamp_ms: int,
         transactional: bool = False,
     ) -> None:
-        """A batch with a producer id stands in the log, behind all that were noted before; whether it should is decided."""
+        """Apply the log's next batch that has a producer id. The batch has already been validated."""
         entries = self.entries
-        before = entries.pop(producer_id, None)  # so that the youngest stand last
+        before = entries.pop(producer_id, None)  # keeps the most recent producers last
         last_sequence = (base_sequence + last_offset - base_offset) & SEQUENCE_MAX
         written = Written(base_sequence, last_sequence, base_offset, last_offset, timestamp_ms)
         coordinator_epoch, open_from, marked_ms = (-1, -1, -1) if before is None else before[2:]
@@ -220,7 +226,7 @@ class ProducerTable:
     def note_marker(
         self, producer_id: int, epoch: int, offset: int, timestamp_ms: int, *, commits: bool, coordinator_epoch: int
     ) -> Aborted | None:
-        """A marker stands in the log, behind all that was noted before; the transaction that it has aborted."""
+        """Apply the log's next batch, a marker. Return the transaction that it aborts, if any."""
         before = self.entries.pop(producer_id, None)
         batches = before.batches if before is not None and before.epoch == epoch else ()
         self.entries[producer_id] = ProducerEntry(epoch, batches, coordinator_epoch, -1, timestamp_ms)
@@ -240,7 +246,7 @@ class ProducerTable:
         self.end = last_offset + 1
 
     def _forget_one(self) -> None:
-        """The producer that was silent for the longest time, unless its transaction is open."""
+        """Evict the longest-idle producer that has no open transaction."""
         oldest = next((key for key, entry in self.entries.items() if entry.open_from < 0), None)
         if oldest is not None:
             del self.entries[oldest]
@@ -264,7 +270,7 @@ class ProducerTable:
         self._may_open.pop(producer_id, None)
 
     def check_transaction(self, producer_id: int, epoch: int) -> None:
-        """Whether the producer may write records of a transaction.
+        """Check that the producer may write transactional records.
 
         Raises:
             ApiError: TRANSACTION_ABORTABLE.
@@ -288,7 +294,9 @@ class ProducerTable:
         return min(high_watermark, next(iter(self._open.values()), high_watermark), *[first for first, _ in decided])
 
     def check_marker(self, producer_id: int, epoch: int, coordinator_epoch: int, *, raises_epoch: bool = False) -> None:
-        """Whether the coordinator may end the producer's transaction. With `raises_epoch` its records have an earlier epoch than the marker.
+        """Check that the coordinator may end the producer's transaction.
+
+        With `raises_epoch`, the transaction's records have an earlier epoch than the marker.
 
         Raises:
             ApiError: TRANSACTION_COORDINATOR_FENCED, INVALID_PRODUCER_EPOCH.
@@ -304,7 +312,7 @@ class ProducerTable:
         self.check_epoch(producer_id, epoch - raises_epoch)
 
     def check_epoch(self, producer_id: int, epoch: int) -> None:
-        """Raises ApiError, INVALID_PRODUCER_EPOCH: a later producer has written here."""
+        """Raise ApiError (INVALID_PRODUCER_EPOCH) if the producer has written here with a newer epoch."""
         entry = self.entries.get(producer_id)
         if entry is not None and epoch < entry.epoch:
             raise ApiError(
@@ -313,7 +321,7 @@ class ProducerTable:
             )
 
     def truncate(self, end: int) -> bool:
-        """The log was cut at `end`; False when that is too far back to be undone: then build the table anew."""
+        """Undo the batches from `end` on. Return False if that is too far back, and the caller must rebuild the table."""
         undo = self._undo
         if end < self._undo_from:
             return False
@@ -330,21 +338,21 @@ class ProducerTable:
         return True
 
     def clear(self, end: int) -> None:
-        """All records are gone, the log goes on at `end`."""
+        """Reset the table for an empty log that starts at `end`."""
         self.restore(ProducerTable(end))
 
     def restore(self, other: ProducerTable) -> None:
-        """Become what `other` is."""
+        """Replace the state of this table with that of `other`."""
         self.end, self.entries = other.end, other.entries
         self._undo, self._undo_from = other._undo, other._undo_from
         self._open, self._decided = other._open, other._decided
         self._heard_from = min(self._heard_from, other.end)
 
     def expire(self, *, now_ms: int, expiration_ms: int) -> int:
-        """Forget the producers whose newest batch is older (`producer.id.expiration.ms`); how many went.
+        """Remove the producers whose newest batch is older than `producer.id.expiration.ms`. Return their number.
 
-        Its time is that of the producer's records, which may be old ones, or have none. So nobody goes who has written since
-        the last call: what is repeated within a round of calls is recognized, whatever time it bears.
+        The age comes from record timestamps, which may be old or missing. A producer that has written since the last
+        call is therefore kept, so its retries are recognized regardless of their timestamps.
         """
         heard_from, self._heard_from = self._heard_from, self.end
         old = [
@@ -358,7 +366,7 @@ class ProducerTable:
 
 
 def _find(entry: ProducerEntry, header: BatchHeader) -> Written | None:
-    """The remembered batch that has the very sequences of this one."""
+    """The remembered batch with exactly the same sequence numbers, if any."""
     last_sequence = sequence_after(header.base_sequence, header.last_offset_delta)
     for written in entry.batches:
         if written.base_sequence == header.base_sequence and written.last_sequence == last_sequence:

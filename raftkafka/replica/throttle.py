@@ -1,7 +1,7 @@
-"""How much replication traffic of listed replicas may pass: a token bucket, and the list (KIP-73).
+"""Throttles the replication traffic of listed replicas with a token bucket (KIP-73).
 
-Layer 1, pure. Only replicas that are listed *and* not in sync are ever held up: a throttle must not push anybody out of the ISR.
-Times are seconds of one monotonic clock.
+Layer 1, pure. Only replicas that are listed *and* out of sync are throttled, so a throttle never pushes a replica out
+of the ISR. Times are seconds of one monotonic clock.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ UNLIMITED: Final = (1 << 63) - 1
 """Kafka's default of `leader.replication.throttled.rate` and `follower.replication.throttled.rate`."""
 
 BURST_S: Final = 1.0
-"""So many seconds' worth may pass at once after a pause."""
+"""The largest burst after a pause, in seconds of traffic."""
 
 
 def is_listed(text: str | None, partition: int, node_id: int) -> bool:
@@ -23,7 +23,7 @@ def is_listed(text: str | None, partition: int, node_id: int) -> bool:
 
 
 class Throttle:
-    """`rate` bytes per second. A batch passes whole: what it takes too much has to be made up for before the next."""
+    """Allows `rate` bytes per second. A batch is never split, and any excess delays the next one."""
 
     __slots__ = ("_at", "_tokens", "rate")
 
@@ -37,12 +37,12 @@ class Throttle:
         return self._tokens <= 0
 
     def record(self, count: int, now: float) -> None:
-        """So many bytes have passed."""
+        """Account for `count` transferred bytes."""
         self._refill(now)
         self._tokens -= count
 
     def pause_s(self, now: float) -> float:
-        """Seconds until something may pass again."""
+        """Seconds until the next transfer is allowed."""
         self._refill(now)
         return max(0.0, -self._tokens / self.rate)
 

@@ -1,10 +1,11 @@
-"""The files of aborted transactions, `<20-digit offset>.txnindex` beside the segments, in Kafka's format.
+"""Indexes of aborted transactions: `<20-digit offset>.txnindex` beside the segments, in Kafka's format.
 
-Layer 2. A segment with aborted transactions has such a file from the moment at which it is closed; the index of the active segment is in memory, and is
-built from its batches after an unclean stop. Invariant: the file is durable before the next segment exists, so a segment that recovery does not read again
-has its index on the disk.
+Layer 2. A segment with aborted transactions gets this file when it is closed. The index of the active segment is kept
+in memory and rebuilt from its batches after an unclean shutdown. Invariant: the file is durable before the next segment
+exists, so every segment that recovery skips has its index on disk.
 
-Bytes, big-endian, 34 for each transaction: `version i16 = 0 | producer id i64 | first offset i64 | last offset i64 | last stable offset i64`.
+Each transaction takes 34 bytes, big-endian:
+`version i16 = 0 | producer id i64 | first offset i64 | last offset i64 | last stable offset i64`.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ _ROW: Final = Struct(">hqqqq")
 
 
 def save(disk: Disk, directory: str, aborted: AbortedTransactions, *, base_offset: int, next_offset: int) -> None:
-    """Write the index of the segment with these offsets; one without aborted transactions has no file, also if the log was cut since."""
+    """Write the index of the segment with these offsets. If it has no aborted transactions, remove any old file."""
     rows = [_ROW.pack(0, *each) for each in aborted if base_offset <= each.last_offset < next_offset]
     if rows:
         disk.write_atomic(_path(directory, base_offset), b"".join(rows))
@@ -31,7 +32,7 @@ def save(disk: Disk, directory: str, aborted: AbortedTransactions, *, base_offse
 
 
 def load(disk: Disk, directory: str, names: Iterable[str], base_offset: int, into: AbortedTransactions) -> None:
-    """Add what the index of a closed segment has.
+    """Add the rows from the index file of a closed segment.
 
     Raises:
         CorruptionError: the file is damaged.
@@ -44,7 +45,7 @@ def load(disk: Disk, directory: str, names: Iterable[str], base_offset: int, int
 
 
 def decode(path: str, content: bytes) -> Iterator[Aborted]:
-    """The rows in `content`, which is that of the file `path`.
+    """Decode the rows of the file `path` from its `content`.
 
     Raises:
         CorruptionError: the file is damaged.

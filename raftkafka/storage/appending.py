@@ -1,6 +1,6 @@
-"""Making ready what is to be appended: stamping a producer's batches, checking a leader's.
+"""Prepares batches for an append: stamps those from a producer and checks those from a leader.
 
-Layer 2, pure. Nothing here touches the log: either all batches of an append are right, or none is appended.
+Layer 2, pure. This module never touches the log, so one invalid batch rejects the whole append.
 """
 
 from __future__ import annotations
@@ -18,9 +18,10 @@ NO_TIME: Final = int(NO_TIMESTAMP)
 
 @frozen
 class Appended:
-    """What one append added. `log_append_time_ms` is -1 unless the broker stamped its time; `bytes` counts batches.
+    """The result of one append. `log_append_time_ms` is -1 unless the broker stamped its own time.
 
-    Nothing was added where `bytes` is 0: the batches were a producer's repetition, and stand at these offsets already.
+    `bytes` is the size of the appended batches. It is 0 for a producer's retry, whose batches already have these
+    offsets.
     """
 
     first_offset: Offset
@@ -34,7 +35,7 @@ class Appended:
 def stamp_produced(
     records: memoryview, headers: list[BatchHeader], *, offset: int, leader_epoch: int, append_time_ms: int
 ) -> tuple[list[StoredBatch], Appended]:
-    """Give validated batches their offsets from `offset` on and their epoch, in place.
+    """Stamp validated batches in place with their epoch and with offsets starting at `offset`.
 
     `append_time_ms` >= 0 replaces the producer's timestamps (KIP-32).
     """
@@ -83,10 +84,10 @@ def stamp_produced(
 
 
 def check_fetched(records: memoryview | bytes, *, offset: int, epoch: int) -> tuple[list[StoredBatch], Appended, bool]:
-    """The batches that a leader sent, if they continue a log that ends at `offset` and was written last in `epoch`.
+    """Return the leader's batches if they continue a log that ends at `offset` and was last written in `epoch`.
 
-    The third value tells of gaps: the leader's compaction removes batches, and who comes later never sees them. A leader
-    compares the offsets of what it reads with what they have to be, so a gap is believed.
+    The third value reports offset gaps, which compaction on the leader creates. The leader validates offsets when it
+    reads them, so the follower trusts these gaps.
 
     Raises:
         ApiError: CORRUPT_MESSAGE, a checksum is wrong, or these are not whole batches that continue the log.

@@ -1,8 +1,8 @@
-"""Walking over batches in bytes that came from a disk, which may have damaged them.
+"""Iterates over batches that were read from disk and may be damaged.
 
-Layer 2, pure. Invariant (I15): what `sound_run` lets pass is whole, carries the checksum of its content, and continues
-the offsets before it; no checksum covers offset and epoch, so these two are compared with what they have to be. Where
-compaction may have removed batches (`sparse`), offsets rise but need not be consecutive.
+Layer 2, pure. Invariant (I15): every batch that `sound_run` accepts is complete, has a valid checksum and continues the
+preceding offsets. The checksum does not cover offset and epoch, so both are compared with their expected values. If
+compaction may have removed batches (`sparse`), offsets increase but need not be consecutive.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from raftkafka.replica.epochs import EpochHistory
 Buffer = bytes | bytearray | memoryview
 
 BATCH_BYTES_MAX: Final = 128 << 20
-"""No batch is larger: a frame is not (`socket.request.max.bytes`). Bounds what a damaged length can ask for."""
+"""No frame, and so no batch, is larger (`socket.request.max.bytes`). Limits the read that a damaged length causes."""
 
 _SHAPE: Final = Struct(">qiibIhi8xq")
 _WHOLE: Final = Struct(">qiibIhi8xqqhi")  # with the producer's fields
@@ -30,9 +30,9 @@ _MAGIC_BYTE: Final = bytes([MAGIC])
 
 @frozen_tuple
 class StoredBatch(NamedTuple):
-    """Where a batch lies in its buffer (`position`, `size` in bytes), and what the log keeps of it.
+    """The location of a batch in its buffer (`position` and `size` in bytes), and the header fields that the log needs.
 
-    `base_sequence` is -1 where no idempotent producer numbered the records.
+    `base_sequence` is -1 unless an idempotent producer wrote the batch.
     """
 
     position: int
@@ -49,7 +49,7 @@ class StoredBatch(NamedTuple):
 
 
 def shape_at(buffer: Buffer, position: int) -> StoredBatch | None:
-    """The batch whose header stands at `position` (at least 61 bytes are there); None when it cannot be one."""
+    """Parse the header at `position`, where at least 61 bytes must follow. Return None if it is implausible."""
     (
         base_offset,
         length,
@@ -85,15 +85,15 @@ def shape_at(buffer: Buffer, position: int) -> StoredBatch | None:
 
 
 def content_ok(buffer: Buffer, batch: StoredBatch) -> bool:
-    """Whether a batch that lies whole in `buffer` carries the checksum of its content."""
+    """Whether the checksum of the batch is valid. `buffer` must hold the complete batch."""
     view = memoryview(buffer)[batch.position + CRC_START : batch.position + batch.size]
     return crc32c(view) == batch.crc
 
 
 def walk(buffer: Buffer) -> Iterator[StoredBatch]:
-    """The plausible batches from the start of `buffer`, back to back, as far as their headers are there.
+    """Yield consecutive plausible batches from the start of `buffer`, as long as their headers are complete.
 
-    The last one may promise more bytes than there are. Nobody has looked at checksums.
+    The last batch may extend past the buffer. Checksums are not verified.
     """
     position = 0
     last = len(buffer) - HEADER_BYTES
@@ -106,7 +106,7 @@ def walk(buffer: Buffer) -> Iterator[StoredBatch]:
 
 
 class Run(NamedTuple):
-    """Sound batches back to back: they end at `stop` and before `next_offset`. `damaged`: what follows is not sound."""
+    """Consecutive valid batches that end at `stop` and before `next_offset`. `damaged` means that invalid bytes follow."""
 
     stop: int
     next_offset: int
@@ -116,7 +116,7 @@ class Run(NamedTuple):
 def sound_run(
     buffer: Buffer, start: int, *, base_offset: int, end: int, max_bytes: int, epochs: EpochHistory, sparse: bool
 ) -> Run:
-    """As many batches from `start` on as are whole, sound, end below the offset `end`, and fit into `max_bytes`.
+    """Find the longest run of valid batches from `start` that ends below the offset `end` and fits into `max_bytes`.
 
     The first must have `base_offset`; it may be larger than `max_bytes`. This is the inner loop of every fetch.
     """
@@ -148,7 +148,7 @@ def sound_run(
 
 
 def find_valid(buffer: Buffer, start: int, *, offset_min: int) -> StoredBatch | None:
-    """The first whole and correct batch at or behind `start` with a base offset >= `offset_min`, at any position."""
+    """Search at and after `start` for the first complete, valid batch with a base offset >= `offset_min`."""
     content = bytes(buffer)
     at = content.find(_MAGIC_BYTE, start + _MAGIC_AT)
     while at >= 0:

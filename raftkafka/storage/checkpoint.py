@@ -1,9 +1,8 @@
 """The checkpoints of a log directory: one offset per partition, in Kafka's text format.
 
-Layer 2. Lines: version 0, count, then `<topic> <partition> <offset>`. Written atomically; a damaged or missing file reads
-as empty, because every checkpoint only saves work or moves forward: without a recovery point everything is checked,
-without a high watermark it is learnt again, without a log start it is that of the first segment, without a cleaner's
-offset all is looked at again.
+Layer 2. The lines are version 0, the count, then `<topic> <partition> <offset>`. Files are written atomically. A
+damaged or missing file reads as empty, because every checkpoint has a fallback: recovery checks the whole log, the high
+watermark is learned again, the log starts at its first segment, and the cleaner rescans all records.
 """
 
 from __future__ import annotations
@@ -31,7 +30,7 @@ def encode(offsets: Offsets) -> bytes:
 
 
 def decode(content: bytes) -> dict[tuple[str, int], Offset] | None:
-    """What `encode` wrote; None for anything else."""
+    """Parse the output of `encode`. Return None for any other content."""
     try:
         lines = content.decode("ascii").splitlines()
         version, count = int(lines[0]), int(lines[1])
@@ -48,7 +47,7 @@ def read(disk: Disk, path: str) -> dict[tuple[str, int], Offset]:
     """The offsets in the checkpoint at `path`; empty when it is missing or damaged.
 
     Raises:
-        StorageError: it is there and cannot be read.
+        StorageError: the file exists but cannot be read.
     """
     if not disk.exists(path):
         return {}
@@ -59,6 +58,6 @@ async def write(disk: Disk, path: str, offsets: Offsets) -> None:
     """Replace the checkpoint at `path`, durably.
 
     Raises:
-        StorageError: the disk refused; the old content stands.
+        StorageError: the write failed, and the old content remains.
     """
     await disk.replace(path, encode(offsets))

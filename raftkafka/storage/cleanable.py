@@ -1,7 +1,7 @@
-"""Which part of a log compaction may work on, and whether it is worth it.
+"""Selects the part of a log that may be compacted, and measures how dirty it is.
 
-Layer 2, pure. Whole closed segments that are synced and lie below the high watermark: what is not committed may still go, and
-what may go must not push out what stays.
+Layer 2, pure. Only closed, synced segments below the high watermark qualify. An uncommitted record may still be
+truncated, so it must not supersede a committed one.
 """
 
 from __future__ import annotations
@@ -18,12 +18,12 @@ from raftkafka.storage.segment import Segment
 from raftkafka.storage.segments import Segments
 
 GROUP_SEGMENTS_MAX = 32
-"""Segments that become one: the old ones go in one step, which must not hold up the loop."""
+"""The most segments merged into one. They are removed in a single step, which must not block the event loop."""
 
 
 @frozen
 class Cleanable:
-    """Offsets from `first_dirty` to `end` have not been looked at; sizes in bytes. `overdue`: `max.compaction.lag.ms`."""
+    """Offsets from `first_dirty` to `end` are dirty. Sizes are in bytes. `overdue`: `max.compaction.lag.ms` has passed."""
 
     first_dirty: int
     end: int
@@ -33,16 +33,16 @@ class Cleanable:
 
     @property
     def ratio(self) -> float:
-        """Kafka's dirty ratio: how much of what would be read has not been compacted yet."""
+        """Kafka's dirty ratio: the share of the bytes to read that has not been compacted yet."""
         return self.dirty_bytes / max(1, self.clean_bytes + self.dirty_bytes)
 
 
 def cleanable_part(
     segments: Segments, config: LogConfig, *, cleaned_until: int, limit: int, now_ms: int
 ) -> Cleanable | None:
-    """What of the closed segments below the offset `limit` is to be cleaned; None when nothing is dirty.
+    """The range to clean in the closed segments below the offset `limit`, or None if nothing is dirty.
 
-    `min.compaction.lag.ms` keeps young records out of it: a reader who is not farther behind sees every one of them.
+    Records younger than `min.compaction.lag.ms` are excluded, so a consumer within that lag sees every record.
     """
     first_dirty = max(cleaned_until, segments.first.base_offset)
     clean_bytes = dirty_bytes = 0
@@ -77,7 +77,7 @@ def _first_ms(segment: Segment) -> int:
 
 
 def groups(segments: list[Segment], config: LogConfig) -> list[list[Segment]]:
-    """Neighbours that together are no larger than a segment may be become one."""
+    """Group adjacent segments that together fit into one segment."""
     made: list[list[Segment]] = []
     size = entries = 0
     for segment in segments:

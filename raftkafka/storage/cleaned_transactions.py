@@ -1,7 +1,7 @@
-"""What compaction has to know of transactions: which records are aborted, and which markers nothing needs any more.
+"""Tracks transactions during compaction: which records are aborted, and which markers are obsolete.
 
-Layer 2, pure. Kafka's CleanedTransactionMetadata. Invariant (T11): a marker stays as long as the log has a batch of its transaction, with or without
-records: without it the transaction would be open again after the next recovery.
+Layer 2, pure. Corresponds to Kafka's CleanedTransactionMetadata. Invariant (T11): a marker stays as long as the log has
+a batch of its transaction, even an empty one. Otherwise the next recovery would reopen the transaction.
 """
 
 from __future__ import annotations
@@ -14,18 +14,18 @@ from raftkafka.replica.aborted import Aborted
 
 
 class CleanedTransactions:
-    """Sees every batch of the log from its start on, in order."""
+    """Must be given every batch of the log, in order from the start."""
 
     def __init__(self, aborted: Iterable[Aborted]) -> None:
         self._aborted: dict[int, list[tuple[int, int]]] = {}
-        """First and last offsets of aborted transactions by producer id, rising."""
+        """First and last offsets of aborted transactions by producer id, in ascending order."""
         for each in aborted:
             self._aborted.setdefault(each.producer_id, []).append((each.first_offset, each.last_offset))
         self._met: set[int] = set()
         """Producers with a batch since their last marker."""
 
     def is_aborted(self, header: BatchHeader) -> bool:
-        """Whether the batch, which is none of a marker, belongs to an aborted transaction."""
+        """Whether this data batch belongs to an aborted transaction."""
         if not header.is_transactional or header.producer_id not in self._aborted:
             return False
         rows = self._aborted[header.producer_id]
@@ -33,12 +33,12 @@ class CleanedTransactions:
         return at >= 0 and header.base_offset < rows[at][1]
 
     def meet(self, header: BatchHeader) -> None:
-        """A batch of records comes next in the log."""
+        """Record the next data batch of the log."""
         if header.is_transactional:
             self._met.add(header.producer_id)
 
     def is_needed(self, marker: BatchHeader) -> bool:
-        """Whether the log has a batch of the transaction that this marker ends, which comes next in the log."""
+        """Whether the log still has a batch of the transaction that `marker`, the next batch in the log, ends."""
         if marker.producer_id not in self._met:
             return False
         self._met.discard(marker.producer_id)

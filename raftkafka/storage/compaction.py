@@ -1,12 +1,17 @@
-"""Compaction of one log: of every key the last record stays (`cleanup.policy=compact`).
+"""Compacts one log, keeping the last record of each key (`cleanup.policy=compact`).
 
-Layer 2. Two passes, as Kafka's cleaner: the dirty part is read for the last offset of each key, then the segments up to its
-end are copied without what is superseded, group by group, and each copy is swapped in (`storage.swap`). Invariants (I14): the
-last value of every key stays; a tombstone stays for `delete.retention.ms` after the first cleaning that saw it (KIP-534), and
-longer while a batch below it could not be read; records of aborted transactions go, and a marker stays for as long as a tombstone once its transaction
-has no batch left (T11); batches that cannot be unpacked are copied as they are. Offsets never change. Even without records a batch stays if it is the last one of its
-segment (so a segment ends where the next begins), the first one of a leader epoch (so epochs can be read from the batches
-again), or the last one of a producer id (so that producer's sequence goes on).
+Layer 2. There are two passes, as in Kafka's cleaner. The first finds the last offset of each key in the dirty range.
+The second copies each group of segments up to the end of that range without superseded records, and swaps the copy in
+(`storage.swap`).
+
+Invariants (I14):
+- The last value of every key stays, and offsets never change.
+- A tombstone stays for `delete.retention.ms` after the first cleaning that saw it (KIP-534). It stays longer if an
+  earlier batch is unreadable.
+- Aborted records are removed. Once a transaction has no batch left, its marker expires like a tombstone (T11).
+- Batches that cannot be decompressed are copied unchanged.
+- An empty batch stays if it is the last of its segment, the first of a leader epoch or the last of a producer id. This
+  preserves segment boundaries, the epoch history and producer sequences.
 """
 
 from __future__ import annotations
@@ -35,17 +40,18 @@ from raftkafka.storage.segments import Segments
 READ_BYTES: Final = 1 << 20
 WRITE_BYTES: Final = 1 << 20
 TIME_MAX_MS: Final = (1 << 62) - 1
-"""A batch with later records, or as far before 1970, stays as it is: with a delete horizon its times would need more than 64 bits.
-Nobody checks the time of each record that a producer sends."""
+"""A batch with a timestamp further from 1970 is kept unchanged, because deltas from a delete horizon could exceed 64
+bits. The broker does not check the timestamp of every produced record.
+"""
 RECORDS_PER_SLICE: Final = 500
-"""Looked at between two pauses, a millisecond or two of the loop's time."""
+"""Records processed between two pauses. They take one or two milliseconds on the event loop."""
 
 Pause = Callable[[], Awaitable[None]]
 
 
 @frozen
 class Cleaned:
-    """What one cleaning did. `unread_batches` do not unfold."""
+    """The result of one cleaning. `unread_batches` counts batches that could not be decompressed."""
 
     first_dirty: int
     end: int
@@ -55,11 +61,11 @@ class Cleaned:
 
 
 class _StoppedError(Exception):
-    """The log was cut, closed or taken offline: what was made so far counts for nothing."""
+    """The log was truncated, closed or taken offline, so the unfinished work is discarded."""
 
 
 class Compactor:
-    """Owned by its log, which calls `stop` before it cuts or closes anything; one cleaning at a time."""
+    """Runs one cleaning at a time. The owning log calls `stop` before it truncates or closes anything."""
 
     def __init__(
         self,
@@ -74,7 +80,7 @@ class Compactor:
         before_swap: Callable[[Sequence[Segment]], None],
     ) -> None:
         self.cleaned_until = cleaned_until
-        """Below it every record has been looked at once (`cleaner-offset-checkpoint`)."""
+        """Every record below this offset has been through a cleaning (`cleaner-offset-checkpoint`)."""
         self._disk = disk
         self._directory = directory
         self._segments = segments
@@ -85,7 +91,7 @@ class Compactor:
         self._run: _Run | None = None
 
     def reconfigure(self, config: LogConfig) -> None:
-        """Clean by `config` from now on; what a cleaning under way has yet to do is as well."""
+        """Use `config` from now on, including for the rest of a running cleaning."""
         self._config = config
 
     @property
@@ -93,7 +99,7 @@ class Compactor:
         return self._run is not None
 
     def cleanable(self, *, limit: Offset, now_ms: int) -> Cleanable | None:
-        """What is to be cleaned below the offset `limit`; None when nothing is."""
+        """The range to clean below the offset `limit`, or None if there is none."""
         if not self._config.compacts or self._run is not None:
             return None
         return cleanable_part(
@@ -101,13 +107,13 @@ class Compactor:
         )
 
     async def clean(self, *, limit: Offset, now_ms: int, pause: Pause, key_map_bytes: int) -> Cleaned | None:
-        """Clean what is dirty below the offset `limit`, with `pause` between slices of work.
+        """Compact the dirty range below the offset `limit`, calling `pause` between slices of work.
 
-        None: there was nothing to do, or the log was cut or closed meanwhile, and is as if nothing had been done.
+        Return None if nothing was dirty, or if the cleaning was abandoned because the log was truncated or closed.
 
         Raises:
             CorruptionError: a batch is damaged.
-            StorageError: the disk refused, or is full; the log is as it was, but for groups that were done.
+            StorageError: the disk failed or is full. Only completed groups have changed.
         """
         part = self.cleanable(limit=limit, now_ms=now_ms)
         if part is None:
@@ -118,7 +124,7 @@ class Compactor:
         except _StoppedError:
             return None
         except (CorruptionError, StorageError):
-            # Files of a log that was closed or cut meanwhile say nothing about the disk.
+            # If the log was closed or truncated meanwhile, the error does not indicate a disk failure.
             if self._run is run:
                 raise
             return None
@@ -129,13 +135,13 @@ class Compactor:
         return cleaned
 
     def stop(self) -> None:
-        """End the cleaning under way, and leave nothing of it behind."""
+        """Abort the running cleaning and remove its files."""
         if self._run is not None:
             run, self._run = self._run, None
             run.stop()
 
     def cut(self, end: Offset) -> None:
-        """The log was cut: what comes to stand there has not been looked at."""
+        """After a truncation, treat all offsets from `end` on as dirty."""
         self.cleaned_until = min(self.cleaned_until, end)
 
 
@@ -150,7 +156,7 @@ class _Run:
         self._keys = KeyMap(key_map_bytes)
         self._transactions = CleanedTransactions(log._aborted)
         self._useless_markers: list[int] = []
-        """Offsets of markers that are left out of the segment that is being made."""
+        """Offsets of the markers omitted from the new segment."""
         self._producers: dict[int, int] = {}
         self._marked: dict[int, int] = {}
         """The last marker of each producer."""
@@ -190,7 +196,7 @@ class _Run:
     # First pass
 
     async def _note_producers(self, segment: Segment) -> None:
-        """Where the batches of each producer end in the part that is clean already."""
+        """Record the last batch of each producer in the range that is already clean."""
         async for header, _ in self._batches(segment):
             if header.next_offset <= self._part.first_dirty:
                 self._note_producer(header)
@@ -198,14 +204,14 @@ class _Run:
     def _note_producer(self, header: BatchHeader) -> None:
         producers = self._producers
         if header.is_control:
-            # It says less of the producer than a batch of records does.
+            # Tracked separately, because a marker carries no sequence number.
             self._marked[header.producer_id] = header.last_offset
             return
         if header.producer_id >= 0 and (header.producer_id in producers or len(producers) < self._producers_max):
             producers[header.producer_id] = header.last_offset
 
     async def _map(self, dirty: list[Segment]) -> int:
-        """Note the last offset of each key; the offset up to which there was room for them."""
+        """Map each key to its last offset. Return the offset up to which the keys fit into the map."""
         end = self._part.first_dirty
         for segment in dirty:
             async for header, batch in self._batches(segment):
@@ -227,7 +233,7 @@ class _Run:
     # Second pass
 
     async def _clean_group(self, group: list[Segment]) -> int:
-        """Copy the segments of `group` without what is superseded, and put the copy in their place; its size."""
+        """Replace the segments of `group` with a copy that omits superseded records. Return the size of the copy."""
         log = self._log
         copy = self._copy = _Copy(log._disk, log._directory, group[0])
         dropped: bytearray | None = None
@@ -255,7 +261,7 @@ class _Run:
             self._copy = None
             return group[0].size
         await self._sync(copy)
-        # From here on a crash leads to the new segment, whichever of the old ones are still there.
+        # From here on, crash recovery uses the new segment even if old segments remain.
         for offset in self._useless_markers:
             log._aborted.discard(offset)
         self._useless_markers.clear()
@@ -274,7 +280,7 @@ class _Run:
         self._check()
 
     def _stays_empty(self, header: BatchHeader) -> bool:
-        """Whether the batch has to stay although none of its records does."""
+        """Whether the batch must be kept although all its records are removed."""
         if header.base_offset in self._epoch_starts:
             return True
         if header.producer_id < 0 or header.is_control:
@@ -283,11 +289,11 @@ class _Run:
         return last is None or header.last_offset >= last
 
     def _marker(self, header: BatchHeader, batch: bytes) -> bytes | bytearray | None:
-        """The control batch, with a delete horizon once nothing needs it; None when that has passed."""
+        """Return the control batch, with a delete horizon once it is obsolete. Return None after the horizon."""
         if self._transactions.is_needed(header) or header.base_offset >= self._end or read_marker(batch) is None:
             return batch
         if header.producer_id not in self._producers and self._marked.get(header.producer_id) == header.last_offset:
-            return batch  # the log has nothing else of the producer's epoch
+            return batch  # no other batch records the producer's epoch
         horizon = rewrite.delete_horizon_ms(header)
         if horizon is None:
             section = rewrite.section_of(batch, header)
@@ -299,9 +305,9 @@ class _Run:
         return None
 
     async def _reduced(self, header: BatchHeader, batch: bytes) -> bytes | bytearray | None:
-        """The batch without superseded records; itself when all of them stay, None when none does."""
+        """Return the batch without superseded records: the same object if all records stay, None if none stays."""
         if header.base_offset >= self._end:
-            # Not mapped for want of room: what its tombstones stand for may still be there.
+            # The key map was full before this batch, so the values that its tombstones delete may still exist.
             return batch
         if header.records_count == 0 or self._transactions.is_aborted(header):
             return None
@@ -338,7 +344,7 @@ class _Run:
     # Reading
 
     async def _batches(self, segment: Segment) -> AsyncIterator[tuple[BatchHeader, bytes]]:
-        """The batches of a segment, each checked: damage is never copied (I15)."""
+        """Yield the batches of a segment and verify each one, so that damage is never copied (I15)."""
         log = self._log
         position, count = 0, READ_BYTES
         expected = segment.base_offset
@@ -376,7 +382,7 @@ class _Run:
 
 
 class _Copy:
-    """The segment that is being made of a group, in files that are not part of the log yet."""
+    """The compacted copy of a group of segments. Its files are not yet part of the log."""
 
     def __init__(self, disk: Disk, directory: str, first: Segment) -> None:
         self._disk = disk
@@ -410,7 +416,7 @@ class _Copy:
             self._buffer = bytearray()
 
     def written(self) -> list[File]:
-        """Everything is written; the files to sync."""
+        """Finish writing and return the files to sync."""
         self._flush()
         encoded = self.segment.encode_indexes()
         for name, content in zip(swap.names_of(self.segment.base_offset, swap.CLEANED_SUFFIX), encoded, strict=False):
@@ -424,7 +430,7 @@ class _Copy:
         swap.rename_all(self._disk, self._directory, self.segment.base_offset, swap.CLEANED_SUFFIX, swap.SWAP_SUFFIX)
 
     def finish(self, last: Segment) -> Segment:
-        """The segment, to take its place; `last` is the newest of those it was made from."""
+        """Return the new segment, ready for the swap. `last` is the newest source segment."""
         segment = self.segment
         segment.flushed_size = segment.syncing_size = segment.size
         segment.created_ms, segment.last_append_ms = last.created_ms, last.last_append_ms
@@ -442,9 +448,10 @@ class _Copy:
 
 
 def _readable(header: BatchHeader, batch: bytes) -> bytes | None:
-    """The plain records; None for a batch that is to stay as it is."""
+    """The decompressed records, or None if the batch must be kept unchanged."""
     try:
         return rewrite.section_of(batch, header)
     except (ApiError, CorruptionError):
-        # More than a batch may unfold to, or nothing that its codec wrote: the checksum is right, so its producer made it so.
+        # The records exceed the size limit or cannot be decompressed. The checksum is valid, so the producer sent them
+        # this way.
         return None

@@ -1,4 +1,4 @@
-"""What a log needs to know of the settings: the broker's defaults with a topic's own configuration on top.
+"""The settings of a log: the broker's defaults, overridden by the topic's configuration.
 
 Layer 2.
 """
@@ -18,7 +18,7 @@ LOG_APPEND_TIME: Final = "LogAppendTime"
 
 @frozen
 class LogConfig:
-    """Names and meaning of Kafka's topic configuration; sizes in bytes, times in milliseconds, -1 = without limit."""
+    """Fields follow Kafka's topic configuration. Sizes are in bytes, times in milliseconds, and -1 means no limit."""
 
     segment_bytes: int = 1 << 30
     segment_ms: int = 168 * 3_600_000
@@ -29,7 +29,7 @@ class LogConfig:
     index_size_max_bytes: int = 10 << 20
     message_max_bytes: int = 1_048_588
     repacks_by: int | None = None
-    """The codec of a topic whose `compression.type` names one; None under "producer": batches stay as they come."""
+    """The codec that the topic's `compression.type` names. None for "producer", which stores batches unchanged."""
     timestamp_type: str = "CreateTime"
     timestamp_before_max_ms: int = INT64_MAX
     timestamp_after_max_ms: int = INT64_MAX
@@ -40,14 +40,14 @@ class LogConfig:
     max_compaction_lag_ms: int = INT64_MAX
     preallocate_bytes: int = 16 << 20
 
-    # What follows from these. Attributes, because every append asks.
+    # Derived values, stored as attributes because every append reads them.
 
     compacts: bool = field(init=False, repr=False, compare=False)
-    """True under `cleanup.policy=compact` and `compact,delete`: of every key the last value is kept."""
+    """True under `cleanup.policy=compact` and `compact,delete`, which keep the last value of each key."""
     deletes: bool = field(init=False, repr=False, compare=False)
     """True when retention by time and size applies (`delete`, `compact,delete`)."""
     roll_ms: int = field(init=False, repr=False, compare=False)
-    """The age at which a segment rolls: compaction does not touch the active one, however late it is."""
+    """The age at which a segment rolls. Even an overdue compaction never touches the active segment."""
     limits_timestamps: bool = field(init=False, repr=False, compare=False)
     """True when a producer's timestamps may be refused (KIP-937)."""
     stamps_append_time: bool = field(init=False, repr=False, compare=False)
@@ -68,7 +68,7 @@ def log_config(settings: LogSettings, topic: Mapping[str, str] | None = None) ->
     """The configuration of one topic's logs; keys of `topic` are Kafka's (`segment.bytes`, `retention.ms`, ...).
 
     Raises:
-        ValueError: a number or a codec in `topic` is none; the controller validates before it accepts a topic's configuration.
+        ValueError: `topic` has an invalid number or codec. The controller validates configs before it accepts them.
     """
     own = topic or {}
     difference_ms = int(own.get("message.timestamp.difference.max.ms", settings.message_timestamp_difference_max_ms))
@@ -83,7 +83,7 @@ def log_config(settings: LogSettings, topic: Mapping[str, str] | None = None) ->
         message_max_bytes=int(own.get("max.message.bytes", settings.message_max_bytes)),
         repacks_by=target_of(own.get("compression.type", settings.compression_type)),
         timestamp_type=own.get("message.timestamp.type", settings.message_timestamp_type),
-        # Of the older name and the newer ones the stricter counts.
+        # If both the legacy key and a newer key are set, the stricter limit applies.
         timestamp_before_max_ms=min(
             int(own.get("message.timestamp.before.max.ms", settings.message_timestamp_before_max_ms)), difference_ms
         ),

@@ -1,9 +1,11 @@
-"""A log directory: its owner, whether it was closed in order, and the logs that it holds or has lost.
+"""A log directory: its owner, whether it was shut down cleanly, and the logs that it holds or has lost.
 
-Layer 2. Invariants: a directory belongs to one broker of one cluster and is used by one process; a partition directory
-carries its topic id, and a log of an older topic of the same name is never taken for that of the new one (KIP-516); every log
-that may hold acknowledged records stands in the inventory. An operator may put a partition on another file system by a symbolic
-link; a link that leads nowhere is a missing log.
+Layer 2. Invariants:
+- A directory belongs to one broker of one cluster, and one process uses it.
+- A partition directory carries its topic id, so a recreated topic never uses the log of the old one (KIP-516).
+- The inventory lists every log that may hold acknowledged records.
+
+A partition directory may be a symbolic link to another file system. A dangling link counts as a missing log.
 """
 
 from __future__ import annotations
@@ -51,7 +53,7 @@ _DELETED: Final = re.compile(r".+\.[0-9a-f]{32}-delete")
 
 @frozen
 class FoundLog:
-    """A partition directory that was there at the start."""
+    """A partition directory found at startup."""
 
     topic_partition: TopicIdPartition
     topic: str
@@ -60,8 +62,11 @@ class FoundLog:
 
 @frozen
 class DirectoryIdentity:
-    """`meta.properties`. `directory_id` is 16 bytes, drawn when the directory is first used (KIP-858). `unsynced`: since the
-    last orderly stop, records may have been acknowledged here before they were synced."""
+    """The content of `meta.properties`.
+
+    `directory_id` is 16 random bytes, generated at first use (KIP-858). `unsynced` means that records may have been
+    acknowledged without a sync since the last clean shutdown.
+    """
 
     cluster_id: str
     broker_id: NodeId
@@ -72,7 +77,7 @@ class DirectoryIdentity:
 class LogDirectory:
     """One entry of `log.dirs`, locked by this process until `close`.
 
-    `was_synced`: when this start found it, everything that was ever acknowledged here had been synced.
+    `was_synced` is true if all acknowledged records had been synced when the directory was opened.
     """
 
     def __init__(
@@ -105,15 +110,15 @@ class LogDirectory:
         new_directory_id: DirectoryId,
         acknowledges_unsynced: bool = False,
     ) -> LogDirectory:
-        """Lock and identify the directory, making it when it is missing; the clean mark is taken and removed.
+        """Lock and identify the directory, creating it if needed. Read and remove the clean-shutdown marker.
 
-        `new_directory_id`: 16 random bytes, used when the directory is new. An empty `cluster_id` accepts that of the
-        directory (a node that has not yet learnt its cluster's). `acknowledges_unsynced`: from now on, what is acknowledged
-        here need not be synced (`log.flush.policy` is not `group`).
+        `new_directory_id` is 16 random bytes, used if the directory is new. A node that does not know its cluster yet
+        passes an empty `cluster_id`, which accepts the stored one. `acknowledges_unsynced` is true if
+        `log.flush.policy` is not `group`.
 
         Raises:
-            StartupError: in use by another process, or it belongs to another broker or cluster, or its owner is unreadable.
-            StorageError: the disk refused.
+            StartupError: the directory is in use, belongs to another broker or cluster, or has an unreadable identity.
+            StorageError: a disk operation failed.
         """
         disk.make_dir(path)
         lock = disk.lock(f"{path}/{LOCK_FILE}")
@@ -121,7 +126,7 @@ class LogDirectory:
             identity = identify(disk, path, cluster_id, broker_id, new_directory_id)
             clean_epoch = _take_clean_mark(disk, path)
             was_synced = clean_epoch is not None or not identity.unsynced
-            # Before anything is written here. Once in doubt it stays so until an orderly stop.
+            # Set the flag before any record is written. Only a clean shutdown clears it.
             unsynced = acknowledges_unsynced or not was_synced
             if unsynced != identity.unsynced:
                 identity = replace(identity, unsynced=unsynced)
@@ -141,7 +146,7 @@ class LogDirectory:
         )
 
     def check(self) -> None:
-        """Look whether the directory is still there; what is open in it goes on working although it was removed.
+        """Check that the directory still exists. Open files do not reveal a removal, because they keep working.
 
         Raises:
             StorageError: it was removed or unmounted, or its device does not answer.
@@ -156,22 +161,21 @@ class LogDirectory:
 
     @property
     def previous_broker_epoch(self) -> BrokerEpoch:
-        """The broker epoch of the orderly stop; -1 after any other (KIP-966)."""
+        """The broker epoch at the last shutdown, or -1 if that shutdown was unclean (KIP-966)."""
         return NO_BROKER_EPOCH if self.clean_epoch is None else self.clean_epoch
 
     def partition_path(self, topic: str, partition: PartitionIndex) -> str:
-        """Where the log of `topic`-`partition` lives.
+        """The directory of the log of `topic`-`partition`.
 
         Raises:
-            StorageError: the name is no legal topic name; it must never become a path.
+            StorageError: the topic name is invalid and must not be used as a path.
         """
         if topics.why_illegal(topic) is not None or partition < 0:
             raise StorageError(f"{topic!r}-{partition} cannot be a directory")
         return f"{self.path}/{topic}-{partition}"
 
     def discover(self) -> list[FoundLog]:
-        """The partitions that are here. The rest of deletions is removed; a partition directory whose topic id is nowhere to
-        be found is set aside."""
+        """List the partitions, finish interrupted deletions, and set aside directories without a known topic id."""
         found = []
         for name in self._disk.list_dir(self.path):
             path = f"{self.path}/{name}"
@@ -184,8 +188,8 @@ class LogDirectory:
             partition = PartitionIndex(int(match["partition"]))
             topic_id = self._topic_id(path) or self._restored_topic_id(path, (match["topic"], int(partition)))
             if topic_id is None:
-                # A crash while it was created: no record in it was ever acknowledged as durable. Otherwise the log is still
-                # listed, and counts as lost.
+                # If a crash interrupted its creation, the log has no record that was acknowledged as durable. Otherwise
+                # the inventory still lists the log, and it counts as lost.
                 self._rename_aside(path)
                 continue
             key = TopicIdPartition(topic_id, partition)
@@ -193,12 +197,12 @@ class LogDirectory:
         return found
 
     def take_inventory(self, found: Iterable[FoundLog], checkpointed: Iterable[LogName]) -> dict[LogName, ListedLog]:
-        """Bring the inventory in line with the logs that were `found`. Returns those that are listed and not there.
+        """Update the inventory with the logs that were `found`. Return the logs that are listed but missing.
 
-        `checkpointed` are the logs that the checkpoints name: they stand in for the inventory of a directory that has none.
+        `checkpointed` are the logs named in the checkpoints. They are used if the directory has no inventory.
 
         Raises:
-            StorageError: the disk refused.
+            StorageError: a disk operation failed.
         """
         listed = dict(self.inventory.logs)
         if not self.inventory.exists:
@@ -213,13 +217,13 @@ class LogDirectory:
     async def create(
         self, topic: str, topic_partition: TopicIdPartition, *, since: BrokerEpoch = NO_BROKER_EPOCH
     ) -> str:
-        """The directory of a partition, durable with its topic id, and listed in the inventory; an existing one of the same
-        topic id is fine. `since` is the present broker epoch.
+        """Durably create a partition directory with its topic id, and add it to the inventory.
 
-        A stray directory of an older topic of that name is moved aside first.
+        `since` is the current broker epoch. An existing directory with the same topic id is reused. A directory of an
+        older topic with the same name is set aside first.
 
         Raises:
-            StorageError: the disk refused.
+            StorageError: a disk operation failed.
         """
         path = self.partition_path(topic, topic_partition.partition)
         name = (topic, int(topic_partition.partition))
@@ -246,10 +250,10 @@ class LogDirectory:
         await self.inventory.add(name, ListedLog(topic_id=topic_id, since=BrokerEpoch(max(0, since))))
 
     async def _make_durable(self, path: str) -> None:
-        """Sync the topic id and the names of a partition directory.
+        """Sync the topic id file and the directory entries of a partition.
 
-        A process that died while it made them leaves them in the cache, where the next one finds them; to that they are not
-        new, so it would never sync them, and with the next loss of power the log would belong to no topic (I1).
+        A process that died while creating them may have left them only in the page cache. Unless the next process syncs
+        them, a power loss could leave the log without a topic id (I1).
         """
         file = self._disk.open(f"{path}/{PARTITION_METADATA_FILE}")
         try:
@@ -260,12 +264,12 @@ class LogDirectory:
         await self._disk.sync_names(self.path)
 
     def has(self, topic: str, topic_partition: TopicIdPartition) -> bool:
-        """Whether the partition has a directory here, be it one without a topic id yet."""
+        """Whether the partition has a directory here, even one that has no topic id yet."""
         path = self.partition_path(topic, topic_partition.partition)
         return self._disk.exists(path) and self._topic_id(path) in (None, topic_partition.topic_id)
 
     async def delete(self, path: str, *, unique: bytes) -> None:
-        """Rename the partition directory at `path` out of sight, durably, then remove it. `unique`: 16 random bytes."""
+        """Durably rename the partition directory at `path`, then remove it. `unique` is 16 random bytes."""
         target = f"{path}.{unique.hex()}{DELETE_SUFFIX}"
         self._disk.rename(path, target)
         await self._disk.sync_names(self.path)
@@ -273,7 +277,7 @@ class LogDirectory:
         self._remove(target)
 
     def _remove(self, path: str) -> None:
-        """Remove a partition directory, or the link to it together with the partition directory that it leads to."""
+        """Remove a partition directory. For a symbolic link, remove both the link and its target."""
         target = self._disk.real_path(path)
         if target == path or self._disk.exists(f"{target}/{PARTITION_METADATA_FILE}"):
             self._disk.remove_tree(target)
@@ -303,9 +307,9 @@ class LogDirectory:
             self.inventory.remove((match["topic"], int(match["partition"])))
 
     def rename_identity(self, directory_id: DirectoryId) -> None:
-        """Go on under another directory id: the cluster must not count on the logs that it knows under the old one."""
+        """Switch to a new directory id, so that the cluster stops relying on the logs known under the old one."""
         self.identity = replace(self.identity, directory_id=directory_id)
-        # On a full disk the old id stays in the file, and the next start names its logs again.
+        # On a full disk the file keeps the old id, and the broker reports its logs again at the next start.
         with suppress(DiskFullError):
             write_identity(self._disk, self.path, self.identity)
 
@@ -317,7 +321,7 @@ class LogDirectory:
         await checkpoint.write(self._disk, f"{self.path}/{file}", offsets)
 
     def mark_clean(self, broker_epoch: BrokerEpoch) -> None:
-        """Say that everything here is synced and closed; the last write of an orderly stop."""
+        """Write the clean-shutdown marker. Call this last, after all logs are synced and closed."""
         self._disk.write_atomic(f"{self.path}/{CLEAN_SHUTDOWN_FILE}", _encode_clean_mark(broker_epoch))
 
     def free_bytes(self) -> int:
@@ -338,8 +342,7 @@ class LogDirectory:
         return decode_topic_id(fields.get("topic_id", "")) if fields.get("version") == "0" else None
 
     def _restored_topic_id(self, path: str, name: LogName) -> TopicId | None:
-        """The topic id that the inventory has for a partition directory without a sound `partition.metadata`, which is
-        written again."""
+        """Restore a missing or damaged `partition.metadata` from the inventory, and return the topic id."""
         listed = self.inventory.logs.get(name)
         if listed is None or listed.topic_id is None:
             return None
@@ -351,10 +354,10 @@ class LogDirectory:
 def identify(
     disk: Disk, path: str, cluster_id: str, broker_id: NodeId, new_directory_id: DirectoryId
 ) -> DirectoryIdentity:
-    """Whose the directory at `path` is; one that is nobody's becomes this broker's.
+    """Return the identity of the directory at `path`. This broker claims a directory that has no owner.
 
     Raises:
-        StartupError: another broker's or cluster's, or unreadable.
+        StartupError: the directory belongs to another broker or cluster, or its identity is unreadable.
     """
     meta = f"{path}/{META_FILE}"
     if not disk.exists(meta):
@@ -406,7 +409,7 @@ def _encode_clean_mark(broker_epoch: BrokerEpoch) -> bytes:
 
 
 def _take_clean_mark(disk: Disk, path: str) -> BrokerEpoch | None:
-    """The broker epoch in the mark, which is gone, durably, before anything is written: from now on we are unclean."""
+    """Return the broker epoch in the clean-shutdown marker, and durably remove the marker before any other write."""
     mark = f"{path}/{CLEAN_SHUTDOWN_FILE}"
     if not disk.exists(mark):
         return None

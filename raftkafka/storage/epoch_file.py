@@ -1,8 +1,9 @@
-"""`leader-epoch-checkpoint` of one log: written beside the old one, synced with the log's next group, then renamed.
+"""The `leader-epoch-checkpoint` file of one log.
 
-Layer 2. So a change of leadership, which comes for many partitions at once, costs the event loop no sync of its own.
-Invariant: `unsaved_from` bounds the recovery point until the epochs from there on are durable; behind the recovery point
-they are read from the batches again.
+Layer 2. A new file is written beside the old one, included in the log's next group sync and then renamed. Leader
+changes, which affect many partitions at once, therefore need no sync on the event loop. Invariant: the recovery point
+does not pass `unsaved_from` until the later epochs are durable. Recovery rebuilds the epochs after the recovery point
+from the batches.
 """
 
 from __future__ import annotations
@@ -20,10 +21,10 @@ NEXT_SUFFIX: Final = ".next"
 
 
 class EpochFile:
-    """Keeps the file in step with `history`, which changes only through here."""
+    """Keeps the file consistent with `history`. All changes to `history` go through this class."""
 
     def __init__(self, disk: Disk, directory: str, history: EpochHistory, *, unsaved_from: int | None = None) -> None:
-        """`unsaved_from`: the file there says something else than `history` from this offset on."""
+        """`unsaved_from` is the first offset at which the file differs from `history`."""
         self.history = history
         self.unsaved_from = unsaved_from
         self._disk = disk
@@ -36,7 +37,7 @@ class EpochFile:
             self._changed_at(start_offset)
 
     def truncate_from_start(self, offset: Offset) -> None:
-        """The log start moved; a stale file is no harm, because its older epochs end where the log now begins."""
+        """Follow a new log start. A stale file is harmless, because its extra epochs end before the log begins."""
         if self.history.truncate_from_start(offset):
             self._changed_at(offset)
 
@@ -45,7 +46,7 @@ class EpochFile:
         self._unsaved_since = offset if self._unsaved_since is None else min(self._unsaved_since, offset)
 
     def begin_sync(self) -> list[File]:
-        """A new file with the epochs as they are, if they are not saved; to be synced with the log's files."""
+        """Write unsaved epochs to a new file, and return it to be synced with the log's files."""
         if self.unsaved_from is None:
             return []
         self._abandon()
@@ -54,14 +55,14 @@ class EpochFile:
             self._syncing.truncate(0)
             self._syncing.append((self.history.encode(),))
         except DiskFullError:
-            # The records' sync must not suffer: the recovery point waits until there is room.
+            # Do not fail the sync of the records. The recovery point waits until there is space.
             self._abandon()
             return []
         self._unsaved_since = None
         return [self._syncing]
 
     def end_sync(self, files: Sequence[File]) -> None:
-        """`files` were synced: the new file takes the old one's place."""
+        """Replace the old file with the new one after `files` were synced."""
         if self._syncing is None or self._syncing not in files:
             return
         self._syncing.close()
@@ -70,16 +71,18 @@ class EpochFile:
         self.unsaved_from = self._unsaved_since
 
     def save(self, end: int) -> None:
-        """Write the file now, durably, if it is not in step below the log end. An epoch without records is not worth a sync: a
-        recovery drops it."""
+        """Durably write the file if it is outdated below the log end.
+
+        An epoch without records needs no sync, because recovery drops it.
+        """
         if self.unsaved_from is not None and self.unsaved_from < end:
             self._replace(self.history)
 
     def cut(self, log_end_offset: Offset) -> None:
-        """The log is about to be cut: forget the epochs behind its new end, durably, before anything else is written there.
+        """Before a truncation, durably remove the epochs after the new log end.
 
         Raises:
-            DiskFullError: nothing was forgotten.
+            DiskFullError: no epoch was removed.
         """
         shorter = EpochHistory(self.history.entries())
         if shorter.truncate_from_end(log_end_offset):
@@ -87,7 +90,7 @@ class EpochFile:
             self.history.truncate_from_end(log_end_offset)
 
     def clear(self) -> None:
-        """As `cut`, all of them."""
+        """Like `cut`, but remove all epochs."""
         self._replace(EpochHistory())
         self.history.clear()
 
@@ -109,9 +112,9 @@ class EpochFile:
 
 
 def load_epochs(disk: Disk, directory: str, names: Sequence[str]) -> EpochHistory | None:
-    """The epochs on disk, from the newest whole file; None when they have to be read from the batches.
+    """Load the epochs from the newest complete file. Return None if they must be rebuilt from the batches.
 
-    `names` are those in the directory. A new file that is whole was about to take the old one's place.
+    `names` is the directory listing. A complete new file wins, because it was about to replace the old one.
     """
     path = f"{directory}/{EPOCHS_FILE}"
     if EPOCHS_FILE + NEXT_SUFFIX in names:

@@ -1,8 +1,9 @@
 """The two sparse indexes of a segment, in memory as arrays and on disk in Kafka's formats.
 
-Layer 2. `.index`: relative offset u32, position u32; `.timeindex`: timestamp i64, relative offset u32; big-endian, both
-rising. An index only says where to begin to look. It carries no checksum, so whoever follows an entry compares it with
-the batch that it leads to, and has the index rebuilt from the log when they differ; loading looks at the ends alone.
+Layer 2. An `.index` entry is (relative offset u32, position u32). A `.timeindex` entry is (timestamp i64, relative
+offset u32). Entries are big-endian and ascending. An index only gives the starting point of a search and has no
+checksum. The caller must compare an entry with the batch it points to, and rebuild the index if they differ. Loading
+checks only the first and last entries.
 """
 
 from __future__ import annotations
@@ -18,9 +19,9 @@ OFFSET_ENTRY_BYTES: Final = 8
 TIME_ENTRY_BYTES: Final = 12
 RELATIVE_MAX: Final = (1 << 31) - 1
 _LOW, _HIGH = (0, 1) if sys.byteorder == "little" else (1, 0)
-"""Where the halves of a 64-bit number stand in memory: columns are moved as 32-bit words, without a loop."""
+"""The order of the halves of a 64-bit number in memory. Columns are copied as 32-bit words, without a loop."""
 
-# The formats promise 32 bits, which `array` does not: it goes by the C compiler's int.
+# The file formats need 32 bits, but `array` uses the size of the C compiler's int.
 assert array("I").itemsize == 4
 
 
@@ -49,9 +50,9 @@ class OffsetIndex:
         self._positions.append(position)
 
     def floor(self, relative: int) -> tuple[int, int] | None:
-        """The last entry at or before `relative`; None: begin at the segment's first byte.
+        """The last entry at or before `relative`, or None if the search must start at the segment's first byte.
 
-        What `bisect` returns was compared, so this holds even for a damaged index that does not rise.
+        `bisect` has compared the returned entry, so it is not after `relative` even if a damaged index is unsorted.
         """
         above = bisect_right(self._relatives, relative)
         return (self._relatives[above - 1], self._positions[above - 1]) if above else None
@@ -72,7 +73,7 @@ class OffsetIndex:
         """The index written by `encode`, for a log file of `log_bytes`.
 
         Raises:
-            CorruptionError: not such a file.
+            CorruptionError: the file is malformed.
         """
         if len(content) % OFFSET_ENTRY_BYTES:
             raise CorruptionError(f"an offset index of {len(content)} bytes")
@@ -111,7 +112,7 @@ class TimeIndex:
         return (self._timestamps[-1], self._relatives[-1]) if self._timestamps else None
 
     def add(self, timestamp_ms: int, relative: int) -> None:
-        """Entries that would not rise are left out: the index answers only for the largest timestamp so far."""
+        """Add an entry unless it would break the ascending order. The index tracks only the largest timestamp so far."""
         if not self._timestamps or timestamp_ms > self._timestamps[-1]:
             self._timestamps.append(timestamp_ms)
             self._relatives.append(relative)
@@ -144,7 +145,7 @@ class TimeIndex:
         """The index written by `encode`.
 
         Raises:
-            CorruptionError: not such a file.
+            CorruptionError: the file is malformed.
         """
         if len(content) % TIME_ENTRY_BYTES:
             raise CorruptionError(f"a time index of {len(content)} bytes")

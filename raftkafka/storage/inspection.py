@@ -1,8 +1,7 @@
-"""Looking at a segment as it lies on the disk, without opening it as a log: what is there, and what is wrong with it.
+"""Inspects the files of a segment and reports problems, without opening the log.
 
-Layer 2, pure: the bytes come from whoever reads the files. Nothing is repaired here, and nothing is believed: every batch is held
-against its checksum and its place, every index entry against the batch that it leads to. The formats are Kafka's, so segments that
-Kafka wrote are read as well.
+Layer 2, pure: the caller reads the files. This module repairs nothing. It checks the checksum and offset of every
+batch, and compares every index entry with the batch it points to. It also reads segments that Kafka wrote.
 """
 
 from __future__ import annotations
@@ -21,14 +20,14 @@ from raftkafka.storage.batches import find_valid
 Buffer = bytes | memoryview
 
 LOOK_AHEAD_BYTES: Final = 16 << 20
-"""How far behind damage a sound batch is looked for."""
+"""How far past damaged bytes to search for a valid batch."""
 
 _OFFSET_ENTRY: Final = Struct(">II")
 _TIME_ENTRY: Final = Struct(">qI")
 
 
 class Seen(NamedTuple):
-    """A batch at its position in bytes. `problem` says what is wrong with it, None where nothing is."""
+    """A batch and its byte position. `problem` describes its defect, or is None."""
 
     position: int
     header: BatchHeader
@@ -36,16 +35,16 @@ class Seen(NamedTuple):
 
 
 class Damage(NamedTuple):
-    """Bytes from `position` on that are no batch, so that nothing behind them can be told for sure."""
+    """The bytes at `position` are not a batch, so the rest of the file cannot be parsed reliably."""
 
     position: int
     problem: str
 
 
 def batches(content: Buffer, *, base_offset: int) -> Iterator[Seen | Damage]:
-    """What stands in a segment whose name promises offsets from `base_offset` on; after a `Damage` there is no more.
+    """Yield the batches of the segment that starts at `base_offset`. A `Damage` is always the last item.
 
-    Compaction may have removed batches, so offsets rise but need not be consecutive.
+    Compaction may have removed batches, so offsets increase but need not be consecutive.
     """
     position, expected = 0, base_offset
     while position < len(content):
@@ -82,7 +81,7 @@ def _what_stands_at(content: Buffer, position: int) -> str:
 
 
 def records_problem(content: Buffer, seen: Seen) -> str | None:
-    """What is wrong with the records of a batch whose checksum is right; None for nothing."""
+    """Describe the defect in the records of a batch with a valid checksum, or return None."""
     try:
         records = decode_records(content, seen.position, check_crc=False)
     except (CorruptionError, ApiError) as error:
@@ -97,10 +96,10 @@ def records_problem(content: Buffer, seen: Seen) -> str | None:
 
 
 def offset_index_problems(content: bytes, seen: Sequence[Seen], *, base_offset: int) -> Iterator[str]:
-    """What is wrong with a `.index`: every entry has to lead to a batch from which its offset is found.
+    """Check an `.index` file: a scan from the position of each entry must find the entry's offset.
 
-    An entry holds the last offset of one append and the position where the append begins. A leader appends one batch at a
-    time; a follower of Kafka, and its cleaner, append several (`LogSegment.append`).
+    An entry holds the last offset and the start position of one append. A leader appends one batch at a time. Kafka's
+    followers and its cleaner append several (`LogSegment.append`).
     """
     if len(content) % _OFFSET_ENTRY.size:
         yield f"{len(content)} bytes are no whole number of entries"
@@ -125,11 +124,11 @@ def offset_index_problems(content: bytes, seen: Sequence[Seen], *, base_offset: 
 
 
 def _ends_append(seen: Sequence[Seen], place: int, following: int | None, offset: int) -> bool:
-    """Whether `offset` is the last one of a batch from `place` on, before the position `following` of the next entry."""
+    """Whether `offset` ends a batch between `seen[place]` and `following`, the position of the next entry."""
     for at in range(place, len(seen)):
         header = seen[at].header
         if header.last_offset >= offset:
-            # Of a batch that lost records, Kafka's cleaner notes the offset of the last one that stayed.
+            # If Kafka's cleaner removes records from a batch, it indexes the offset of the last remaining record.
             is_reduced = header.records_count <= header.last_offset_delta and header.base_offset <= offset
             return header.last_offset == offset or is_reduced
         if following is not None and seen[at].position + header.batch_size >= following:
@@ -138,13 +137,13 @@ def _ends_append(seen: Sequence[Seen], place: int, following: int | None, offset
 
 
 def time_index_problems(content: bytes, seen: Sequence[Seen], *, base_offset: int) -> Iterator[str]:
-    """What is wrong with a `.timeindex`: every entry has to name the largest timestamp up to its offset."""
+    """Check a `.timeindex` file: every entry must hold the largest timestamp up to its offset."""
     if len(content) % _TIME_ENTRY.size:
         yield f"{len(content)} bytes are no whole number of entries"
         return
     ends = [each.header.last_offset for each in seen]
     largest = list(accumulate([each.header.max_timestamp for each in seen], max))
-    # A batch that compaction has emptied counts when Kafka reads the segment again, and not when it is written.
+    # Kafka counts a batch emptied by compaction when it rebuilds the index, but not when it writes the segment.
     of_records = list(
         accumulate([each.header.max_timestamp if each.header.records_count else -1 for each in seen], max)
     )
@@ -162,17 +161,17 @@ def time_index_problems(content: bytes, seen: Sequence[Seen], *, base_offset: in
 
 
 def offset_entries(content: bytes) -> Iterator[tuple[int, int]]:
-    """Relative offset and position; zeros that were made room with (Kafka does while it runs) are no entries."""
+    """Yield (relative offset, position), ignoring the zeros that a running Kafka preallocates."""
     yield from _OFFSET_ENTRY.iter_unpack(_without_room(content, _OFFSET_ENTRY.size))
 
 
 def time_entries(content: bytes) -> Iterator[tuple[int, int]]:
-    """Timestamp in milliseconds and relative offset; as `offset_entries`."""
+    """Yield (timestamp in milliseconds, relative offset), ignoring preallocated zeros."""
     yield from _TIME_ENTRY.iter_unpack(_without_room(content, _TIME_ENTRY.size))
 
 
 def _without_room(content: bytes, entry_bytes: int) -> bytes:
-    """Whole entries, without the zeros behind the last one; the first entry may be zeros itself."""
+    """The complete entries without trailing zero padding. The first entry may itself be all zeros."""
     used = len(content.rstrip(b"\0"))
     if used <= entry_bytes and len(content) > entry_bytes:
         return b"" if not used else content[:entry_bytes]

@@ -1,18 +1,18 @@
-"""The inventory of a log directory: which logs it ought to hold.
+"""The inventory of a log directory: the list of logs that it should hold.
 
-Layer 2. A directory listing cannot tell a partition that is new from one whose log has been lost: both have no
-directory. The inventory can. Invariants: a log is listed, durably, before the first record in it is acknowledged, and no
-earlier than its directory is durable, so that a crash never makes a new log look like a lost one. A removal need not be
-durable: a log that is listed, missing and not wanted any more is ignored.
+Layer 2. A directory listing cannot distinguish a new partition from a lost one, because neither has a directory.
+Invariants: a log is durably listed before its first record is acknowledged. It is listed only after its directory is
+durable, so a crash never makes a new log look lost. A removal need not be durable, because a missing log that is no
+longer assigned is ignored.
 
-The file has a version line, then one line per change, the newest one in force:
+The file has a version line, then one line per change. The latest line for a log applies:
 
     0
     + <topic id> <broker epoch> <partition> <topic>
     - <partition> <topic>
 
-The topic id is `?` for a log that is known from the checkpoints only, because the directory is older than its inventory.
-Versions without this file ignore it; what they have created or deleted is taken over at the next start.
+The topic id is `?` if the log predates the inventory and is known only from the checkpoints. Older releases ignore this
+file. The next start picks up the logs that they created or deleted.
 """
 
 from __future__ import annotations
@@ -37,8 +37,11 @@ LogName = tuple[str, int]
 
 @frozen
 class ListedLog:
-    """`topic_id` is None when only the name is known. `since` is the broker epoch in which the log was created, 0 when
-    that is not known: of two logs of one partition, the younger one counts."""
+    """`topic_id` is None if only the name is known.
+
+    `since` is the broker epoch in which the log was created, or 0 if unknown. If a partition has two logs, the newer
+    one is used.
+    """
 
     topic_id: TopicId | None
     since: BrokerEpoch = BrokerEpoch(0)
@@ -59,10 +62,10 @@ class Inventory:
     def begin(self, logs: Mapping[LogName, ListedLog]) -> None:
         """Make `logs` the content of the inventory, and open it for changes.
 
-        A full disk keeps the old file, which is not wrong, only longer or older; the next `add` tries again.
+        On a full disk the old file stays. It is longer or older but still valid, and the next `add` retries.
 
         Raises:
-            StorageError: the disk refused.
+            StorageError: a disk operation failed.
         """
         self.logs = dict(logs)
         with suppress(DiskFullError):
@@ -72,7 +75,7 @@ class Inventory:
         """List a log whose directory is durable; the line is durable on return.
 
         Raises:
-            StorageError: the disk refused, the log must not be used.
+            StorageError: a disk operation failed, and the log must not be used.
         """
         if self.logs.get(name) == log:
             return
@@ -82,7 +85,7 @@ class Inventory:
         self.logs[name] = log
 
     def remove(self, name: LogName) -> None:
-        """The log is gone for good."""
+        """Remove a permanently deleted log from the list."""
         if self.logs.pop(name, None) is not None and self._file is not None:
             # A full disk keeps the line, and the next start drops it.
             with suppress(DiskFullError):
@@ -116,12 +119,12 @@ def _removed(name: LogName) -> bytes:
 
 
 def _decode(content: bytes) -> dict[LogName, ListedLog]:
-    """The logs that `content` lists. A line that is torn or damaged says nothing, the others count."""
+    """The logs that `content` lists. Torn and damaged lines are skipped."""
     version, *lines = content.decode("ascii", "replace").split("\n")
     logs: dict[LogName, ListedLog] = {}
     if version != _VERSION:
         return logs
-    for line in lines[:-1]:  # the last one has no end: nobody has waited for it
+    for line in lines[:-1]:  # an unterminated last line was never confirmed as durable
         _apply(logs, line.split(" "))
     return logs
 

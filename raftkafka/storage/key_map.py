@@ -1,7 +1,7 @@
-"""Which offset is the last of each key, in bounded memory.
+"""Maps each key to its last offset, in bounded memory.
 
-Layer 2, pure. Kafka's `SkimpyOffsetMap` hashes every key; here short keys stand for themselves and longer ones for a
-cryptographic digest, which nobody can make collide.
+Layer 2, pure. Kafka's `SkimpyOffsetMap` hashes every key. This map stores short keys directly and longer keys as a
+collision-resistant digest.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from typing import Final
 
 DIGEST_BYTES: Final = 16
 ENTRY_BYTES: Final = 192
-"""What an entry takes: a dict's slot at two thirds, a bytes of 16 and an int."""
+"""Memory per entry: a slot in a dict that is two thirds full, a 16-byte `bytes` object and an int."""
 
 
 class KeyMap:
@@ -29,7 +29,7 @@ class KeyMap:
         return len(self._last) >= self._limit
 
     def put(self, key: bytes, offset: int) -> None:
-        """Offsets come in rising order: the last one counts."""
+        """Record the latest offset of `key`. Offsets must arrive in ascending order."""
         self._last[_short(key)] = offset
 
     def last(self, key: bytes) -> int:
@@ -38,5 +38,5 @@ class KeyMap:
 
 
 def _short(key: bytes) -> bytes:
-    # A digest is as long as no key that stands for itself, so that the two never meet.
+    # Keys stored directly are shorter than a digest, so the two kinds cannot collide.
     return key if len(key) < DIGEST_BYTES else blake2b(key, digest_size=DIGEST_BYTES).digest()

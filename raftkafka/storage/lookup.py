@@ -23,7 +23,7 @@ def headers_from(segment: Segment, position: int) -> Iterator[tuple[int, StoredB
     """(position in the file, batch) for each batch from `position` on; only the bytes around headers are read.
 
     Raises:
-        CorruptionError: what stands there is no batch.
+        CorruptionError: a batch header is invalid.
     """
     file, end = segment.opened(), segment.size
     while position < end:
@@ -41,13 +41,13 @@ def headers_from(segment: Segment, position: int) -> Iterator[tuple[int, StoredB
 
 
 def require_indexes(segment: Segment) -> None:
-    """The indexes of `segment` in memory, from their files or from its headers."""
+    """Load the indexes of `segment` from their files, or rebuild them from the batch headers."""
     if segment.index is None and not segment.load_indexes():
         rebuild_indexes(segment)
 
 
 def rebuild_indexes(segment: Segment) -> None:
-    """Build the indexes anew from the headers, on the loop: a rare repair."""
+    """Rebuild the indexes from the batch headers. This rare repair runs on the event loop."""
     rebuilt = segment.without_indexes()
     for position, batch in headers_from(segment, 0):
         rebuilt.note(batch, position)
@@ -55,7 +55,7 @@ def rebuild_indexes(segment: Segment) -> None:
 
 
 def first_timestamp(segment: Segment) -> int:
-    """The largest time in the first batch of `segment`, from which its age counts; -1 where its records carry none."""
+    """The largest timestamp in the first batch, which determines the segment's age. -1 if the batch has none."""
     if segment.first_timestamp is None:
         segment.note_first(segment.opened().read(0, HEADER_BYTES))
     assert segment.first_timestamp is not None
@@ -63,7 +63,7 @@ def first_timestamp(segment: Segment) -> int:
 
 
 def cut(segment: Segment, position: int, next_offset: int) -> None:
-    """Cut `segment` at `position`, where the batch of `next_offset` begins, its indexes and largest timestamp too."""
+    """Truncate `segment` at `position`, where `next_offset` begins. Update its indexes and largest timestamp."""
     segment.truncate(position, next_offset)
     for _, batch in headers_from(segment, _begin(segment, next_offset - 1)):
         segment.note_timestamp(batch)
@@ -72,7 +72,7 @@ def cut(segment: Segment, position: int, next_offset: int) -> None:
 def locate(segment: Segment, offset: int) -> tuple[int, int] | None:
     """(position, base offset) of the batch that contains `offset`; None when the segment ends before it.
 
-    Where compaction has removed that batch: the position of the next one, and the offset at which the one before ends.
+    If compaction has removed that batch, return the position of the next batch and the end offset of the previous one.
     """
     end = segment.base_offset
     for at, batch in headers_from(segment, _begin(segment, offset)):
@@ -107,7 +107,7 @@ def max_timestamp_offset(segment: Segment, *, start: int, end: int) -> Found | N
         return None
     require_indexes(segment)
     assert segment.time_index is not None
-    # The time index knows the largest timestamp up to an entry of the offset index; behind it, a few headers tell.
+    # The time index covers the batches up to an offset index entry. Read the few headers after that entry.
     newest, relative = segment.time_index.floor(end - 1 - segment.base_offset) or (-1, -1)
     best, begin = segment.base_offset + relative, min(end, segment.next_offset) - 1
     if best < start:
@@ -123,21 +123,21 @@ def max_timestamp_offset(segment: Segment, *, start: int, end: int) -> Found | N
     position, batch = next(headers_from(segment, found[0]))
     if batch.base_offset >= start:
         return _first_record(segment, position, batch, newest, start)
-    # The log start lies within this batch, whose largest time may be that of a record below it.
+    # The log starts inside this batch, so the batch's largest timestamp may belong to a deleted record.
     own = max(_records(segment, position, batch, start), key=itemgetter(0), default=None)
     rest = max_timestamp_offset(segment, start=batch.last_offset + 1, end=end)
     return own if rest is None or (own is not None and own[0] >= rest[0]) else rest
 
 
 def newest_is_true(segment: Segment) -> bool:
-    """Whether the batch that is said to carry the segment's largest timestamp does so.
+    """Verify the segment's largest timestamp against the batch that should carry it.
 
-    Asked before retention trusts it: one flipped bit in a time index must not cost a segment. False: the indexes have
-    been built anew from the batches.
+    Retention calls this so that a flipped bit in a time index cannot delete a segment. On a mismatch, rebuild the
+    indexes and return False.
     """
     require_indexes(segment)
     if segment.max_timestamp < 0:
-        return True  # no record with a time: then the time of the last append counts
+        return True  # no record has a timestamp, so the time of the last append applies
     found = locate(segment, segment.max_timestamp_offset)
     if found is not None and next(headers_from(segment, found[0]))[1].max_timestamp == segment.max_timestamp:
         return True
@@ -146,7 +146,7 @@ def newest_is_true(segment: Segment) -> bool:
 
 
 def _begin(segment: Segment, offset: int) -> int:
-    """The position from which to look for `offset`, by an index entry that agrees with the batch it leads to."""
+    """The position at which to start searching for `offset`, from a verified index entry."""
     found = segment.position_for(offset)
     if found is None or found[1] < 0:
         return 0
@@ -160,7 +160,7 @@ def _begin(segment: Segment, offset: int) -> int:
 
 
 def _before(segment: Segment, timestamp_ms: int) -> int:
-    """`TimeIndex.before`, by an entry that agrees with the batch it leads to."""
+    """Like `TimeIndex.before`, but verify the entry against its batch."""
     assert segment.time_index is not None
     relative = segment.time_index.before(timestamp_ms)
     entry = segment.time_index.floor(relative) if relative else None

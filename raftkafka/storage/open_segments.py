@@ -1,7 +1,7 @@
-"""The descriptor budget of all logs: of the closed segments on this node only so many keep a file open.
+"""Limits the number of closed segments with an open file, across all logs of a node.
 
-Layer 2, pure. The active segment of a log stays open; closed ones are opened when they are read, and the one that was not for
-the longest time gives its descriptor and its indexes back.
+Layer 2, pure. The active segment of a log stays open. Closed segments are opened when they are read, and the least
+recently used one releases its descriptor and indexes.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ OPEN_MAX: Final = 1_024
 
 
 class Unloads(Protocol):
-    """A segment, as far as this budget cares."""
+    """The part of a segment's interface that the budget uses."""
 
     def unload(self) -> None: ...
 
@@ -31,7 +31,7 @@ class OpenSegments:
         return segment in self._order
 
     def touch(self, segment: Unloads) -> None:
-        """A closed segment is about to be read."""
+        """Mark a closed segment as recently used, before it is read."""
         order = self._order
         order.pop(segment, None)
         order[segment] = None
@@ -41,5 +41,5 @@ class OpenSegments:
             oldest.unload()
 
     def forget(self, segment: Unloads) -> None:
-        """It is gone, or active again: not to be closed from here."""
+        """Stop tracking a segment that was deleted or is active again."""
         self._order.pop(segment, None)

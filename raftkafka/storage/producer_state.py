@@ -1,15 +1,17 @@
 """The producer table of one log and its snapshots, `<20-digit offset>.snapshot` beside the segments, in Kafka's format.
 
-Layer 2. A snapshot holds the table as of its offset. One is written when a segment is rolled and when the log is closed;
-it is synced with the log's next group, and a torn one fails its checksum and is passed over. Invariants: no snapshot stands
-above the log end, durably before anything else is written there; after an unclean stop only those count that no
-truncation can have outdated, at or below the segment from which the log is read again.
+Layer 2. A snapshot holds the table as of its offset. One is written when a segment rolls and when the log closes, and
+is included in the log's next group sync. A torn snapshot fails its checksum and is skipped. Invariants: snapshots above
+the log end are durably removed before the log grows again. After an unclean shutdown, only snapshots at or below the
+first rescanned segment are used, because a truncation may have outdated later ones.
 
-Bytes, big-endian: `version i16 = 1 | crc u32 (CRC32C of what follows) | count i32`, then per row `producer id i64, epoch i16,
-last sequence i32, last offset i64, offset delta i32, timestamp i64, coordinator epoch i32, first offset of the open
-transaction i64`, -1 for none. Kafka writes one row per producer. Here each of its last five batches has one, the newest last, which
-is the one that Kafka keeps when it reads several: so all five are known after a restart. A producer of which only a marker is known has one row
-with the last offset -1.
+Bytes, big-endian: `version i16 = 1 | crc u32 (CRC32C of what follows) | count i32`, then per row `producer id i64,
+epoch i16, last sequence i32, last offset i64, offset delta i32, timestamp i64, coordinator epoch i32, first offset of
+the open transaction i64`, -1 for none.
+
+Kafka writes one row per producer. This module writes a row for each of the last five batches, so all five survive a
+restart. The newest comes last, because Kafka keeps the last row that it reads. A producer known only from a marker has
+one row with last offset -1.
 """
 
 from __future__ import annotations
@@ -42,7 +44,7 @@ _ROW: Final = Struct(">qhiqiqiq")
 
 @frozen_tuple
 class Row(NamedTuple):
-    """One batch of a producer, or the marker that is known of it: then `last_offset` is -1."""
+    """One batch of a producer. `last_offset` is -1 if the producer is known only from a marker."""
 
     producer_id: int
     epoch: int
@@ -75,7 +77,7 @@ def encode(table: ProducerTable) -> bytes:
 
 
 def rows(content: bytes) -> Iterator[Row] | None:
-    """The rows of a snapshot in their order; None for anything that is not a whole one."""
+    """The rows of a snapshot in order, or None if `content` is not a complete snapshot."""
     if len(content) < _HEAD.size + _COUNT.size:
         return None
     version, crc = _HEAD.unpack_from(content)
@@ -104,15 +106,15 @@ def decode(content: bytes, end: int) -> ProducerTable | None:
 
 
 def snapshot_offsets(names: Iterable[str]) -> list[int]:
-    """The offsets of the snapshots among a directory's names, rising."""
+    """The offsets of the snapshots in a directory listing, in ascending order."""
     stems = (name.removesuffix(SNAPSHOT_SUFFIX) for name in names if name.endswith(SNAPSHOT_SUFFIX))
     return sorted(int(stem) for stem in stems if len(stem) == NAME_DIGITS and stem.isdecimal() and stem.isascii())
 
 
 def note_batch(table: ProducerTable, batch: StoredBatch, buffer: Buffer) -> Aborted | None:
-    """What the log holds next; what the table knows already is passed over. The transaction that the batch has aborted.
+    """Apply the log's next batch to `table`, unless already applied. Return the transaction that it aborts, if any.
 
-    `buffer` has the batch at its position, a control batch whole.
+    `buffer` holds the batch at its position. A control batch must be complete.
     """
     if batch.base_offset < table.end:
         return None
@@ -151,7 +153,7 @@ class ProducerState:
         offsets: Iterable[int],
         aborted: AbortedTransactions | None = None,
     ) -> None:
-        """`offsets`: of the snapshots that are there."""
+        """`offsets` are the offsets of the existing snapshots."""
         self.table = table
         self.aborted = AbortedTransactions() if aborted is None else aborted
         self._disk = disk
@@ -159,10 +161,10 @@ class ProducerState:
         self._offsets = sorted(offsets)
         self._unsynced: list[int] = []
         self._syncing: dict[int, File] = {}
-        """Open only while a sync is under way: between two of them many segments may be rolled."""
+        """Files are open only during a sync, because many segments may roll between two syncs."""
 
     def note(self, batches: Sequence[StoredBatch], records: Buffer) -> None:
-        """These were appended; `records` has them."""
+        """Apply the appended `batches`, whose bytes are in `records`."""
         table = self.table
         for batch in batches:
             if batch.producer_id >= 0 and (aborted := note_batch(table, batch, records)) is not None:
@@ -172,14 +174,14 @@ class ProducerState:
     # Snapshots
 
     def take_snapshot(self, segment_bases: Iterable[int]) -> None:
-        """Write the table as of now, unless nothing was appended since the newest one. Of the older ones those go that are not at
-        the base of a segment.
+        """Write a snapshot if the log has grown since the last one. Remove older snapshots that are not at a segment
+        base.
 
-        A full disk costs the snapshot and nothing else: the log tells what it would have told.
+        On a full disk the snapshot is skipped, because the table can be rebuilt from the log.
         """
         offset = self.table.end
         if self._offsets and self._offsets[-1] == offset:
-            return  # it may name producers that have expired since, which is seen by their timestamps
+            return  # producers that have expired since are recognized by their timestamps
         path = self._path(offset)
         self._disk.remove(path)
         try:
@@ -197,14 +199,14 @@ class ProducerState:
         self._offsets.append(offset)
 
     def drop_above(self, end: int) -> None:
-        """The log is about to be cut at `end`: what was known above it is outdated, durably before it is built upon."""
+        """Durably remove the snapshots above `end` before the log is truncated there."""
         outdated = [offset for offset in self._offsets if offset > end]
         if outdated:
             self._remove(outdated)
             self._disk.sync_dir(self._directory)
 
     def drop_below(self, start: int) -> None:
-        """The segments below `start` are gone."""
+        """Remove the snapshots of the deleted segments below `start`."""
         self._remove([offset for offset in self._offsets if offset < start])
 
     def _remove(self, offsets: list[int]) -> None:
@@ -224,7 +226,7 @@ class ProducerState:
     def begin_sync(self) -> list[File]:
         """The snapshots that no sync has covered, to be synced with the log's files."""
         self.close()
-        # Without a descriptor they wait for the next sync: the records go first.
+        # If no descriptor is free, the snapshots wait for the next sync. Records have priority.
         with suppress(NoDescriptorError):
             for offset in self._unsynced:
                 self._syncing[offset] = self._disk.open(self._path(offset))
@@ -255,7 +257,7 @@ class ProducerState:
         return ProducerTable(0)
 
     def clear(self, end: int) -> None:
-        """The log begins anew at `end`."""
+        """Reset the state for an empty log that starts at `end`."""
         self.drop_above(-1)
         self.table.clear(end)
         self.aborted.truncate(0)
@@ -264,9 +266,9 @@ class ProducerState:
 async def load(
     disk: Disk, directory: str, offsets: Sequence[int], segments: Sequence[Segment], *, upto: int
 ) -> ProducerTable:
-    """The table as of `upto`, or of a snapshot above it: from the newest of `offsets` that is whole, and the headers behind.
+    """Build the table from the newest valid snapshot in `offsets`, then replay later batch headers up to `upto`.
 
-    A segment that turns out to be damaged is left to whoever checks it.
+    The snapshot may be above `upto`. Damage in a segment is not reported here, but when the segment is checked.
     """
     newest = offsets[-1] if offsets else 0
     table = ProducerState(disk, directory, ProducerTable(0), offsets).newest_table(newest)

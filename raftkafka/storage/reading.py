@@ -1,8 +1,8 @@
-"""Finding and cutting out whole batches for a reader.
+"""Locates and reads whole batches.
 
-Layer 2. A read is written once, as a generator that asks for bytes; one driver answers from the page cache on the loop
-and gives up when they are not there, the other one waits for the device. Invariants (I15): every batch that leaves has
-its checksum, offset and epoch compared; nothing at or above `end` leaves.
+Layer 2. The read logic is one generator that requests bytes, with two drivers. One serves from the page cache on the
+event loop and gives up on a miss. The other waits for the disk. Invariants (I15): the checksum, offset and epoch of
+every returned batch are verified, and no batch at or above `end` is returned.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ REBUILD_CHUNK_BYTES: Final = 4 << 20
 
 @frozen
 class ReadResult:
-    """Whole batches, back to back; `next_offset` is where a sequential reader goes on. Nothing to read: empty."""
+    """Zero or more consecutive whole batches. A sequential reader continues at `next_offset`."""
 
     records: bytes | memoryview
     first_offset: Offset
@@ -35,7 +35,7 @@ class ReadResult:
 
 
 class _Bytes(NamedTuple):
-    """A reader's wish: `size` bytes of `file` from `position`."""
+    """A request to the driver: read `size` bytes of `file` at `position`."""
 
     file: File
     position: int
@@ -43,7 +43,7 @@ class _Bytes(NamedTuple):
 
 
 class _Indexes(NamedTuple):
-    """A reader's wish: the indexes of `segment` in memory, built anew when `damaged`."""
+    """A request to the driver: load the indexes of `segment`, or rebuild them if `damaged`."""
 
     segment: Segment
     damaged: bool
@@ -53,23 +53,23 @@ _Reading = Generator[_Bytes | _Indexes, bytes | memoryview, ReadResult]
 
 
 class LogReader:
-    """Reads segments that belong to its log and may change under it, though never during a step."""
+    """Reads the segments of one log. They may change between the steps of a read, but never during a step."""
 
     def __init__(self, disk: Disk, segments: Segments, epochs: EpochHistory) -> None:
         self._disk = disk
         self._segments = segments
         self._epochs = epochs
-        # next offset -> where the batch that begins there stands: a sequential or tail read needs no index.
+        # Maps a next offset to the location of its batch, so sequential and tail reads need no index.
         self._hints: dict[int, tuple[Segment, int]] = {}
         self._changes = 0
 
     @property
     def changes(self) -> int:
-        """Counts what makes a read under way worthless: cuts and removals of segments."""
+        """Counts truncations and segment removals, which invalidate reads in progress."""
         return self._changes
 
     def forget(self) -> None:
-        """The log was cut or segments were removed: positions may no longer hold."""
+        """Drop cached positions after a truncation or a segment removal."""
         self._hints.clear()
         self._changes += 1
 
@@ -163,7 +163,7 @@ class LogReader:
                 continue
             start = wanted.position
             if wanted.base_offset > offset and (not sparse or wanted.last_offset >= segment.next_offset):
-                # Compaction leaves gaps, but none that reaches out of its segment: no checksum covers an offset.
+                # The checksum does not cover the offset. A gap from compaction never extends past its segment.
                 raise self._damaged(segment, position + start)
             run = sound_run(
                 chunk,
@@ -175,7 +175,7 @@ class LogReader:
                 sparse=sparse,
             )
             if run.stop == start:
-                # A batch that reaches over `end` is believed only if it is sound: damage is not the end of the log.
+                # A damaged batch may appear to extend past `end`. Do not mistake it for the end of the log.
                 if run.damaged:
                     raise self._damaged(segment, position + start)
                 return nothing
@@ -199,13 +199,13 @@ class LogReader:
 
 
 async def load_indexes(disk: Disk, segment: Segment, *, rebuild: bool) -> None:
-    """Bring the indexes of a closed `segment` into memory, from its batches when the files are of no use.
+    """Load the indexes of a closed `segment`, or rebuild them from its batches if the files are unusable.
 
-    A walk that meets damage stops there: the index then leads up to it, and the read that arrives reports it.
+    A rebuild stops at the first damaged batch. The read that reaches that batch reports the damage.
     """
     if not rebuild and segment.load_indexes():
         return
-    # Built beside the segment: other readers look at it while this one waits for the device.
+    # Build on a copy, because other readers use the segment while this one waits for the disk.
     rebuilt = segment.without_indexes()
     position, size = 0, segment.size
     while position < size:
@@ -215,7 +215,7 @@ async def load_indexes(disk: Disk, segment: Segment, *, rebuild: bool) -> None:
             if batch.size > size - position - batch.position:
                 break
             if batch.last_offset - segment.base_offset > RELATIVE_MAX:
-                break  # no checksum covers an offset, and no index holds this one
+                break  # a damaged offset, which the checksum does not cover and the index cannot hold
             rebuilt.note(batch, position + batch.position)
             advance = batch.position + batch.size
         if advance == 0:

@@ -1,11 +1,14 @@
-"""Bringing a log back from its directory, after an orderly stop or after any other.
+"""Recovers a log from its directory after a clean or unclean shutdown.
 
-Layer 2. Invariants: a synced record is never cut off (I1), damage is never built upon (I15). What the recovery point
-vouches for is believed; everything behind it is read and checked. Behind it two kinds of bad bytes differ. A torn tail
-was never synced and is cut off: its file is too short for it, or pages of it are missing; nothing valid follows it in its file,
-and either nothing follows in later files, or its own file is too short, which a synced one cannot be (syncs cover older segments
-first). Any other damage may have been synced, the last batch of all included, so it is kept, the log is marked corrupt from
-there, and somebody who knows other replicas decides.
+Layer 2. Invariants: a synced record is never truncated (I1), and nothing is appended after damage (I15). Batches below
+the recovery point are trusted. All later batches are checked, and bad bytes among them are of two kinds.
+
+A torn tail was never synced and is truncated. Its file is too short or lacks pages, and no valid batch follows in that
+file. In addition, either later files hold nothing, or the file is too short, which a synced file cannot be (syncs cover
+older segments first).
+
+Any other damage may have been synced, even in the very last batch. It is kept, the log is marked corrupt from there,
+and the caller, which knows the other replicas, decides what to do.
 """
 
 from __future__ import annotations
@@ -41,14 +44,14 @@ from raftkafka.storage.segment import (
 
 RECOVERY_LIMIT_FILE: Final = "recovery-point-limit"
 SPARSE_FILE: Final = "sparse-offsets"
-"""There when compaction, here or at a leader, has removed batches: whatever the policy is now, gaps are no damage."""
+"""Exists if compaction, here or on a leader, has removed batches. Offset gaps are then valid under any policy."""
 
 _NOWHERE: Final = 1 << 63
 
 
 @dataclass(slots=True, kw_only=True)
 class Recovered:
-    """The state of a log as its directory gives it; `segments` has at least one, the last is the active one."""
+    """The recovered state of a log. `segments` is never empty, and its last item is the active segment."""
 
     segments: list[Segment]
     epochs: EpochHistory
@@ -57,11 +60,11 @@ class Recovered:
     producers: ProducerTable = field(default_factory=lambda: ProducerTable(0))
     aborted: AbortedTransactions = field(default_factory=AbortedTransactions)
     snapshots: list[int] = field(default_factory=list)
-    """The offsets of the producer snapshots that may be believed."""
+    """The offsets of the producer snapshots that can be trusted."""
     corruption: CorruptionError | None = None
     corrupt_from: int = _NOWHERE
     epochs_unsaved_from: int | None = None
-    """From here on the file of the epochs says something else; the next sync of the log saves them."""
+    """The first offset at which the epoch file is outdated. The log's next sync updates the file."""
     has_recovery_limit: bool = False
     sparse: bool = False
     has_sparse_mark: bool = False
@@ -91,7 +94,7 @@ async def recover(
     )
     limits = [Offset(found.segments[-1].next_offset)]
     if found.has_recovery_limit:
-        # The log was cut after the checkpoint was written: behind that point nothing was looked at.
+        # The log was truncated after the checkpoint was written, so batches after the limit are unverified.
         limits.append(load_recovery_limit(disk, directory) or Offset(0))
     found.cleaned_until = Offset(max(0, min(cleaned_until, *limits)))
     return found
@@ -137,7 +140,7 @@ async def _recover(
             _mark(found, segments[0].path, log_start_offset)
         return found
     trusted_from = _NOWHERE if clean else recovery_point
-    # After a swap that cannot be completed, segments that the recovery point vouches for may be gone.
+    # If a swap cannot be completed, segments below the recovery point may be missing.
     first = _first_to_walk(segments, trusted_from, everything=epochs is None or not swapped)
     for at, segment in enumerate(segments):
         segment.next_offset = segments[at + 1].base_offset if at + 1 < len(segments) else segment.base_offset
@@ -169,7 +172,7 @@ async def _recover(
         sparse=sparse,
         has_sparse_mark=has_sparse_mark,
     )
-    # The others are read again, and with them what they say of transactions.
+    # The other segments are rescanned, which rebuilds their aborted transactions.
     for segment in segments if clean else segments[:first]:
         try:
             abort_index.load(disk, directory, names, segment.base_offset, found.aborted)
@@ -182,7 +185,7 @@ async def _recover(
         _check_ends(found, saved_epochs, recovery_point)
     found.log_start_offset = Offset(max(log_start_offset, segments[0].base_offset))
     if found.log_start_offset > end and found.corruption is None:
-        # The log start is durable, what stood below it was free to go: begin anew where it says.
+        # The log start is durable and all records below it may be deleted, so start an empty log there.
         for segment in segments:
             segment.delete()
         segments[:] = [_create(disk, directory, found.log_start_offset, config)]
@@ -192,7 +195,7 @@ async def _recover(
         found.flushed_offset = found.log_start_offset
         return found
     if found.producers.end > end:
-        # An orderly stop left a snapshot above what is there now.
+        # A clean shutdown left a snapshot above the current log end.
         found.snapshots = _drop_snapshots(disk, directory, names, above=end)
         found.producers = await load(disk, directory, found.snapshots, segments, upto=end)
     found.flushed_offset = Offset(end if clean else max(min(recovery_point, end), found.log_start_offset))
@@ -207,14 +210,14 @@ async def _recover(
 
 
 def save_recovery_limit(disk: Disk, directory: str, offset: Offset) -> None:
-    """From now on no recovery point above `offset` counts for this log (it is about to be cut there)."""
+    """Cap the recovery point of this log at `offset`, before the log is truncated there."""
     standing = load_recovery_limit(disk, directory)
     if standing is None or offset < standing:
         disk.write_atomic(f"{directory}/{RECOVERY_LIMIT_FILE}", f"0\n{offset}\n".encode("ascii"))
 
 
 def load_recovery_limit(disk: Disk, directory: str) -> Offset | None:
-    """The limit in force; 0 when it cannot be read, because then nothing is known to be safe."""
+    """The current limit, or 0 if its file is unreadable, because no offset is then known to be safe."""
     path = f"{directory}/{RECOVERY_LIMIT_FILE}"
     if not disk.exists(path):
         return None
@@ -225,12 +228,12 @@ def load_recovery_limit(disk: Disk, directory: str) -> Offset | None:
 
 
 def save_sparse_mark(disk: Disk, directory: str) -> None:
-    """From now on this log may have gaps, also for whoever opens it under another cleanup policy."""
+    """Record that this log may have gaps, even if it is later opened under another cleanup policy."""
     disk.write_atomic(f"{directory}/{SPARSE_FILE}", b"0\n")
 
 
 def drop_recovery_limit(disk: Disk, directory: str) -> None:
-    """A recovery point taken after the cut is durable in the checkpoint: it is right by itself."""
+    """Remove the limit once the checkpoint durably holds a recovery point from after the truncation."""
     disk.remove(f"{directory}/{RECOVERY_LIMIT_FILE}")
 
 
@@ -239,14 +242,16 @@ def _create(disk: Disk, directory: str, base_offset: int, config: LogConfig) -> 
 
 
 def _write_indexes(segment: Segment) -> None:
-    """A full disk may have no space for them: then they are rebuilt when they are wanted."""
+    """Write the indexes if the disk has space. Otherwise they are rebuilt on demand."""
     with suppress(DiskFullError):
         segment.write_indexes()
 
 
 def _find_segments(disk: Disk, directory: str, names: list[str], config: LogConfig, *, clean: bool) -> list[Segment]:
-    """The segments by base offset. Leftovers go: half-deleted files, indexes without a log, and after an orderly stop
-    what the recovery before it had set aside."""
+    """List the segments by base offset, and remove half-deleted files and orphaned indexes.
+
+    After a clean shutdown, also remove the files that the previous recovery set aside.
+    """
     bases = base_offsets(names)
     stems = {file_name(base, "") for base in bases}
     for name in names:
@@ -255,7 +260,7 @@ def _find_segments(disk: Disk, directory: str, names: list[str], config: LogConf
         if name.endswith((DELETED_SUFFIX, ".tmp")) or orphan or (clean and name.endswith(ASIDE_SUFFIX)):
             disk.remove(f"{directory}/{name}")
     if not clean:
-        # The stop may have been for a sync that failed: then the cache shows records that are on no disk (I1).
+        # If the node stopped because a sync failed, the page cache may hold records that are not on disk (I1).
         for base in bases:
             disk.drop_cached(f"{directory}/{file_name(base)}")
     return [
@@ -271,7 +276,7 @@ def _find_segments(disk: Disk, directory: str, names: list[str], config: LogConf
 
 
 def _drop_snapshots(disk: Disk, directory: str, names: list[str], *, above: int) -> list[int]:
-    """Remove the producer snapshots above an offset, durably; those that stay."""
+    """Durably remove the producer snapshots above an offset. Return the offsets of the remaining ones."""
     offsets = snapshot_offsets(names)
     outdated = [offset for offset in offsets if offset > above]
     for offset in outdated:
@@ -282,7 +287,7 @@ def _drop_snapshots(disk: Disk, directory: str, names: list[str], *, above: int)
 
 
 def _first_to_walk(segments: list[Segment], trusted_from: int, *, everything: bool) -> int:
-    """The place of the first segment that reaches above the recovery point; the last one always counts."""
+    """The index of the first segment that extends past the recovery point, or else of the last segment."""
     if everything:
         return 0
     for at in range(len(segments) - 1):
@@ -292,7 +297,7 @@ def _first_to_walk(segments: list[Segment], trusted_from: int, *, everything: bo
 
 
 async def _resume_at_last_index_entry(disk: Disk, segment: Segment, walk: Walk) -> None:
-    """Let `walk` begin at the last batch that the index of an orderly closed segment knows, if that is to be believed."""
+    """Start `walk` at the last indexed batch of a cleanly closed segment, if the index entry is valid."""
     if not segment.load_indexes() or segment.index is None or segment.index.last is None:
         return
     segment.note_first(await disk.read_cold(segment.opened(), 0, HEADER_BYTES))
@@ -304,7 +309,7 @@ async def _resume_at_last_index_entry(disk: Disk, segment: Segment, walk: Walk) 
 
 
 async def _walk_from(disk: Disk, found: Recovered, first: int, began: Walk, *, recovery_point: int) -> None:
-    """Read the segments from place `first` on, cut a torn tail or mark damage, and collect epochs."""
+    """Scan the segments from index `first` on, truncate a torn tail or mark damage, and collect epochs."""
     segments = found.segments
     at = first
     while at < len(segments):
@@ -333,7 +338,7 @@ async def _walk_from(disk: Disk, found: Recovered, first: int, began: Walk, *, r
                 del segments[at + 1 :]
                 disk.sync_dir(segment.path.rpartition("/")[0])
                 segment.truncate(walk.valid_end, walk.next_offset)
-                # Durable now: another crash must not bring the tail back beside a segment that begins where it did.
+                # Sync now. Another crash must not restore the tail once a new segment covers its offsets.
                 await disk.sync(segment.begin_sync())
                 segment.end_sync()
         if found.corruption is None:
@@ -350,7 +355,7 @@ async def _walk_from(disk: Disk, found: Recovered, first: int, began: Walk, *, r
 
 
 def _check_ends(found: Recovered, saved_epochs: EpochHistory, recovery_point: int) -> None:
-    """After an orderly stop the epochs begin where the log does, and the recovery point is its end: if not, segments are missing."""
+    """Detect missing segments: a cleanly closed log starts with its first epoch and ends at its recovery point."""
     first, last = found.segments[0], found.segments[-1]
     start = saved_epochs.entries()[0].start_offset if saved_epochs else first.base_offset
     if start < first.base_offset:

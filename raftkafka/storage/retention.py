@@ -1,7 +1,7 @@
-"""Which of the oldest segments may go.
+"""Decides which of the oldest segments may be deleted.
 
-Layer 2, pure. Only whole segments below the high watermark, oldest first; by time, by size, or because the log start has passed
-them (DeleteRecords).
+Layer 2, pure. Only whole segments below the high watermark are deleted, oldest first. A segment qualifies by age, by
+the size of the log, or because the log start has passed it (DeleteRecords).
 """
 
 from __future__ import annotations
@@ -14,9 +14,9 @@ from raftkafka.storage.segments import Segments
 
 
 def removable(segments: Segments, config: LogConfig, *, now_ms: int, high_watermark: int, log_start_offset: int) -> int:
-    """How many segments, counted from the oldest, retention allows to go at `now_ms`.
+    """The number of oldest segments that retention may delete at `now_ms`.
 
-    When it is all of them, the active one has to be rolled first. An empty active segment never counts.
+    If that is all of them, the caller must roll the active segment first. An empty active segment never counts.
     """
     count = 0
     left_bytes = segments.size_bytes
@@ -35,15 +35,15 @@ def removable(segments: Segments, config: LogConfig, *, now_ms: int, high_waterm
 
 
 def _exceeds_size(config: LogConfig, left_bytes: int) -> bool:
-    """Whether a log keeps `retention.bytes` without the segment in question."""
+    """Whether the log still holds `retention.bytes` after the candidate segment is deleted."""
     return config.deletes and 0 <= config.retention_bytes <= left_bytes
 
 
 def is_expired(segment: Segment, config: LogConfig, now_ms: int) -> bool:
-    """Whether the newest record of `segment` is older than `retention.ms`; records from the future wait for their time."""
+    """Whether the newest record of `segment` is older than `retention.ms`. Future timestamps delay expiry."""
     return config.deletes and 0 <= config.retention_ms < now_ms - newest_ms(segment)
 
 
 def newest_ms(segment: Segment) -> int:
-    """The time of the newest record; where records carry none, that of the last append."""
+    """The timestamp of the newest record, or the time of the last append if records have no timestamps."""
     return segment.max_timestamp if segment.max_timestamp >= 0 else segment.last_append_ms

@@ -1,4 +1,4 @@
-"""Reading a segment that nobody vouches for: how far it is sound, and what the bytes behind that look like.
+"""Scans an unverified segment: finds the end of its valid batches and classifies the bytes after them.
 
 Layer 2. Files are read in steps of a few MiB, off the loop.
 """
@@ -20,14 +20,14 @@ from raftkafka.storage.segment import Segment
 CHUNK_BYTES: Final = 4 << 20
 PAGE_BYTES: Final = 4096
 ZEROS_MIN: Final = 16
-"""More zeros in a row than the header of a batch has: offsets and sequences that are small."""
+"""Longer than any run of zeros that small offsets and sequences produce in a batch header."""
 ZEROS_OF_RECORD: Final = 1
-"""A record without headers ends in one (their count)."""
+"""A record without headers ends in one zero byte, its header count."""
 
 
 @dataclass(slots=True)
 class Walk:
-    """Where reading one segment begins, and then what it found."""
+    """The starting point and the results of the scan of one segment."""
 
     valid_end: int = 0
     next_offset: int = 0
@@ -37,14 +37,14 @@ class Walk:
     valid_follows: bool = False
     epochs: list[tuple[int, int]] = field(default_factory=list)
     producers: ProducerTable | None = None
-    """Told of every sound batch, unless None."""
+    """If set, every valid batch is applied to this table."""
     aborted: list[Aborted] = field(default_factory=list)
 
 
 async def walk_segment(disk: Disk, segment: Segment, walk: Walk, *, sparse: bool) -> None:
     """Check every batch and index it; the file is read in steps of a few MiB, off the loop.
 
-    `sparse`: compaction may have removed batches, so offsets rise but need not be consecutive.
+    `sparse`: compaction may have removed batches, so offsets increase but need not be consecutive.
     """
     file = segment.opened()
     file_bytes = file.size
@@ -60,7 +60,8 @@ async def walk_segment(disk: Disk, segment: Segment, walk: Walk, *, sparse: bool
             rest = file_bytes - position - within
             state, batch = _next(chunk, within, rest=rest, expected=walk.next_offset, sparse=sparse)
             if batch is not None and batch.last_offset - segment.base_offset > RELATIVE_MAX:
-                # No checksum covers the offset; where gaps are sound, only the segment's reach tells that this one is not.
+                # The checksum does not cover the offset. In a sparse log, only the segment's offset range reveals a bad
+                # one.
                 state, batch = "bad", None
             if state != "good":
                 break
@@ -86,7 +87,10 @@ async def walk_segment(disk: Disk, segment: Segment, walk: Walk, *, sparse: bool
 
 
 def _next(chunk: bytes, within: int, *, rest: int, expected: int, sparse: bool) -> tuple[str, StoredBatch | None]:
-    """`good` and the batch, `more` when it reaches over the chunk (`rest` bytes are in the file), `bad`, or `end`."""
+    """Classify the next batch as `good`, `more` (it extends past the chunk), `bad` or `end`.
+
+    `rest` is the number of bytes left in the file. The batch is returned with `good`.
+    """
     if rest == 0:
         return "end", None
     if rest < HEADER_BYTES:
@@ -115,16 +119,16 @@ async def _is_short(disk: Disk, segment: Segment, position: int, expected: int, 
     batch = shape_at(header, 0)
     if batch is None or not _continues(batch, expected, sparse) or batch.size <= rest:
         return False
-    # No checksum covers the length: when the rest of the file carries the batch's checksum, nothing but it is wrong.
+    # The checksum does not cover the length. If it matches the rest of the file, only the length is damaged.
     content = await disk.read_cold(file, position, rest)
     return not content_ok(content, batch._replace(position=0, size=rest))
 
 
 async def _lacks_pages(disk: Disk, segment: Segment, position: int) -> bool:
-    """Whether some page behind `position` never came to the disk: there are zeros then up to its end, or the file's.
+    """Whether a page after `position` never reached the disk, leaving zeros up to the end of the page or the file.
 
-    A write is torn by pages. Wrong bytes that end no page in zeros are not what a crash leaves behind: they were whole once,
-    and perhaps acknowledged. (Records that end in zeros of their own look torn; that errs where nothing can be known.)
+    A crash tears a write by pages. Bad bytes without such zeros were once intact and may have been acknowledged.
+    Damaged records that really end in zeros look torn, because the two cases cannot be distinguished.
     """
     file = segment.opened()
     while position < file.size:
@@ -141,11 +145,11 @@ async def _lacks_pages(disk: Disk, segment: Segment, position: int) -> bool:
 
 
 async def valid_after(disk: Disk, segment: Segment, position: int, offset: int) -> bool:
-    """Whether a whole batch of a later offset stands anywhere behind `position` in the file of `segment`."""
+    """Whether the file of `segment` has a complete batch with a later offset anywhere after `position`."""
     file = segment.opened()
     position += 1
     while position < file.size:
-        # Windows overlap by the largest batch, so that none is missed for lying across a border.
+        # Windows overlap by the largest batch, so a batch that crosses a boundary is not missed.
         chunk = await disk.read_cold(file, position, min(CHUNK_BYTES, file.size - position))
         if find_valid(chunk, 0, offset_min=offset + 1) is not None:
             return True
@@ -164,7 +168,7 @@ async def valid_after(disk: Disk, segment: Segment, position: int, offset: int) 
 
 
 def _unfinished(chunk: bytes, offset: int) -> int:
-    """The position of the first plausible header that promises more bytes than `chunk` has; 0 when there is none."""
+    """The position of the first plausible batch that extends past `chunk`, or 0 if there is none."""
     at = chunk.find(b"\x02", 17)
     while at >= 0 and at - 16 + HEADER_BYTES <= len(chunk):
         batch = shape_at(chunk, at - 16)

@@ -1,7 +1,7 @@
 """One segment: a run of batches in one file, and its two sparse indexes.
 
 Layer 2. The active segment keeps its indexes in memory and writes them when it is sealed; a sealed one opens its file and
-loads its indexes on demand. Invariant: `size` is the end of the last whole batch, `next_offset` the offset behind it.
+loads its indexes on demand. Invariant: `size` is the end of the last whole batch, `next_offset` the offset after it.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ ABORT_INDEX_SUFFIX: Final = ".txnindex"
 DELETED_SUFFIX: Final = ".deleted"
 ASIDE_SUFFIX: Final = ".aside"
 PREALLOCATE_FROM_BYTES: Final = 1 << 20
-"""Smaller segments get no space ahead: ten thousand quiet partitions must not reserve a disk."""
+"""Smaller segments are not preallocated, so that ten thousand quiet partitions do not fill a disk."""
 
 
 def file_name(base_offset: int, suffix: str = LOG_SUFFIX) -> str:
@@ -33,13 +33,13 @@ def file_name(base_offset: int, suffix: str = LOG_SUFFIX) -> str:
 
 
 def base_offsets(names: Iterable[str]) -> list[int]:
-    """The base offsets of the segments among a directory's names, rising."""
+    """The base offsets of the segments in a directory listing, in ascending order."""
     stems = (name.removesuffix(LOG_SUFFIX) for name in names if name.endswith(LOG_SUFFIX))
     return sorted(int(stem) for stem in stems if len(stem) == NAME_DIGITS and stem.isdecimal() and stem.isascii())
 
 
 class Segment:
-    """Positions and sizes in bytes. Attributes are for reading by the log that owns the segment."""
+    """Positions and sizes are in bytes. The owning log may read the attributes."""
 
     __slots__ = (
         "_disk",
@@ -85,10 +85,10 @@ class Segment:
         self.max_timestamp: int = NO_TIMESTAMP
         self.max_timestamp_offset = base_offset
         self.first_timestamp: int | None = None
-        """The largest time in the first batch, -1 where its records carry none; None until `lookup.first_timestamp` reads it."""
+        """The largest timestamp in the first batch, or -1 if it has none. None until `lookup.first_timestamp` reads it."""
         self.created_ms: int = NO_TIMESTAMP
         self.last_append_ms: int = NO_TIMESTAMP
-        """The broker's time of the last append; after a restart that of the file, and only where records carry no time."""
+        """The broker's time at the last append. After a restart it is the file's time, if records have no timestamps."""
 
     @classmethod
     def create(cls, disk: Disk, directory: str, base_offset: int, *, index_interval_bytes: int) -> Segment:
@@ -104,17 +104,17 @@ class Segment:
 
     @property
     def is_dirty(self) -> bool:
-        """True when something was appended, cut off or indexed that no sync has covered."""
+        """True if an append, a truncation or an index write has not been synced."""
         return self.flushed_size < self.size or not self.cut_is_synced or bool(self._index_files)
 
     def begin_sync(self) -> list[File]:
-        """The files to sync, for what they hold now."""
+        """Start a sync of the current content, and return the files to sync."""
         self.syncing_size = self.size
         self.cut_is_syncing = True
         return [self.opened(), *self._index_files]
 
     def end_sync(self) -> None:
-        """The sync came through; what was cut meanwhile has taken itself out of it."""
+        """Record a successful sync. Bytes truncated since `begin_sync` do not count as synced."""
         self.flushed_size = max(self.flushed_size, self.syncing_size)
         self.cut_is_synced = self.cut_is_synced or self.cut_is_syncing
         self._close_index_files()
@@ -132,7 +132,7 @@ class Segment:
         return self.file
 
     def append(self, records: Bytes, batches: Sequence[StoredBatch], *, now_ms: int, ahead_max_bytes: int) -> None:
-        """Write whole batches (positions relative to the write) behind the last one and index them.
+        """Append whole batches and index them. Their positions are relative to `records`.
 
         Up to `ahead_max_bytes` are reserved beyond the end of a segment that has grown large.
         """
@@ -153,7 +153,7 @@ class Segment:
             self.note(batch, start + batch.position)
 
     def note(self, batch: StoredBatch, position: int) -> None:
-        """Take a batch into account that stands at `position`, the end so far: at its append, or in a rebuild."""
+        """Account for the batch at `position`, the current end, during an append or an index rebuild."""
         if batch.max_timestamp > self.max_timestamp:
             self.note_timestamp(batch)
         if self._since_index_bytes >= self._index_interval_bytes:
@@ -167,12 +167,12 @@ class Segment:
         self.next_offset = batch.last_offset + 1
 
     def note_first(self, header: bytes) -> None:
-        """Take over the time of the first batch from the first `HEADER_BYTES` of the file."""
+        """Read the timestamp of the first batch from the first `HEADER_BYTES` of the file."""
         batch = shape_at(header, 0) if len(header) == HEADER_BYTES else None
         self.first_timestamp = NO_TIMESTAMP if batch is None else batch.max_timestamp
 
     def note_timestamp(self, batch: StoredBatch) -> None:
-        # A batch that compaction has emptied tells the time of a producer, but nobody will find a record of that time.
+        # A batch emptied by compaction keeps its timestamp for the producer state, but has no record to find.
         if batch.max_timestamp > self.max_timestamp and batch.size > HEADER_BYTES:
             self.max_timestamp = batch.max_timestamp
             self.max_timestamp_offset = batch.last_offset
@@ -186,7 +186,7 @@ class Segment:
         self.max_timestamp_offset = self.base_offset
 
     def without_indexes(self) -> Segment:
-        """The same segment, empty: for building indexes aside with `note`."""
+        """An empty copy of this segment, on which `note` can build new indexes."""
         other = Segment(
             self._disk,
             self._stem.rpartition("/")[0],
@@ -198,7 +198,7 @@ class Segment:
         return other
 
     def adopt_indexes(self, other: Segment) -> None:
-        """Take over what was built aside; a closed segment's time index ends with its largest timestamp."""
+        """Adopt the indexes built on `other`. The time index of a closed segment ends with its largest timestamp."""
         self.index, self.time_index = other.index, other.time_index
         self.max_timestamp, self.max_timestamp_offset = other.max_timestamp, other.max_timestamp_offset
         self._finish_time_index()
@@ -208,7 +208,7 @@ class Segment:
             self.time_index.add(self.max_timestamp, self.max_timestamp_offset - self.base_offset)
 
     def index_is_full(self, size_max_bytes: int) -> bool:
-        """Whether one of the two indexes has no room for a further entry; the time index gets one more when it is closed."""
+        """Whether either index is full. The time index reserves one entry for closing the segment."""
         index, time_index = self.index, self.time_index
         # The time index has no more entries than the other one, and its entries are larger.
         if index is None or time_index is None or (len(index) + 2) * TIME_ENTRY_BYTES <= size_max_bytes:
@@ -218,7 +218,7 @@ class Segment:
         ) * TIME_ENTRY_BYTES > size_max_bytes
 
     def position_for(self, offset: int) -> tuple[int, int] | None:
-        """Where to begin to look for `offset`: (position, last offset of the batch there, -1 at the first byte).
+        """The start of a search for `offset`: (position, last offset of the batch there or -1 at the first byte).
 
         None when the index is not in memory.
         """
@@ -246,14 +246,14 @@ class Segment:
                 file.append((content,))
 
     def encode_indexes(self) -> tuple[bytes, bytes]:
-        """What belongs into the offset index and the time index of a segment that is closed."""
+        """The contents of the offset index and the time index of a closed segment."""
         assert self.index is not None
         assert self.time_index is not None
         self._finish_time_index()
         return self.index.encode(), self.time_index.encode()
 
     def load_indexes(self) -> bool:
-        """Read the index files; False when one is missing or not to be believed, and a rebuild is due."""
+        """Read the index files. Return False if one is missing or invalid and must be rebuilt."""
         names = (self._stem + INDEX_SUFFIX, self._stem + TIME_INDEX_SUFFIX)
         if not all(map(self._disk.exists, names)):
             return False
@@ -263,7 +263,8 @@ class Segment:
         except CorruptionError:
             return False
         if self.size and time_index.last is None:
-            # Written when the disk was full, or torn: without it the segment would have no time at all.
+            # The time index is torn or was written on a full disk. Using it would leave the segment without a
+            # timestamp.
             return False
         self.index, self.time_index = index, time_index
         if time_index.last is not None:
@@ -272,15 +273,15 @@ class Segment:
         return True
 
     def unload(self) -> None:
-        """Forget indexes and descriptor, which come back on demand; what is not synced yet stays open."""
+        """Release the indexes and the descriptor until they are needed again. Unsynced files stay open."""
         self.index = self.time_index = None
         if not self.is_dirty:
             self.close()
 
     def truncate(self, size: int, next_offset: int) -> None:
-        """Cut the file at `size`, the end of the batch before `next_offset`, and the indexes in memory with it.
+        """Truncate the file and the in-memory indexes at `size`, the end of the batch before `next_offset`.
 
-        The largest timestamp is then that of the time index: batches behind its last entry are for the caller to note.
+        The largest timestamp falls back to the last time index entry. The caller must account for later batches.
         """
         self.opened().truncate(size)
         if self.index is not None and self.time_index is not None:
@@ -297,7 +298,7 @@ class Segment:
         self.next_offset = next_offset
 
     def delete(self) -> None:
-        """Remove the files. The rename goes first: a crash leaves nothing that looks like a segment."""
+        """Remove the files. Rename first, so that a crash leaves nothing that looks like a segment."""
         self.close()
         for suffix in (LOG_SUFFIX, INDEX_SUFFIX, TIME_INDEX_SUFFIX, ABORT_INDEX_SUFFIX):
             name = self._stem + suffix
@@ -306,7 +307,7 @@ class Segment:
                 self._disk.remove(name + DELETED_SUFFIX)
 
     def set_aside(self) -> None:
-        """Take the segment out of its log but leave its batches on the disk, for whoever misses them."""
+        """Remove the segment from its log, but keep its batches on disk for manual recovery."""
         self.close()
         self._disk.rename(self.path, self.path + ASIDE_SUFFIX)
 

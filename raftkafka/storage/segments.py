@@ -1,8 +1,10 @@
-"""The segments of one log in order: the active one at the end, what is not yet synced, and how they come and go.
+"""The ordered segments of one log: rolls, syncs, truncates and removes them.
 
-Layer 2. Invariants: base offsets rise, the last segment is the only one that grows; a sync covers older segments before
-newer ones; a closed segment ends where the next one begins, compacted or not; of the closed segments only a few keep files
-open and indexes in memory.
+Layer 2. Invariants:
+- Base offsets increase, and only the last (active) segment grows.
+- A sync covers older segments before newer ones.
+- A closed segment ends where the next one begins, even after compaction.
+- Only a few closed segments keep files open and indexes in memory.
 """
 
 from __future__ import annotations
@@ -31,7 +33,7 @@ UNSYNCED_MAX: Final = 4
 
 
 class Segments:
-    """At least one segment, always."""
+    """Always holds at least one segment."""
 
     def __init__(
         self,
@@ -53,12 +55,12 @@ class Segments:
         self.active = segments[-1]
         self.on_replaced: Callable[[], None] = lambda: None
         self.before_roll: Callable[[Segment], None] = lambda segment: None
-        """Called with the active segment before there is a new one."""
+        """Called with the active segment before it is rolled."""
         self.sparse = sparse
-        """Compaction may have removed batches: offsets rise from batch to batch but need not be consecutive."""
+        """Compaction may have removed batches: offsets increase from batch to batch but need not be consecutive."""
 
     def reconfigure(self, config: LogConfig) -> None:
-        """The next segments are made by `config`."""
+        """Use `config` for new segments."""
         self._config = config
 
     def __len__(self) -> int:
@@ -84,7 +86,7 @@ class Segments:
         return self._segments[at] if at < len(self._segments) else None
 
     def touch(self, segment: Segment) -> None:
-        """`segment` is being read: of the closed ones, those that were not for the longest time let go."""
+        """Mark `segment` as recently read, and unload the least recently used closed segments."""
         if segment is self.active:
             return
         self._loaded.pop(segment, None)
@@ -123,12 +125,12 @@ class Segments:
         )
 
     def _jitter_ms(self, segment: Segment) -> int:
-        """How much earlier `segment` rolls: any number below the limit, and the same one when it is asked for again."""
+        """How much earlier `segment` rolls. The value is below the limit and constant for each segment."""
         limit = min(self._config.segment_jitter_ms, self._config.roll_ms)
         return crc32c(segment.path.encode()) % limit if limit else 0
 
     def roll(self) -> Segment:
-        """Begin a new segment behind the active one. The old one's sync is left to the next group."""
+        """Start a new active segment. The next group sync covers the old one."""
         old = self.active
         self.before_roll(old)
         new = Segment.create(
@@ -139,7 +141,7 @@ class Segments:
         try:
             old.seal()
         except DiskFullError:
-            # Only the index files are not whole; they are rebuilt when they are wanted.
+            # Only the index files are incomplete. They are rebuilt on demand.
             old.unload()
         if old.is_dirty and old not in self._dirty:
             self._dirty.append(old)
@@ -150,14 +152,14 @@ class Segments:
 
     @property
     def wants_sync(self) -> bool:
-        """True when so many segments wait for a sync that their descriptors add up, whatever the flush policy."""
+        """True if unsynced segments hold too many descriptors, regardless of the flush policy."""
         return len(self._dirty) > UNSYNCED_MAX
 
     @property
     def uncertain_from(self) -> int | None:
-        """The base of the first segment that was cut without a sync since; None when there is none.
+        """The base offset of the first segment with an unsynced truncation, or None.
 
-        The old bytes may come back with a crash, beside those that were written later: look at them then.
+        After a crash the truncated bytes may reappear among newer ones, so recovery must check this segment.
         """
         return min((segment.base_offset for segment in self._dirty if not segment.cut_is_synced), default=None)
 
@@ -172,16 +174,16 @@ class Segments:
                 segment.end_sync()
                 held = segment is self.active or (segment in self._loaded and segment in self._open_segments)
                 if not segment.is_dirty and not held:
-                    # It was to let go before, but its bytes were not on the disk yet.
+                    # Unloading was deferred until the segment was synced.
                     segment.unload()
         self._dirty = [segment for segment in self._dirty if segment.is_dirty]
 
     # Cutting
 
     def cut(self, segment: Segment, position: int, next_offset: int) -> None:
-        """Make `segment`, cut at `position` where `next_offset` begins, the active one; later ones are removed.
+        """Truncate `segment` at `position`, where `next_offset` begins, and make it the active segment.
 
-        Newest first, and durably before anything is written again: a crash leaves a log without a hole.
+        Later segments are removed newest first, and durably before the next write, so a crash leaves no hole.
         """
         if segment is not self.active:
             while self._segments[-1] is not segment:
@@ -209,14 +211,14 @@ class Segments:
         self._remove(self._segments.pop(0))
 
     def replace(self, group: list[Segment], compacted: Segment) -> None:
-        """Put `compacted`, whose files are complete as a swap, in the place of the closed neighbours `group`."""
+        """Replace the adjacent closed segments `group` with `compacted`, whose `.swap` files are complete."""
         at = self._segments.index(group[0])
         assert self._segments[at : at + len(group)] == group
         assert self.active not in group
         for old in group[1:]:
             self._remove(old)
         first = group[0]
-        # With a descriptor open its blocks are not freed by the rename, but by whoever closes it.
+        # With a descriptor open, the blocks are freed when it is closed and not during the rename.
         first.opened()
         swap.rename_all(self._disk, self._directory, first.base_offset, swap.SWAP_SUFFIX, "")
         first.close()
@@ -226,7 +228,7 @@ class Segments:
 
     def close(self, *, write_indexes: bool) -> None:
         if write_indexes:
-            # On a full disk the index files are not whole; they are rebuilt when they are wanted.
+            # On a full disk the index files are incomplete. They are rebuilt on demand.
             with suppress(DiskFullError):
                 self.active.seal()
         for segment in self._segments:
@@ -245,10 +247,10 @@ class Segments:
 
 
 def _span_ms(active: Segment, batches: Sequence[StoredBatch], now_ms: int) -> int:
-    """The time between the first batch of `active` and the newest of `batches`, as their records say (KIP-33).
+    """The time between the first batch of `active` and the newest of `batches`, by record timestamps (KIP-33).
 
-    So old and new records do not share a segment, whenever they were sent, and a restart changes nothing. Where the first
-    batch has no time, the broker's clock counts.
+    This keeps old and new records in separate segments, regardless of send times and restarts. If the first batch has
+    no timestamp, the broker's clock is used.
     """
     first = active.first_timestamp
     if first is None:

@@ -1,8 +1,9 @@
-"""Putting compacted segments in the place of those they were made from, so that a crash at any step loses nothing.
+"""Replaces segments with their compacted copy, so that a crash at any step loses nothing.
 
-Layer 2. Kafka's names and steps: `.cleaned` files are written and synced, and gone after a crash; renamed to `.swap`, the log
-last, they are valid, and a recovery puts them in place; then the segments whose offsets they cover go, and the log takes its
-name last. Within a directory, earlier changes survive before later ones.
+Layer 2. The names and steps are Kafka's. Changes within a directory become durable in order.
+1. The `.cleaned` files are written and synced. Recovery deletes such files.
+2. They are renamed to `.swap`, the log file last. From then on, recovery completes the swap.
+3. The old segments are removed and the files get their final names, again the log file last.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ CLEANED_SUFFIX: Final = ".cleaned"
 SWAP_SUFFIX: Final = ".swap"
 CHUNK_BYTES: Final = 4 << 20
 IN_ORDER: Final = (INDEX_SUFFIX, TIME_INDEX_SUFFIX, LOG_SUFFIX)
-"""The log's rename decides, so it comes last."""
+"""Renaming the log file commits the step, so it comes last."""
 
 
 def names_of(base_offset: int, suffix: str) -> list[str]:
@@ -33,7 +34,7 @@ def rename_all(disk: Disk, directory: str, base_offset: int, source: str, target
 
 
 def discard(disk: Disk, directory: str, base_offset: int) -> None:
-    """Remove what an unfinished cleaning has left; the log before its indexes, as long as it may count."""
+    """Remove the files of an unfinished cleaning. The log file goes first, because it makes a swap valid."""
     for suffix in (SWAP_SUFFIX, CLEANED_SUFFIX):
         for name in reversed(names_of(base_offset, suffix)):
             disk.remove(f"{directory}/{name}")
@@ -64,14 +65,14 @@ async def finish_swaps(disk: Disk, directory: str, names: list[str]) -> bool:
                     disk.remove(f"{directory}/{file_name(other, suffix)}")
         rename_all(disk, directory, base, SWAP_SUFFIX, "")
     for name in disk.list_dir(directory):
-        if name.endswith(SWAP_SUFFIX):  # indexes of a swap that did not come to count
+        if name.endswith(SWAP_SUFFIX):  # indexes of an uncommitted swap
             disk.remove(f"{directory}/{name}")
     disk.sync_dir(directory)
     return sound
 
 
 async def _end_of(disk: Disk, path: str, base_offset: int) -> int:
-    """The offset behind the last batch of a compacted segment, every batch of which is checked.
+    """Verify every batch of a compacted segment and return its end offset.
 
     Raises:
         CorruptionError: one of them is damaged.
