@@ -46,6 +46,8 @@ CLEAN_SHUTDOWN_FILE: Final = ".kafka_cleanshutdown"
 PARTITION_METADATA_FILE: Final = "partition.metadata"
 DELETE_SUFFIX: Final = "-delete"
 STRAY_SUFFIX: Final = "-stray"
+STAGED_DIRECTORY: Final = ".staged"
+"""Holds a directory of segments per partition, which becomes the log when the partition is created (docs/adr/0032)."""
 
 _PARTITION: Final = re.compile(r"(?P<topic>[A-Za-z0-9._-]{1,249})-(?P<partition>0|[1-9][0-9]{0,9})")
 _DELETED: Final = re.compile(r".+\.[0-9a-f]{32}-delete")
@@ -236,7 +238,12 @@ class LogDirectory:
                     await self._list(name, topic_partition.topic_id, since)
                 return self._disk.real_path(path)
             self.set_aside(path)
-        self._disk.make_dir(path)
+        staged = f"{self.path}/{STAGED_DIRECTORY}/{topic}-{topic_partition.partition}"
+        if self._disk.exists(staged):
+            self._disk.rename(staged, path)
+            await self._disk.sync_names(self.path)
+        else:
+            self._disk.make_dir(path)
         file = self._disk.open(f"{path}/{PARTITION_METADATA_FILE}", create=True)
         try:
             file.append([_encode_partition_metadata(topic_partition.topic_id)])
