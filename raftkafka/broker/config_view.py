@@ -14,7 +14,7 @@ from raftkafka.metadata.topic_configs import TOPIC_CONFIGS, TopicConfig
 from raftkafka.model.api.configs import ConfigSource, ConfigSynonym, ConfigType, DescribedConfig, ResourceType
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.dynamic import DYNAMIC
-from raftkafka.model.settings.keys import BY_NAME, KEYS, Key
+from raftkafka.model.settings.keys import BY_NAME, HOUR_MS, KEYS, MINUTE_MS, Key
 from raftkafka.model.settings.values import Settings, Voter
 
 _DEFAULTS: Final = Settings()
@@ -126,7 +126,10 @@ def _broker_config(name: str, value: str | None, behind: list[ConfigSynonym], ki
 
 
 def _field(settings: Settings, key: Key) -> object:
+    """The value of a setting in the unit of `key`. Settings hold minutes and hours as milliseconds."""
     value: object = getattr(getattr(settings, key.section) if key.section else settings, key.field)
+    if isinstance(value, int) and value > 0 and key.name.endswith((".minutes", ".hours")):
+        return value // (HOUR_MS if key.name.endswith(".hours") else MINUTE_MS)
     return value
 
 
