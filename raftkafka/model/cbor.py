@@ -1,7 +1,8 @@
-"""CBOR with limits: the one way in which foreign bytes become values.
+"""CBOR with limits: the only CBOR decoder for untrusted bytes.
 
 Layer 0. cbor2 builds dates, big integers, regular expressions and shared references out of tags; a broker wants none of
-them. Here: size first, no tags, no indefinite lengths, bounded depth, plain types only. RFC 8949.
+them. This module checks the size first, rejects tags and indefinite lengths, limits the depth and returns only plain
+types. RFC 8949.
 """
 
 from __future__ import annotations

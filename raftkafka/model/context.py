@@ -1,4 +1,4 @@
-"""Who asks: what a handler may know about the connection that a request came by.
+"""The details of a request's connection that handlers may use.
 
 Layer 0.
 """
@@ -34,9 +34,9 @@ class RequestContext:
     unanswered: ErrorCode = ErrorCode.NONE
     """The first error of a request that has no response (acks=0). The connection resets it."""
     throttled_s: float = 0.0
-    """Set by a handler: the connection listens to nothing for so long from now on, and takes this back (KIP-219)."""
+    """Set by a handler. The connection stops reading for this long and resets the field (KIP-219)."""
 
     @property
     def is_node(self) -> bool:
-        """True for an authenticated node of this cluster; only such may fetch as a replica or speak to the controller."""
+        """True for an authenticated node of this cluster. Only nodes may fetch as a replica or call the controller."""
         return self.node_id != NO_NODE

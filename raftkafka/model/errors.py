@@ -1,8 +1,8 @@
 """The one table of error codes, and the exceptions that carry them.
 
-Layer 0. The numbers are Kafka's (https://kafka.apache.org/protocol#protocol_error_codes), so that translating a
-dialect is renaming. Two failures have two mechanisms: the fault of a peer or a user is an `ErrorCode` in an answer (or
-an `ApiError` on the client's side); a broken invariant is an `InvariantViolationError`, which stops the partition or node
+Layer 0. The numbers are Kafka's (https://kafka.apache.org/protocol#protocol_error_codes), so both protocols share them.
+Two kinds of failure have two mechanisms: the fault of a peer or a user is an `ErrorCode` in a response (or an
+`ApiError` on the client's side); a broken invariant is an `InvariantViolationError`, which stops the partition or node
 that found it.
 """
 
@@ -12,7 +12,7 @@ from enum import IntEnum
 
 
 class ErrorCode(IntEnum):
-    """Kafka's error codes, as far as raftkafka answers with them."""
+    """The Kafka error codes that raftkafka returns."""
 
     UNKNOWN_SERVER_ERROR = -1
     NONE = 0
@@ -161,7 +161,7 @@ _RETRIABLE = frozenset(
 
 
 class RaftKafkaError(Exception):
-    """The root of everything that raftkafka raises on purpose."""
+    """The base class of all exceptions that raftkafka raises deliberately."""
 
 
 class ApiError(RaftKafkaError):
@@ -174,7 +174,7 @@ class ApiError(RaftKafkaError):
 
 
 class ProtocolError(RaftKafkaError):
-    """A peer broke the protocol; its connection is closed, nobody else is touched."""
+    """A peer violated the protocol. Only its connection is closed."""
 
 
 class LoginRefusedError(RaftKafkaError):
@@ -190,11 +190,13 @@ class StartupError(RaftKafkaError):
 
 
 class UnfitSettingsError(StartupError):
-    """No later start can succeed with these settings either: a directory of another broker, or more than a cluster takes."""
+    """Restarting with these settings cannot succeed: a directory belongs to another broker, or a cluster limit is
+    exceeded.
+    """
 
 
 class InvariantViolationError(RaftKafkaError):
-    """Something that must never be false is false; the partition or node that found it stops."""
+    """An invariant is violated. The partition or node that detected it stops."""
 
 
 class CorruptionError(RaftKafkaError):
@@ -202,16 +204,16 @@ class CorruptionError(RaftKafkaError):
 
 
 class StorageError(RaftKafkaError):
-    """The disk refused (full, failing, gone); the log directory or partition goes offline."""
+    """A disk operation failed (disk full, failing or missing). The log directory or partition goes offline."""
 
 
 class DiskFullError(StorageError):
-    """No space is left: nothing was appended, reads go on."""
+    """The disk is full. Nothing was appended; reads continue."""
 
 
 class NoDescriptorError(DiskFullError):
-    """The process may open no more files: nothing was changed, and a later try may succeed, as with a full disk."""
+    """The process is out of file descriptors. As with a full disk, nothing was changed and a retry may succeed."""
 
 
 class SyncFailedError(StorageError):
-    """What was to become durable may be gone although a second try succeeds: the log directory goes offline."""
+    """A sync failed. Data may be lost even if a retry succeeds, so the log directory goes offline."""

@@ -1,7 +1,7 @@
-"""The feature level of the metadata: which commands the nodes of a cluster may use, because all of them know them.
+"""The feature level of the metadata, which limits a cluster to the commands that all its nodes support.
 
-Layer 0. A node knows the levels of a range. A new cluster begins with the highest that its first controller knows; later the
-level rises when an operator says so, and only as far as every registered broker can follow (KIP-584, `metadata.version`).
+Layer 0. A node supports a range of levels. A new cluster starts at the highest level of its first controller. An
+operator can later raise it to any level that every registered broker supports (KIP-584, `metadata.version`).
 """
 
 from __future__ import annotations
@@ -33,10 +33,12 @@ SUPPORTED: Final = FeatureRange(lowest=1, highest=4)
 
 TRANSACTION_VERSION: Final = "transaction.version"
 EPOCH_PER_TRANSACTION: Final = 2
-"""The level of Kafka's feature `transaction.version` from which on each EndTxn raises the epoch of the producer (KIP-890)."""
+"""The level of Kafka's feature `transaction.version` at which EndTxn starts to increment the producer epoch (KIP-890)."""
 
 TRANSACTIONS: Final = 4
-"""From this level on: an older node would show aborted records, because it does not know the index of aborted transactions."""
+"""The first level with transactions. An older node lacks the index of aborted transactions and would expose aborted
+records.
+"""
 
 
 def transaction_version(level: int) -> int:

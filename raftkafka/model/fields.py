@@ -1,7 +1,8 @@
-"""What the types of fields do not say: ranges of integers, and lengths of byte strings.
+"""Constraints that field types do not express: ranges of integers, and lengths of byte strings.
 
-Layer 0. A field is annotated with its type if the range of the type fits (`RANGES`, an `int` is a COUNT), else with one of the types below. A string
-in the annotation explains the values in docs/protocol.md: `Annotated[Int8, "0 preferred or 1 unclean"]`.
+Layer 0. A field is annotated with its type if the range of the type fits (`RANGES`, an `int` is a COUNT), else with one
+of the types below. A string in the annotation explains the values in docs/protocol.md: `Annotated[Int8, "0 preferred or
+1 unclean"]`.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ class Range(NamedTuple):
 
 
 class Length(NamedTuple):
-    """A byte string of exactly so many bytes."""
+    """A byte string of a fixed length."""
 
     name: str
     size: int
@@ -38,10 +39,10 @@ INT64: Final = Range("int64", -(1 << 63), INT64_MAX)
 UUID: Final = Length("uuid", 16)
 
 KAFKA_ONLY: Final = "only Kafka's protocol has this field"
-"""Marks a field that the native protocol does not carry, which has a default therefore."""
+"""Marks a field that the native protocol omits. Such a field needs a default."""
 
 LAST_IF_ANY: Final = "the native protocol has this field behind the others, unless it is None"
-"""Marks a field that a codec written by hand takes care of."""
+"""Marks a field that a handwritten codec encodes."""
 
 Int8 = Annotated[int, Range("int8", -128, 127)]
 Int16 = Annotated[int, Range("int16", -(1 << 15), (1 << 15) - 1)]
@@ -51,17 +52,19 @@ Port = Annotated[int, Range("port", 0, 65_535)]
 OrNone = Annotated[int, ID]
 """-1 stands for none."""
 Size = Annotated[int, OFFSET]
-"""Of what may be larger than 2 GiB; -1 stands for unknown."""
+"""A size that may exceed 2 GiB; -1 means unknown."""
 SessionId = Annotated[int, Range("session id", 1, INT64_MAX)]
-"""Of a ZooKeeper client."""
+"""The session id of a ZooKeeper client."""
 Uuid = Annotated[bytes, UUID]
 BrokerId = Annotated[ids.NodeId, COUNT]
 """A node that exists: never "none"."""
 AnyTime = Annotated[ids.TimestampMs, INT64]
-"""Also the negative numbers that ListOffsets gives a meaning."""
+"""A timestamp, or one of the negative values that ListOffsets defines."""
 AnyNode = Annotated[ids.NodeId, INT32]
 AnyPartition = Annotated[ids.PartitionIndex, INT32]
-"""Numbers that users type. A wrong one is answered with an error code; a value out of range would close the connection."""
+"""A partition number typed by a user. The range is wide so that a wrong number gets an error code instead of closing
+the connection.
+"""
 
 RANGES: Final[Mapping[Any, Range | Length]] = {
     int: COUNT,

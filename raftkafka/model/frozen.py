@@ -1,11 +1,11 @@
 """The decorators of values: `frozen` for dataclasses, `frozen_tuple` for named tuples.
 
-Layer 0. Type checkers refuse to change a frozen value; the interpreter does not check it. `dataclass(frozen=True)` does, at a price: it compiles
-seven functions for each class, which took half of the start of a node, and sets each field through `object.__setattr__`, which took a sixth of a
-small produce request.
+Layer 0. Type checkers reject changes to a frozen value; the interpreter does not check it. `dataclass(frozen=True)`
+does, at a price: it compiles seven functions for each class, which took half of a node's startup time, and sets each
+field through `object.__setattr__`, which took a sixth of a small produce request.
 
-Where the package was built with a compiler, a call of such a class runs no Python code (`_frozen.c`): it takes a fifth of the time of `__init__`, or
-of the `__new__` of a named tuple. The objects are the same.
+If the package was built with a compiler, instantiating such a class runs no Python code (`_frozen.c`): it takes a fifth
+of the time of `__init__`, or of the `__new__` of a named tuple. The objects are the same.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ try:
     from raftkafka.model._frozen import quicken
 
     IS_COMPILED: Final = True
-except ImportError:  # no compiler was there, or none for this interpreter
+except ImportError:  # the extension was not built for this interpreter
     IS_COMPILED: Final = False  # type: ignore[misc]
 
 _T = TypeVar("_T")
@@ -64,8 +64,8 @@ def _repr_of(names: tuple[str, ...]) -> Any:
 
 
 def frozen_tuple(cls: type[_Tuple]) -> type[_Tuple]:
-    """A `NamedTuple` that is made faster."""
-    if IS_COMPILED and cls.__base__ is tuple:  # a class derived from a named tuple may have its own way to make itself
+    """A `NamedTuple` with a faster constructor."""
+    if IS_COMPILED and cls.__base__ is tuple:  # a subclass of a named tuple may have its own constructor
         names: tuple[str, ...] = cls._fields  # type: ignore[attr-defined]
         standard: dict[str, object] = cls._field_defaults  # type: ignore[attr-defined]
         quicken(cls, names, len(names), tuple([standard.get(name, MISSING) for name in names]), MISSING)
@@ -73,11 +73,11 @@ def frozen_tuple(cls: type[_Tuple]) -> type[_Tuple]:
 
 
 def _only_stores(made: type) -> bool:
-    """Whether making one only stores its arguments: a call that runs no code of the class would leave everything else out."""
+    """Whether the constructor only stores its arguments. The compiled constructor would skip any other work."""
     each = fields(made)
     if not all(one.init and one.default_factory is MISSING for one in each) or hasattr(made, "__post_init__"):
         return False
-    # An `__init__` written by hand is left alone by `dataclass`; an InitVar is an argument that is no field.
+    # `dataclass` keeps a handwritten `__init__`; an InitVar is an argument but not a field.
     init = getattr(vars(made).get("__init__"), "__code__", None)
     given = () if init is None else init.co_varnames[1 : 1 + init.co_kwonlyargcount]
     is_generated = init is not None and init.co_filename == "<string>" and given == tuple([one.name for one in each])

@@ -12,13 +12,13 @@ NodeId = NewType("NodeId", int)
 """`broker.id`: one number for the broker, the voter and the controller that live in one node."""
 
 BrokerEpoch = NewType("BrokerEpoch", int)
-"""The Raft index of the registration in force; a restart of the node takes a higher one (KIP-380, KIP-903)."""
+"""The Raft index of the current registration. It increases when the node restarts (KIP-380, KIP-903)."""
 
 TopicId = NewType("TopicId", bytes)
-"""16 bytes of a UUID; a topic that is deleted and created again has another one (KIP-516)."""
+"""A 16-byte UUID. A recreated topic gets a new one (KIP-516)."""
 
 DirectoryId = NewType("DirectoryId", bytes)
-"""16 random bytes of a log directory, drawn when it is first used: a disk that was replaced has another one (KIP-858)."""
+"""16 random bytes assigned to a log directory on first use, so a replaced disk has a new id (KIP-858)."""
 
 PartitionIndex = NewType("PartitionIndex", int)
 Offset = NewType("Offset", int)
@@ -27,14 +27,14 @@ PartitionEpoch = NewType("PartitionEpoch", int)
 """Counts every change of a partition's metadata, ISR moves included; the compare-and-set key of AlterPartition."""
 
 ProducerId = NewType("ProducerId", int)
-"""Given out once in the life of a cluster; what it wrote is numbered, so that a repetition is recognized (KIP-98)."""
+"""Never reused within a cluster. Together with sequence numbers, it identifies duplicate batches (KIP-98)."""
 
 GroupId = NewType("GroupId", str)
 MemberId = NewType("MemberId", str)
-"""Given to a member of a group by its coordinator; another start of the same consumer gets another one."""
+"""Assigned by the group coordinator. A restarted consumer gets a new one."""
 
 GenerationId = NewType("GenerationId", int)
-"""Counts the rebalances of a group; who speaks of an older one is refused."""
+"""Counts the rebalances of a group. Requests with an older generation are rejected."""
 
 Term = NewType("Term", int)
 RaftIndex = NewType("RaftIndex", int)

@@ -1,9 +1,10 @@
 """Kafka's primitive types, as its protocol and the records of its internal topics use them.
 
-Layer 0. Numbers are big-endian. A string is an int16 length and UTF-8, bytes are an int32 length and the bytes, an array is an int32 count and its
-elements; a length of -1 is null (https://kafka.apache.org/protocol#protocol_types). Flexible versions have lengths plus one as unsigned varints, 0 for
-null, and tagged fields at the end of every structure (KIP-482). The bytes come from others: whatever does not fit is a ProtocolError, and a count is
-never believed beyond the bytes that are there.
+Layer 0. Numbers are big-endian. A string is an int16 length and UTF-8, bytes are an int32 length and the bytes, an
+array is an int32 count and its elements; a length of -1 is null (https://kafka.apache.org/protocol#protocol_types).
+Flexible versions have lengths plus one as unsigned varints, 0 for null, and tagged fields at the end of every structure
+(KIP-482). The input is untrusted: malformed bytes raise ProtocolError, and every count is checked against the remaining
+bytes.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ def _malformed(what: str) -> NoReturn:
 
 
 class Writer:
-    """Appends values; `done` is all of them."""
+    """Appends values; `done` returns the encoded bytes."""
 
     __slots__ = ("_parts",)
 
@@ -88,7 +89,7 @@ class Writer:
         self._parts.append(pack(f">{len(values)}i", *values))
 
     def count(self, count: int | None) -> None:
-        """Of the elements that follow; None for null."""
+        """Write the length of an array; None writes null."""
         self._parts.append(_INT32.pack(-1 if count is None else count))
 
     def tagged(self, fields: dict[int, bytes]) -> None:
@@ -99,7 +100,7 @@ class Writer:
 
 
 class FlexibleWriter(Writer):
-    """Of a message in a flexible version."""
+    """A writer for flexible versions."""
 
     __slots__ = ()
 
@@ -139,15 +140,17 @@ def unsigned_varint(value: int) -> bytes:
 
 
 class Reader:
-    """Takes values off a message.
+    """Reads values from a message.
 
-    Every method raises ProtocolError where the bytes end early or do not make sense.
+    Every method raises ProtocolError if the input is truncated or malformed.
     """
 
     __slots__ = ("_at", "_elements_left", "_elements_max", "_raw", "version")
 
     def __init__(self, raw: bytes, version: int | None = None, *, elements_max: int = NO_LIMIT) -> None:
-        """A record begins with its version; a request has it in its header. `elements_max`: of all arrays of the message together."""
+        """A record begins with its version; a request has it in its header. `elements_max` limits the total length of
+        all arrays in the message.
+        """
         self._elements_left = self._elements_max = elements_max
         self._raw = raw
         self._at = 0
@@ -222,7 +225,7 @@ class Reader:
         return value
 
     def nullable_count(self, element_min_bytes: int) -> int | None:
-        """The number of elements of an array, of which each takes so many bytes or more."""
+        """The length of an array whose elements take at least `element_min_bytes` each."""
         count = self._length()
         if count == -1:
             return None
@@ -251,7 +254,7 @@ class Reader:
 
 
 class FlexibleReader(Reader):
-    """Of a message in a flexible version."""
+    """A reader for flexible versions."""
 
     __slots__ = ()
 
@@ -283,5 +286,5 @@ class FlexibleReader(Reader):
     def end_of_structure(self) -> dict[int, bytes]:
         count = self._varint()
         if count * 2 > self.left:
-            _malformed("it announces more tagged fields than are there")
+            _malformed("the number of tagged fields exceeds the remaining bytes")
         return {self._varint(): self._take(self._varint()) for _ in range(count)}

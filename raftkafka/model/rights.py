@@ -78,7 +78,7 @@ _OPERATIONS: Final = {
 OPERATIONS_OF: Final = {
     kind: tuple([AclOperation[each] for each in names.split()]) for kind, names in _OPERATIONS.items()
 }
-"""What can be done to a resource of each type."""
+"""The operations that apply to each resource type."""
 
 
 @frozen
@@ -149,7 +149,7 @@ ITERATIONS_MAX: Final = 16_384
 
 @frozen
 class ScramCredential:
-    """What the cluster knows of a password: enough to check a login, not to log in."""
+    """The stored form of a password: enough to verify a login, but not to log in."""
 
     salt: bytes
     stored_key: bytes
@@ -158,7 +158,7 @@ class ScramCredential:
 
     @staticmethod
     def of(mechanism: ScramMechanism, *, salted_password: bytes, salt: bytes, iterations: int) -> ScramCredential:
-        """From PBKDF2 of the password (RFC 5802, section 3)."""
+        """Derive the credential from the PBKDF2 hash of the password (RFC 5802, section 3)."""
         client_key = hmac.digest(salted_password, b"Client Key", mechanism.digest)
         return ScramCredential(
             salt=salt,

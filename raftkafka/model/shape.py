@@ -186,7 +186,7 @@ _PLAIN: Final[dict[Any, Field]] = {
 
 
 def field_of(hint: Any, *, any_number: bool = False) -> Field:
-    """How a field with this annotation is written and read. `any_number`: ranges do not count."""
+    """How a field with this annotation is written and read. `any_number` disables range checks."""
 
     def inner(part: Any) -> Field:
         return field_of(part, any_number=any_number)
@@ -226,8 +226,9 @@ def native_fields(of: type) -> dict[str, Any]:
 
 
 class Shape(Generic[T]):
-    """A value class as an array of its fields, in their order in the class, none left out but those of Kafka's protocol alone. `by_hand` are fields with
-    a faster codec."""
+    """Encodes a value class as an array of its fields in declaration order, omitting Kafka-only fields. `by_hand` lists
+    fields with a faster codec.
+    """
 
     def __init__(self, of: type[T], *, any_number: bool = False, **by_hand: Field) -> None:
         self.fields = {

@@ -1,8 +1,8 @@
-"""Bytes of a text file as programs of several systems save it, to text and back.
+"""Decodes and encodes text files in the encodings that common editors use.
 
-Layer 0. A byte-order mark names the encoding. Without one, null characters tell UTF-16 from UTF-8. Bytes that are not UTF-8 become lone
-surrogates, as with Python's `surrogateescape`: the caller refuses them, or reads them as ISO 8859-1, the encoding of Java's properties
-files. Invariant: `TextFile.encoded` gives back the bytes that were read.
+Layer 0. A byte-order mark names the encoding. Without one, null characters tell UTF-16 from UTF-8. Bytes that are not
+UTF-8 become lone surrogates, as with Python's `surrogateescape`: the caller refuses them, or reads them as ISO 8859-1,
+the encoding of Java's properties files. Invariant: `TextFile.encoded` gives back the bytes that were read.
 """
 
 from __future__ import annotations
@@ -34,14 +34,13 @@ class TextFile:
     mark: bytes = b""
 
     def encoded(self, text: str) -> bytes:
-        """Another text in the form of this file. Raises UnicodeEncodeError for a character that the encoding lacks."""
+        """Encode `text` in this file's encoding. Raises UnicodeEncodeError for a character that the encoding lacks."""
         return self.mark + text.encode(self.encoding, "surrogateescape" if self.encoding == "utf-8" else "strict")
 
 
 def decode(content: bytes) -> TextFile:
-    """
-    Raises:
-        ValueError: these bytes are no text; the message ends the sentence "the file ...".
+    """Raises:
+    ValueError: these bytes are not text; the message ends the sentence "the file ...".
     """
     for mark, encoding in _MARKS:
         if content.startswith(mark):
@@ -74,7 +73,7 @@ def _decoded(content: bytes, encoding: str) -> str:
 
 
 def _utf_16(sample: bytes) -> str:
-    """Of characters below U+0100, which keys and numbers consist of, one byte in two is null."""
+    """Keys and numbers use characters below U+0100, so every second byte is null in UTF-16."""
     first, second = sample[::2].count(0), sample[1::2].count(0)
     if max(first, second) <= 2 * min(first, second) or max(first, second) * 4 < len(sample) // 2:
         raise ValueError("is no text file: it contains null characters")

@@ -1,8 +1,8 @@
-"""Requests and responses as values, a module per API family. Handlers and clients see these and nothing of the wire.
+"""Requests and responses as values, one module per API family. Handlers and clients see these, never the wire format.
 
-Layer 0. A request class has a number, `api_key`: Kafka's where Kafka has the API, from 10001 on where it has none. Its response class is in the same
-module and is called the same with `Response` at the end. The codec of the native protocol, its page in docs/protocol.md and the table of handlers
-are derived from these classes.
+Layer 0. A request class has an `api_key`: Kafka's number if Kafka has the API, otherwise 10001 or higher. Its response
+class is in the same module and has the same name plus `Response`. The native codec, the entry in docs/protocol.md and
+the handler table are derived from these classes.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ def response_of(request: type[Request]) -> type[Response]:
 
 @cache
 def requests() -> dict[int, type[Request]]:
-    """All requests by their key. Imports every module here, which a command that sends one request does without."""
+    """All requests by API key. Imports every module of this package, so commands that send one request avoid it."""
     return {each.api_key: each for each in sorted(_found(), key=lambda each: each.api_key)}
 
 

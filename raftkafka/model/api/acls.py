@@ -1,4 +1,4 @@
-"""DescribeAcls (key 29), CreateAcls (30) and DeleteAcls (31): who may do what to which resource."""
+"""DescribeAcls (key 29), CreateAcls (30) and DeleteAcls (31): access control lists."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ class DescribeAcls(Request):
 
 @frozen
 class DescribeAclsResponse(Response):
-    """SECURITY_DISABLED where `authorizer.class.name` is not set."""
+    """SECURITY_DISABLED: `authorizer.class.name` is not set."""
 
     error_code: ErrorCode = ErrorCode.NONE
     error_message: str | None = None
@@ -43,7 +43,7 @@ class AclCreation:
 
 @frozen
 class CreateAclsResponse(Response):
-    """One result for each ACL, in the order of the request. To create an ACL that exists is no error."""
+    """One result per ACL, in request order. Creating an ACL that already exists is not an error."""
 
     results: tuple[AclCreation, ...]
     throttle_time_ms: int = 0
@@ -59,7 +59,7 @@ class DeleteAcls(Request):
 
 @frozen
 class AclDeletion:
-    """What one filter has matched, and deleted."""
+    """The ACLs that one filter matched and deleted."""
 
     error_code: ErrorCode = ErrorCode.NONE
     error_message: str | None = None

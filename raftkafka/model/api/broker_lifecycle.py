@@ -43,20 +43,21 @@ class HeldLogs:
 
 @frozen
 class BrokerRegistration(Request):
-    """A broker that has started asks to be known.
+    """Registers a broker after it starts. `incarnation_id` is 16 random bytes, new at each start.
 
-    `incarnation_id` is 16 random bytes drawn at each start. The broker leaves every ISR; which of its replicas stay eligible
-    to lead depends on what its disks say: `previous_broker_epoch` is the epoch under which it last shut down cleanly, -1
-    after an unclean stop (KIP-966); `logs_synced` that everything it has ever acknowledged was synced first, so that an
-    unclean stop has lost nothing either; `directories` are the ids of its log directories (KIP-858): with one of an earlier
-    registration missing, the logs in it are lost. `held` are then the logs that the others have; None says nothing of them.
+    The broker leaves every ISR. The following fields decide which of its replicas stay eligible to lead.
+
+    `previous_broker_epoch` is the epoch of its last clean shutdown, or -1 after an unclean one (KIP-966). `logs_synced`
+    means that the broker synced every record before acknowledging it, so an unclean shutdown lost nothing.
+    `directories` lists the ids of its log directories (KIP-858). If a previously registered directory is missing, its
+    logs are lost; `held` then lists the logs in the remaining directories, or is None if they are not reported.
     """
 
     api_key: ClassVar[int] = 62
 
     broker_id: BrokerId
     cluster_id: str
-    """Empty when the data directory does not know it yet."""
+    """Empty if the data directory has no cluster id yet."""
     incarnation_id: Uuid
     listeners: tuple[ListenerEndpoint, ...]
     rack: str | None = None
@@ -70,8 +71,9 @@ class BrokerRegistration(Request):
 
 @frozen
 class BrokerRegistrationResponse(Response):
-    """DUPLICATE_BROKER_REGISTRATION while another live incarnation holds the id; `error_message` names its address.
-    LOG_DIR_NOT_FOUND: some log directories are missing; ask again and name the logs that are held."""
+    """DUPLICATE_BROKER_REGISTRATION means that another live incarnation holds the id; `error_message` names its
+    address. LOG_DIR_NOT_FOUND: some log directories are missing; retry with `held` set.
+    """
 
     error_code: ErrorCode = ErrorCode.NONE
     error_message: str | None = None
@@ -81,8 +83,7 @@ class BrokerRegistrationResponse(Response):
 
 @frozen
 class OfflineReplica:
-    """A replica that its broker cannot serve: its bytes are `damaged`, or they are out of reach, in a log directory that failed
-    or on a disk that is full."""
+    """A replica that its broker cannot serve: its data is `damaged`, its log directory has failed, or its disk is full."""
 
     topic_id: TopicId
     partition: PartitionIndex
@@ -105,7 +106,7 @@ class BrokerHeartbeat(Request):
 
 @frozen
 class BrokerHeartbeatResponse(Response):
-    """`is_fenced`: the broker may not lead; `should_shut_down`: its leaders have moved, it may stop now."""
+    """`is_fenced`: the broker may not lead. `should_shut_down`: its partitions have new leaders, so it may stop now."""
 
     error_code: ErrorCode = ErrorCode.NONE
     is_fenced: bool = True
@@ -122,7 +123,7 @@ class IsrMember:
 
 @frozen
 class AlterPartitionItem:
-    """A leader's proposal; `partition_epoch` must be the one in force."""
+    """A leader's proposal for a new ISR. `partition_epoch` must be current."""
 
     topic_id: TopicId
     partition: PartitionIndex
@@ -142,10 +143,10 @@ class AlterPartition(Request):
 
 @frozen
 class AlteredPartition:
-    """The state in force after the decision.
+    """The state of the partition after the decision.
 
-    INVALID_UPDATE_VERSION: the partition epoch was stale; FENCED_LEADER_EPOCH: no longer the leader;
-    INELIGIBLE_REPLICA: a member is fenced or has another broker epoch.
+    INVALID_UPDATE_VERSION: the partition epoch was stale; FENCED_LEADER_EPOCH: the sender is no longer the leader;
+    INELIGIBLE_REPLICA: a member is fenced or has a different broker epoch.
     """
 
     topic_id: TopicId
@@ -159,7 +160,7 @@ class AlteredPartition:
 
 @frozen
 class AlterPartitionResponse(Response):
-    """STALE_BROKER_EPOCH for the whole request when the asking broker has registered again since."""
+    """The whole request fails with STALE_BROKER_EPOCH if the sender has registered again in the meantime."""
 
     error_code: ErrorCode = ErrorCode.NONE
     partitions: tuple[AlteredPartition, ...] = ()

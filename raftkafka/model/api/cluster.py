@@ -1,4 +1,4 @@
-"""What the cluster looks like: Metadata (3), ApiVersions (18), DescribeQuorum (55), DescribeCluster (60)."""
+"""Cluster discovery: Metadata (3), ApiVersions (18), DescribeQuorum (55), DescribeCluster (60)."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from raftkafka.model.ids import (
 
 @frozen
 class ApiVersions(Request):
-    """Asked first on a connection; needs no authentication (KIP-35)."""
+    """The first request on a connection. It needs no authentication (KIP-35)."""
 
     api_key: ClassVar[int] = 18
 
@@ -47,7 +47,7 @@ class ApiVersionsResponse(Response):
 
 @frozen
 class Metadata(Request):
-    """`topics` None asks for all topics; an empty tuple for none (brokers only)."""
+    """If `topics` is None, the response lists all topics. If it is empty, the response lists only brokers."""
 
     api_key: ClassVar[int] = 3
 
@@ -57,7 +57,7 @@ class Metadata(Request):
 
 @frozen
 class BrokerEndpoint:
-    """The address under which clients reach a broker."""
+    """The address at which clients reach a broker."""
 
     node_id: NodeId
     host: str
@@ -111,7 +111,7 @@ class DescribedBroker:
 
 @frozen
 class DescribeClusterResponse(Response):
-    """Fenced brokers are included (KIP-1073); Metadata leaves them out. `feature_level` of the metadata, see `model.features`."""
+    """Includes fenced brokers (KIP-1073), which Metadata omits. `feature_level` is the feature level of the metadata."""
 
     error_code: ErrorCode = ErrorCode.NONE
     cluster_id: str
@@ -123,14 +123,14 @@ class DescribeClusterResponse(Response):
 
 @frozen
 class DescribeQuorum(Request):
-    """Asked of any node; a node that does not lead Raft forwards it to the one that does."""
+    """Sent to any node, which forwards it to the Raft leader if necessary."""
 
     api_key: ClassVar[int] = 55
 
 
 @frozen
 class QuorumReplica:
-    """`log_end_index` is the last Raft index that the leader knows to be durable on this node; -1 unknown."""
+    """`log_end_index` is the last Raft index that the leader knows to be durable on this node, or -1 if unknown."""
 
     node_id: NodeId
     log_end_index: RaftIndex
@@ -139,7 +139,9 @@ class QuorumReplica:
 
 @frozen
 class DescribeQuorumResponse(Response):
-    """A node in both `voters` and `observers` is connected without a vote: the voters name the Raft files that it had before."""
+    """A node listed in both `voters` and `observers` is connected but cannot vote, because the voter set still refers
+    to its previous Raft directory.
+    """
 
     error_code: ErrorCode = ErrorCode.NONE
     leader_id: NodeId = NO_NODE

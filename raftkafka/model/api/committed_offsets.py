@@ -1,6 +1,6 @@
-"""How far a group has come: OffsetCommit (key 8), OffsetFetch (9) and OffsetDelete (47).
+"""Committed offsets: OffsetCommit (key 8), OffsetFetch (9) and OffsetDelete (47).
 
-Layer 0. Topics have names here, not ids, because the records of `__consumer_offsets` do (Kafka 3.9).
+Layer 0. Topics are identified by name, not by id, as in the records of `__consumer_offsets` (Kafka 3.9).
 """
 
 from __future__ import annotations
@@ -28,7 +28,8 @@ from raftkafka.model.ids import (
 
 @frozen
 class OffsetCommitPartition:
-    """`committed_offset`: of the record to be read next. `committed_leader_epoch`: of the last one read (KIP-320).
+    """`committed_offset` is the offset of the next record to read. `committed_leader_epoch` is the leader epoch of the
+    last record read (KIP-320).
 
     OFFSET_METADATA_TOO_LARGE: `committed_metadata` exceeds `offset.metadata.max.bytes`.
     """
@@ -50,11 +51,11 @@ class OffsetCommitTopic:
 
 @frozen
 class OffsetCommit(Request):
-    """To the coordinator. Commits without a generation and a member id come from outside the group; they are accepted only while the group has no
-    members (else UNKNOWN_MEMBER_ID).
+    """Sent to the group coordinator. Commits without a generation and a member id come from outside the group; they are
+    accepted only while the group has no members (otherwise UNKNOWN_MEMBER_ID).
 
-    ILLEGAL_GENERATION: the group has rebalanced since. REBALANCE_IN_PROGRESS: the new generation has no assignment yet. No error: the commit is
-    replicated like a record with `acks=all`.
+    ILLEGAL_GENERATION: the group has rebalanced in the meantime. REBALANCE_IN_PROGRESS: the new generation has no
+    assignment yet. A successful commit is replicated like a record with `acks=all`.
     """
 
     api_key: ClassVar[int] = 8
@@ -92,7 +93,7 @@ class OffsetFetchTopic:
 
 @frozen
 class OffsetFetchGroup:
-    """`topics` None asks for every offset that the group has committed."""
+    """If `topics` is None, the response has every offset that the group has committed."""
 
     group_id: GroupId
     topics: tuple[OffsetFetchTopic, ...] | None = None
@@ -100,7 +101,9 @@ class OffsetFetchGroup:
 
 @frozen
 class OffsetFetch(Request):
-    """To the coordinator of all these groups (KIP-709). `require_stable`: no offset with an open transaction (KIP-447)."""
+    """Sent to the coordinator of the listed groups (KIP-709). With `require_stable`, an offset is not returned while an
+    open transaction may change it (KIP-447).
+    """
 
     api_key: ClassVar[int] = 9
 
@@ -110,7 +113,7 @@ class OffsetFetch(Request):
 
 @frozen
 class OffsetFetchPartitionResponse:
-    """-1 and an empty `metadata` where nothing was committed."""
+    """If the group has committed no offset, the offset is -1 and `metadata` is empty."""
 
     partition: PartitionIndex
     committed_offset: Offset = NO_OFFSET
@@ -146,7 +149,7 @@ class OffsetDeleteTopic:
 
 @frozen
 class OffsetDelete(Request):
-    """To the coordinator; partitions of topics that the group is subscribed to are refused (KIP-496)."""
+    """Sent to the group coordinator. Offsets of topics that the group is subscribed to cannot be deleted (KIP-496)."""
 
     api_key: ClassVar[int] = 47
 

@@ -12,7 +12,7 @@ from raftkafka.model.frozen import frozen
 
 
 class ResourceType(IntEnum):
-    """What has configs. A broker's name is its id; the empty name stands for the default of all brokers."""
+    """The kinds of resource that have configs. A broker's name is its id; an empty name means the cluster-wide default."""
 
     UNKNOWN = 0
     TOPIC = 2
@@ -20,7 +20,7 @@ class ResourceType(IntEnum):
 
 
 class ConfigSource(IntEnum):
-    """Where a value comes from; the smaller number goes first."""
+    """The origin of a value. Lower numbers take precedence."""
 
     UNKNOWN = 0
     DYNAMIC_TOPIC_CONFIG = 1
@@ -31,7 +31,7 @@ class ConfigSource(IntEnum):
 
 
 class ConfigType(IntEnum):
-    """What kind of value a config has (KIP-569)."""
+    """The type of a config value (KIP-569)."""
 
     UNKNOWN = 0
     BOOLEAN = 1
@@ -46,7 +46,7 @@ class ConfigType(IntEnum):
 
 
 class AlterOperation(IntEnum):
-    """DELETE goes back to the default. APPEND and SUBTRACT are for lists."""
+    """DELETE restores the default. APPEND and SUBTRACT are for lists."""
 
     SET = 0
     DELETE = 1
@@ -65,7 +65,7 @@ class AlterableConfig:
 
 @frozen
 class AlterConfigsResource:
-    """`resource_type` is a `ResourceType`. All of its configs are changed, or none."""
+    """`resource_type` is a `ResourceType`. The changes to one resource are atomic."""
 
     resource_type: Int8
     resource_name: str
@@ -74,7 +74,7 @@ class AlterConfigsResource:
 
 @frozen
 class IncrementalAlterConfigs(Request):
-    """With `validate_only`, say what would come of it and change nothing."""
+    """With `validate_only`, the changes are checked but not applied."""
 
     api_key: ClassVar[int] = 44
 
@@ -85,7 +85,9 @@ class IncrementalAlterConfigs(Request):
 
 @frozen
 class AlterConfigs(Request):
-    """As IncrementalAlterConfigs, but what a resource has and the request does not name goes back to its default. Older tools ask so."""
+    """Like IncrementalAlterConfigs, but configs that the request omits are reset to their defaults. Older tools use
+    this API.
+    """
 
     api_key: ClassVar[int] = 33
 
@@ -116,16 +118,16 @@ class AlterConfigsResponse(Response):
 
 @frozen
 class DescribeConfigsResource:
-    """`configuration_keys` None asks for all of them."""
+    """If `configuration_keys` is None, the response has all configs."""
 
     resource_type: Annotated[Int8, "2 topic or 4 broker"]
-    resource_name: Annotated[str, "of a broker its id, empty for the default of all brokers"]
+    resource_name: Annotated[str, "for a broker, its id, or empty for the cluster-wide default"]
     configuration_keys: tuple[str, ...] | None = None
 
 
 @frozen
 class DescribeConfigs(Request):
-    """A broker's own configs are known to that broker only: ask it itself. Everything else any node answers."""
+    """A request for a broker's own configs must go to that broker. Any node can describe the other resources."""
 
     api_key: ClassVar[int] = 32
 
@@ -136,7 +138,7 @@ class DescribeConfigs(Request):
 
 @frozen
 class ListConfigResources(Request):
-    """The resources that have configs (KIP-1142). `resource_types` empty asks for every type."""
+    """Lists the resources that have configs (KIP-1142). An empty `resource_types` selects every type."""
 
     api_key: ClassVar[int] = 74
 
@@ -151,7 +153,7 @@ class ListedConfigResource:
 
 @frozen
 class ListConfigResourcesResponse(Response):
-    """UNSUPPORTED_VERSION for a type that is not known."""
+    """UNSUPPORTED_VERSION: a resource type is unknown."""
 
     error_code: ErrorCode = ErrorCode.NONE
     resources: tuple[ListedConfigResource, ...] = ()
@@ -160,7 +162,7 @@ class ListConfigResourcesResponse(Response):
 
 @frozen
 class ConfigSynonym:
-    """A key that says something of the value, the one that counts first. `source` is a `ConfigSource`."""
+    """A key that can supply the value. Synonyms are listed in order of precedence. `source` is a `ConfigSource`."""
 
     name: str
     value: str | None
@@ -169,7 +171,7 @@ class ConfigSynonym:
 
 @frozen
 class DescribedConfig:
-    """`value` is None for what is not set, and for what is sensitive. `source` is a `ConfigSource`, `config_type` a `ConfigType`."""
+    """`value` is None if the config is unset or sensitive. `source` is a `ConfigSource`, `config_type` a `ConfigType`."""
 
     name: str
     value: str | None

@@ -1,4 +1,4 @@
-"""DeleteRecords (key 21): raise the log start of partitions (KIP-107)."""
+"""DeleteRecords (key 21): advance the log start offset of partitions (KIP-107)."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ TO_HIGH_WATERMARK: Final = Offset(-1)
 
 @frozen
 class DeleteRecordsPartition:
-    """Everything below `offset` goes; TO_HIGH_WATERMARK stands for the high watermark."""
+    """Deletes all records below `offset`. TO_HIGH_WATERMARK (-1) stands for the high watermark."""
 
     topic_id: TopicId
     partition: PartitionIndex
@@ -23,7 +23,9 @@ class DeleteRecordsPartition:
 
 @frozen
 class DeleteRecords(Request):
-    """To the leaders. `timeout_ms`: how long to wait for the other replicas; beyond it REQUEST_TIMED_OUT is answered."""
+    """Sent to the partition leaders. A leader waits up to `timeout_ms` for the other replicas, then returns
+    REQUEST_TIMED_OUT.
+    """
 
     api_key: ClassVar[int] = 21
 
@@ -33,7 +35,7 @@ class DeleteRecords(Request):
 
 @frozen
 class DeleteRecordsPartitionResponse:
-    """`low_watermark`: the lowest log start among the live replicas, -1 with an error."""
+    """`low_watermark` is the lowest log start offset among the live replicas, or -1 on error."""
 
     topic_id: TopicId
     partition: PartitionIndex

@@ -12,7 +12,7 @@ from raftkafka.model.frozen import frozen
 
 
 class ElectionType(IntEnum):
-    """PREFERRED: the first replica leads again. UNCLEAN: where nobody may lead, whoever is there does, records lost or not."""
+    """PREFERRED elects the first replica. UNCLEAN elects any live replica if none is eligible, which may lose records."""
 
     PREFERRED = 0
     UNCLEAN = 1
@@ -26,7 +26,9 @@ class TopicToElect:
 
 @frozen
 class ElectLeaders(Request):
-    """`election_type` is an `ElectionType`. `topics` None asks for every partition that has need of one."""
+    """`election_type` is an `ElectionType`. If `topics` is None, the request covers every partition that needs an
+    election.
+    """
 
     api_key: ClassVar[int] = 43
 
@@ -37,7 +39,9 @@ class ElectLeaders(Request):
 
 @frozen
 class ElectedPartition:
-    """ELECTION_NOT_NEEDED, PREFERRED_LEADER_NOT_AVAILABLE, ELIGIBLE_LEADERS_NOT_AVAILABLE, UNKNOWN_TOPIC_OR_PARTITION."""
+    """Possible errors: ELECTION_NOT_NEEDED, PREFERRED_LEADER_NOT_AVAILABLE, ELIGIBLE_LEADERS_NOT_AVAILABLE,
+    UNKNOWN_TOPIC_OR_PARTITION.
+    """
 
     partition: AnyPartition
     error_code: ErrorCode = ErrorCode.NONE
@@ -52,7 +56,9 @@ class ElectedTopic:
 
 @frozen
 class ElectLeadersResponse(Response):
-    """`error_code` concerns the request as a whole. Where all partitions were asked for, those without need are left out."""
+    """`error_code` applies to the whole request. If the request covered all partitions, the response omits those that
+    needed no election.
+    """
 
     error_code: ErrorCode = ErrorCode.NONE
     error_message: str | None = None

@@ -12,7 +12,7 @@ from raftkafka.model.frozen import frozen
 
 @frozen
 class FeatureUpdate:
-    """`metadata.version` is the only feature; `max_version_level` is the level that is to be in force."""
+    """`metadata.version` is the only feature; `max_version_level` is the requested level."""
 
     feature: str
     max_version_level: Int32
@@ -29,9 +29,10 @@ class UpdateFeatures(Request):
 
 @frozen
 class UpdateFeaturesResponse(Response):
-    """FEATURE_UPDATE_FAILED with the broker that does not know the level, INVALID_REQUEST for a lower one or another feature.
+    """FEATURE_UPDATE_FAILED: a broker, named in the message, does not support the level. INVALID_REQUEST: the level is
+    lower than the current one, or the feature is unknown.
 
-    All updates are carried out, or none. `level` is the one in force.
+    The updates are atomic. `level` is the level now in effect.
     """
 
     error_code: ErrorCode = ErrorCode.NONE

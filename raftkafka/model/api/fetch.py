@@ -28,10 +28,11 @@ READ_COMMITTED: Final = 1
 
 @frozen
 class FetchPartition:
-    """Where to read one partition.
+    """The fetch position in one partition.
 
-    `flushed_offset` (followers only): below it everything is synced to the follower's disk; the leader counts the
-    follower up to it under `log.flush.policy=group`, up to `fetch_offset` under `os` and `interval`.
+    Only followers set `flushed_offset`: all records below it are synced to the follower's disk. With
+    `log.flush.policy=group`, the leader measures the follower's progress by `flushed_offset`. With `os` and `interval`,
+    it uses `fetch_offset`.
     """
 
     topic_id: TopicId
@@ -54,17 +55,19 @@ class ForgottenPartition:
 
 @frozen
 class Fetch(Request):
-    """`replica_id` is -1 for consumers; a follower gives its node id and broker epoch (KIP-903).
+    """`replica_id` is -1 for consumers. A follower sends its node id and broker epoch (KIP-903).
 
-    The answer waits until `min_bytes` are there or `max_wait_ms` have passed.
+    The broker responds when `min_bytes` are available or `max_wait_ms` have passed.
 
-    A fetch session (KIP-227) saves both sides from repeating what has not changed. `session_epoch` -1: no session, the request lists all
-    partitions. 0: it lists all partitions and asks for a session; the session `session_id`, if not 0, is closed. 1, 2, ... (after 2147483647
-    comes 1): `partitions` are new in the session or have changed, `forgotten` leave it, and the others are fetched as before. A session is not
-    bound to a connection.
+    A fetch session (KIP-227) lets both sides omit unchanged partitions. It is not bound to a connection. With
+    `session_epoch` -1, the request uses no session and lists all partitions. With 0, it lists all partitions and opens
+    a new session; the session named by a nonzero `session_id` is closed. With 1, 2, ... (wrapping from 2147483647 to
+    1), the request is incremental: `partitions` lists new or changed partitions, `forgotten` lists removed ones, and
+    the rest are fetched as before.
 
-    `rack_id` is the rack of a consumer (KIP-392). Only consumers that set it are sent to a follower and served by one, up to the high
-    watermark that the follower knows: OFFSET_NOT_AVAILABLE above it and OFFSET_OUT_OF_RANGE above the log end mean: ask the leader.
+    `rack_id` is the consumer's rack (KIP-392). Only consumers that set it can read from a follower, up to the
+    follower's high watermark. A follower returns OFFSET_NOT_AVAILABLE above its high watermark and OFFSET_OUT_OF_RANGE
+    above its log end. In both cases, fetch from the leader.
     """
 
     api_key: ClassVar[int] = 1
@@ -84,7 +87,7 @@ class Fetch(Request):
 
 @frozen
 class EpochEndOffset:
-    """The end offset of the largest epoch <= the one asked for (KIP-320)."""
+    """The end offset of the largest epoch that does not exceed the requested one (KIP-320)."""
 
     epoch: LeaderEpoch
     end_offset: Offset
@@ -92,7 +95,7 @@ class EpochEndOffset:
 
 @frozen
 class AbortedTransaction:
-    """Records of `producer_id` from `first_offset` to its next marker are to be left out."""
+    """The consumer skips the records of `producer_id` from `first_offset` to that producer's next marker."""
 
     producer_id: ProducerId
     first_offset: Offset
@@ -100,10 +103,11 @@ class AbortedTransaction:
 
 @frozen
 class FetchPartitionResponse:
-    """Whole record batches, back to back, in the chunks of `records`; the first may begin before `fetch_offset`.
+    """`records` holds whole record batches, back to back. The first batch may begin before `fetch_offset`.
 
-    `diverging_epoch` set: the logs differ, the follower truncates to it and fetches again (KIP-595).
-    `preferred_read_replica` set: there are no records here, because that replica is nearer to the consumer (KIP-392).
+    If `diverging_epoch` is set, the logs differ: the follower truncates to that point and fetches again (KIP-595). If
+    `preferred_read_replica` is set, there are no records: the consumer should fetch from that replica, which is closer
+    (KIP-392).
     """
 
     topic_id: TopicId
@@ -122,10 +126,11 @@ class FetchPartitionResponse:
 
 @frozen
 class FetchResponse(Response):
-    """Of a whole request one entry per partition, in its order; of an incremental one those partitions that have news.
+    """A full request gets one entry per partition, in request order. An incremental request gets entries only for
+    partitions that have changed.
 
-    FETCH_SESSION_ID_NOT_FOUND (the broker has restarted, or needed the space) and INVALID_FETCH_SESSION_EPOCH (a request was lost) mean: send
-    a full request. `session_id` 0: there is no session, so the next request has to be whole again.
+    The next request must be a full one after FETCH_SESSION_ID_NOT_FOUND (the broker restarted or evicted the session),
+    after INVALID_FETCH_SESSION_EPOCH (a request was lost), and if `session_id` is 0 (there is no session).
     """
 
     partitions: tuple[FetchPartitionResponse, ...]

@@ -1,7 +1,8 @@
-"""Who is in a group: JoinGroup (key 11), SyncGroup (14), Heartbeat (12) and LeaveGroup (13), Kafka's classic protocol.
+"""Group membership: JoinGroup (key 11), SyncGroup (14), Heartbeat (12) and LeaveGroup (13), Kafka's classic protocol.
 
-Layer 0. `metadata` and `assignment` are bytes of the group's own protocol (`protocol_type`), which the coordinator passes on
-unread; those of consumers are `group.consumer_protocol`. A `group_instance_id` makes a static member (KIP-345).
+Layer 0. `metadata` and `assignment` are bytes of the group's own protocol (`protocol_type`), which the coordinator
+passes on unread; `group.consumer_protocol` has the format that consumers use. A `group_instance_id` makes a static
+member (KIP-345).
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from raftkafka.model.ids import NO_GENERATION, NO_MEMBER, GenerationId, GroupId,
 
 @frozen
 class JoinGroupProtocol:
-    """A way to assign (an assignor's name), and what this member wants its leader to know."""
+    """The name of an assignor, and the member's metadata for the group leader."""
 
     name: str
     metadata: bytes
@@ -25,10 +26,11 @@ class JoinGroupProtocol:
 
 @frozen
 class JoinGroup(Request):
-    """To the coordinator. The first request has no member id: the answer is MEMBER_ID_REQUIRED with one (KIP-394).
+    """Sent to the group coordinator. The first request has no member id; the coordinator returns MEMBER_ID_REQUIRED and
+    an id to join with (KIP-394).
 
-    `protocols`: the preferred one first. `rebalance_timeout_ms`: how long others wait for this member to join again, -1 as long
-    as the session. `reason`: why it joins, for the coordinator's log and history (KIP-800).
+    `protocols` is in order of preference. `rebalance_timeout_ms` is how long a rebalance waits for this member to
+    rejoin; -1 means the session timeout. `reason` appears in the coordinator's log and the group's history (KIP-800).
     """
 
     api_key: ClassVar[int] = 11
@@ -52,8 +54,9 @@ class JoinGroupMember:
 
 @frozen
 class JoinGroupResponse(Response):
-    """Answered when all members have joined, or after the longest `rebalance_timeout_ms` of a member. `members` is empty for all but the `leader`, who assigns, unless `skip_assignment`
-    (KIP-814: a static leader that came back while the group is stable).
+    """Sent when all members have joined, or when the longest `rebalance_timeout_ms` among them has passed. Only the
+    `leader` receives `members`. It computes the assignment unless `skip_assignment` is set, which happens when a static
+    leader rejoins a stable group (KIP-814).
     """
 
     error_code: ErrorCode = ErrorCode.NONE
@@ -75,7 +78,7 @@ class SyncGroupAssignment:
 
 @frozen
 class SyncGroup(Request):
-    """`assignments` come from the leader; the others send none. `protocol_type` and `protocol_name` None: not checked."""
+    """Only the group leader sends `assignments`. `protocol_type` and `protocol_name` are checked unless they are None."""
 
     api_key: ClassVar[int] = 14
 
@@ -90,7 +93,7 @@ class SyncGroup(Request):
 
 @frozen
 class SyncGroupResponse(Response):
-    """Comes when the leader's assignment is committed."""
+    """Sent when the leader's assignment is committed."""
 
     error_code: ErrorCode = ErrorCode.NONE
     protocol_type: str | None = None
@@ -101,7 +104,7 @@ class SyncGroupResponse(Response):
 
 @frozen
 class Heartbeat(Request):
-    """At least one in a session. REBALANCE_IN_PROGRESS: join again."""
+    """A member sends at least one heartbeat per session timeout. On REBALANCE_IN_PROGRESS, it must rejoin."""
 
     api_key: ClassVar[int] = 12
 
@@ -119,7 +122,7 @@ class HeartbeatResponse(Response):
 
 @frozen
 class LeavingMember:
-    """A static member may be named by its instance id alone, the member id left empty."""
+    """A static member may be identified by its instance id alone, with an empty member id."""
 
     member_id: MemberId = NO_MEMBER
     group_instance_id: str | None = None

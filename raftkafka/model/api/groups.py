@@ -1,4 +1,5 @@
-"""Groups as others see them: FindCoordinator (key 10), ListGroups (16), DescribeGroups (15) and DeleteGroups (42).
+"""Group discovery and administration: FindCoordinator (key 10), ListGroups (16), DescribeGroups (15) and DeleteGroups
+(42).
 
 Layer 0.
 """
@@ -28,10 +29,12 @@ KEY_TYPE_TRANSACTION: Final = 1
 
 @frozen
 class FindCoordinator(Request):
-    """To any broker. `key_type` 0 is a group, 1 a transactional id. The first request creates `__consumer_offsets` or `__transaction_state`.
+    """Sent to any broker. `key_type` 0 is a group, 1 a transactional id. The first request creates `__consumer_offsets`
+    or `__transaction_state`.
 
-    The coordinator of a group is the leader of the partition `abs(hash) % offsets.topic.num.partitions` of that topic; `hash` is Java's
-    `String.hashCode` of the group id. COORDINATOR_NOT_AVAILABLE: the topic is being created, or the partition has no leader; ask again.
+    The coordinator of a group is the leader of the partition `abs(hash) % offsets.topic.num.partitions` of that topic;
+    `hash` is Java's `String.hashCode` of the group id. COORDINATOR_NOT_AVAILABLE: the topic is being created, or the
+    partition has no leader; retry.
     """
 
     api_key: ClassVar[int] = 10
@@ -58,7 +61,9 @@ class FindCoordinatorResponse(Response):
 
 @frozen
 class ListGroups(Request):
-    """To every broker, each knows its own. Filters that are empty let all through; case does not matter (KIP-518, KIP-848)."""
+    """Sent to every broker; each lists the groups that it coordinates. Filters are case-insensitive, and an empty
+    filter matches all groups (KIP-518, KIP-848).
+    """
 
     api_key: ClassVar[int] = 16
 
@@ -85,7 +90,9 @@ class ListGroupsResponse(Response):
 
 @frozen
 class DescribeGroups(Request):
-    """To the coordinator of all these groups. `include_history` is ours: what became of the group of late, and why."""
+    """Sent to the coordinator of the listed groups. `include_history`, a raftkafka extension, adds each group's recent
+    state changes and their reasons.
+    """
 
     api_key: ClassVar[int] = 15
 
@@ -107,7 +114,7 @@ class DescribedMember:
 
 @frozen
 class GroupEvent:
-    """A turn in a group's life: the state that it came to, in which generation, with how many members, and why."""
+    """A state change of a group: the new state, the generation, the number of members and the reason."""
 
     time_ms: TimestampMs = NO_TIMESTAMP
     generation_id: GenerationId = NO_GENERATION
@@ -118,9 +125,9 @@ class GroupEvent:
 
 @frozen
 class DescribedGroup:
-    """A group that does not exist is Dead, without an error (Kafka up to version 5 of this API).
+    """A group that does not exist is reported as Dead, without an error (as in Kafka up to version 5 of this API).
 
-    MESSAGE_TOO_LARGE: the answer is full with the groups before this one, ask for it in another request.
+    MESSAGE_TOO_LARGE: the preceding groups filled the response; request this group separately.
     """
 
     error_code: ErrorCode = ErrorCode.NONE
@@ -142,7 +149,7 @@ class DescribeGroupsResponse(Response):
 
 @frozen
 class DeleteGroups(Request):
-    """To the coordinator of all these groups; NON_EMPTY_GROUP while a group has members (KIP-229)."""
+    """Sent to the coordinator of the listed groups (KIP-229). NON_EMPTY_GROUP: the group still has members."""
 
     api_key: ClassVar[int] = 42
 

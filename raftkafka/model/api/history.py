@@ -1,4 +1,4 @@
-"""DescribePartitionHistory (key 10001, ours): who led a partition when, and why that changed."""
+"""DescribePartitionHistory (key 10001, ours): the leader changes of a partition and their causes."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from raftkafka.model.ids import (
 
 
 class PartitionCause(IntEnum):
-    """What a change of a partition followed from. Numbers are kept: they stand in snapshots."""
+    """The cause of a partition change. The numbers are stored in snapshots and must not change."""
 
     UNKNOWN = 0
     CREATED = 1
@@ -43,7 +43,7 @@ _CAUSES: Final = ", ".join(f"{each.value} {each.name.lower()}" for each in Parti
 
 @frozen
 class DescribePartitionHistory(Request):
-    """Asked of any node; it answers with what it has applied."""
+    """Sent to any node, which answers from the metadata that it has applied."""
 
     api_key: ClassVar[int] = 10_001
 
@@ -53,7 +53,9 @@ class DescribePartitionHistory(Request):
 
 @frozen
 class PartitionEvent:
-    """`cause` is a `PartitionCause`, `node_id` the broker that it is about; the rest is what was so from then on."""
+    """`cause` is a `PartitionCause`, and `node_id` is the broker involved. The other fields give the state after the
+    event.
+    """
 
     time_ms: AnyTime
     cause: Annotated[Int8, _CAUSES]
@@ -65,7 +67,7 @@ class PartitionEvent:
 
 @frozen
 class DescribePartitionHistoryResponse(Response):
-    """The state now, and what led to it, the oldest event that is remembered first; `fenced` are replicas on brokers that are."""
+    """The current state and the retained events, oldest first. `fenced` lists the replicas on fenced brokers."""
 
     error_code: ErrorCode = ErrorCode.NONE
     error_message: str | None = None

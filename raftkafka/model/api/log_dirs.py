@@ -1,4 +1,4 @@
-"""DescribeLogDirs (key 35): what lies in a broker's log directories, and what room they have (KIP-113, KIP-827)."""
+"""DescribeLogDirs (key 35): the contents and free space of a broker's log directories (KIP-113, KIP-827)."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from raftkafka.model.ids import NO_OFFSET, PartitionIndex
 
 @frozen
 class DescribeLogDirs(Request):
-    """Of the broker that is asked. `topics`: their names, None for all."""
+    """Describes the log directories of the receiving broker. `topics` lists topic names; None selects all topics."""
 
     api_key: ClassVar[int] = 35
 
@@ -22,7 +22,7 @@ class DescribeLogDirs(Request):
 
 @frozen
 class LogDirPartition:
-    """`offset_lag`: how far the log ends below the high watermark that the replica knows."""
+    """`offset_lag` is how far the log end is behind the high watermark known to this replica."""
 
     topic: str
     partition: PartitionIndex
@@ -32,7 +32,9 @@ class LogDirPartition:
 
 @frozen
 class DescribedLogDir:
-    """`error_code` is KAFKA_STORAGE_ERROR for one that is offline. Total and usable bytes are of its file system, -1 unknown."""
+    """`error_code` is KAFKA_STORAGE_ERROR if the directory is offline. Total and usable bytes refer to its file system
+    and are -1 if unknown.
+    """
 
     error_code: ErrorCode = ErrorCode.NONE
     log_dir: str

@@ -12,7 +12,7 @@ from raftkafka.model.ids import GroupId, MemberId
 
 @frozen
 class DescribeMemberSoftware(Request):
-    """To the group's coordinator."""
+    """Sent to the group coordinator."""
 
     api_key: ClassVar[int] = 10_005
 
@@ -21,7 +21,7 @@ class DescribeMemberSoftware(Request):
 
 @frozen
 class MemberSoftware:
-    """`name` and `version` as the client reports them; both empty if it does not."""
+    """`name` and `version` are reported by the client. Both are empty if it reports none."""
 
     member_id: MemberId
     name: str

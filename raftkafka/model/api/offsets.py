@@ -28,7 +28,9 @@ MAX_TIMESTAMP: Final = TimestampMs(-3)
 
 @frozen
 class ListOffsetsPartition:
-    """`timestamp`: milliseconds, or LATEST (high watermark), EARLIEST (log start), MAX_TIMESTAMP (KIP-734)."""
+    """`timestamp` is a time in milliseconds, LATEST (the high watermark), EARLIEST (the log start) or MAX_TIMESTAMP
+    (KIP-734).
+    """
 
     topic_id: TopicId
     partition: PartitionIndex
@@ -47,7 +49,9 @@ class ListOffsets(Request):
 
 @frozen
 class ListOffsetsPartitionResponse:
-    """The first offset whose timestamp is >= the one asked for, and that timestamp; -1 and -1 where there is none."""
+    """The offset and timestamp of the first record at or after the requested time. Both are -1 if there is no such
+    record.
+    """
 
     topic_id: TopicId
     partition: PartitionIndex
@@ -81,7 +85,9 @@ class OffsetForLeaderEpoch(Request):
 
 @frozen
 class OffsetForLeaderEpochPartitionResponse:
-    """The largest epoch <= the one asked for, and where it ends; -1 and -1 where the log knows none (KIP-101)."""
+    """The largest epoch that does not exceed the requested one, and its end offset. Both are -1 if the log has no such
+    epoch (KIP-101).
+    """
 
     topic_id: TopicId
     partition: PartitionIndex

@@ -12,9 +12,9 @@ from raftkafka.model.frozen import frozen
 
 @frozen
 class NewPartitions:
-    """A topic that is to have `count` partitions, more than now (KIP-195).
+    """Increases a topic to `count` partitions (KIP-195).
 
-    `assignments`, when given, holds the replicas of each partition that is added, the preferred leader first.
+    `assignments`, when given, holds the replicas of each new partition, the preferred leader first.
     """
 
     name: str

@@ -30,16 +30,17 @@ class ProducePartition:
     partition: PartitionIndex
     leader_epoch: LeaderEpoch = NO_EPOCH
     records: Annotated[memoryview, COUNT, "bytes, which follow the header"]
-    """In a broker a writable view of the receive buffer: offset and epoch are stamped in place. It is valid until the handler returns or
-    suspends."""
+    """In a broker, a writable view of the receive buffer: offset and epoch are stamped in place. It is valid until the
+    handler returns or suspends.
+    """
 
 
 @frozen
 class Produce(Request):
     """`acks` is 0, 1 or -1 (all); `timeout_ms` bounds the wait for followers.
 
-    Batches of a transaction need a fourth field, `transactional_id` string. The first batch in a partition adds the partition to the transaction
-    (KIP-890); for Kafka clients without `adds_partitions` AddPartitionsToTxn does so.
+    Batches of a transaction need a fourth field, `transactional_id` string. The first batch in a partition adds the
+    partition to the transaction (KIP-890). Kafka clients without `adds_partitions` send AddPartitionsToTxn instead.
     """
 
     api_key: ClassVar[int] = 0
@@ -53,17 +54,18 @@ class Produce(Request):
 
 @frozen
 class ProducePartitionResponse:
-    """`base_offset` is the offset of the first record. A leadership error names the leader that this broker knows (KIP-951).
+    """`base_offset` is the offset of the first record. A leadership error names the leader that this broker knows
+    (KIP-951).
 
-    The batches of an idempotent producer are numbered. The broker checks all batches for one partition together, in their order, and appends
-    none of them if it answers with one of these errors:
+    The batches of an idempotent producer are numbered. The broker checks all batches for one partition together, in
+    their order, and appends none of them if it answers with one of these errors:
 
-    OUT_OF_ORDER_SEQUENCE_NUMBER: a sequence number is missing, is older than the last five batches, or does not start a new epoch at 0.
-    INVALID_PRODUCER_EPOCH: the epoch is older than the current one. DUPLICATE_SEQUENCE_NUMBER: the log has some of the batches already and
-    not the others; send them one by one.
+    OUT_OF_ORDER_SEQUENCE_NUMBER: a sequence number is missing, is older than the last five batches, or does not start a
+    new epoch at 0. INVALID_PRODUCER_EPOCH: the epoch is older than the current one. DUPLICATE_SEQUENCE_NUMBER: the log
+    already has some of the batches, but not all; send them one by one.
 
-    Batches that the log has already are not appended again. They get their original answer, with `acks=all` after their commit. A producer id
-    that is new to the partition may start at any sequence number.
+    Batches that are already in the log are not appended again. They get their original response; with `acks=all`, it is
+    sent once they are committed. A producer id that is new to the partition may start at any sequence number.
     """
 
     topic_id: TopicId

@@ -28,10 +28,10 @@ PRODUCER_ID_BLOCK: Final = 1_000
 
 @frozen
 class InitProducerId(Request):
-    """A producer asks for an id of its own.
+    """Requests a producer id.
 
-    `transactional_id` None: an idempotent producer, which needs no more. The last three fields are those of
-    transactional producers (KIP-360).
+    An idempotent producer sets `transactional_id` to None. The last three fields apply only to transactional producers
+    (KIP-360).
     """
 
     api_key: ClassVar[int] = 22
@@ -44,10 +44,11 @@ class InitProducerId(Request):
 
 @frozen
 class InitProducerIdResponse(Response):
-    """An id that nobody has had before, with epoch 0.
+    """A new producer gets a previously unused id and epoch 0. COORDINATOR_LOAD_IN_PROGRESS: no controller is available
+    to allocate ids; retry.
 
-    COORDINATOR_LOAD_IN_PROGRESS while no controller hands out ids: ask again. For a transactional id the request goes to its coordinator, which raises the epoch: PRODUCER_FENCED,
-    another producer has taken the id over; CONCURRENT_TRANSACTIONS, the last transaction is not complete yet.
+    A request with a transactional id goes to the transaction coordinator, which increments the epoch. PRODUCER_FENCED:
+    another producer has taken over the id. CONCURRENT_TRANSACTIONS: the previous transaction is not complete yet.
     """
 
     error_code: ErrorCode = ErrorCode.NONE
@@ -69,7 +70,7 @@ class AllocateProducerIds(Request):
 
 @frozen
 class AllocateProducerIdsResponse(Response):
-    """The ids from `producer_id_start` on, `producer_id_len` of them, are the broker's."""
+    """The broker owns `producer_id_len` ids, starting at `producer_id_start`."""
 
     error_code: ErrorCode = ErrorCode.NONE
     producer_id_start: ProducerId = NO_PRODUCER_ID
@@ -84,7 +85,7 @@ class ProducersPartition:
 
 @frozen
 class DescribeProducers(Request):
-    """To a broker with replicas of these partitions: which producers have written there (KIP-664)."""
+    """Lists the producers that have written to these partitions. Sent to a broker that has replicas of them (KIP-664)."""
 
     api_key: ClassVar[int] = 61
 
@@ -93,8 +94,9 @@ class DescribeProducers(Request):
 
 @frozen
 class ActiveProducer:
-    """`last_sequence` -1: only a marker of this epoch is there. `coordinator_epoch` is that of the last marker, and `current_txn_start_offset` the first
-    offset of the open transaction; -1 for none."""
+    """`last_sequence` is -1 if the log has only a marker for this epoch. `coordinator_epoch` comes from the last
+    marker, and `current_txn_start_offset` is the first offset of the open transaction. Each is -1 if there is none.
+    """
 
     producer_id: ProducerId
     producer_epoch: Int16

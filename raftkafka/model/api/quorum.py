@@ -1,4 +1,4 @@
-"""AddRaftVoter (80) and RemoveRaftVoter (81): who votes in Raft (KIP-853)."""
+"""AddRaftVoter (80) and RemoveRaftVoter (81): changes to the Raft voter set (KIP-853)."""
 
 from __future__ import annotations
 
@@ -10,12 +10,14 @@ from raftkafka.model.fields import BrokerId, Port, Uuid
 from raftkafka.model.frozen import frozen
 
 NO_DIRECTORY: Final = bytes(16)
-"""Names no disk in particular: the one that the node has."""
+"""Matches whichever directory the node has."""
 
 
 @frozen
 class AddRaftVoter(Request):
-    """`host` and `port`: where the node listens for Raft. It must be connected as an observer, with this directory."""
+    """`host` and `port` are the node's Raft listener. The node must be connected as an observer, with the given
+    directory id.
+    """
 
     api_key: ClassVar[int] = 80
 
@@ -29,7 +31,9 @@ class AddRaftVoter(Request):
 
 @frozen
 class AddRaftVoterResponse(Response):
-    """REQUEST_TIMED_OUT: not caught up in time, or the outcome is unknown. DUPLICATE_VOTER, INVALID_VOTER_KEY: another disk."""
+    """REQUEST_TIMED_OUT: the node did not catch up in time, or the outcome is unknown. DUPLICATE_VOTER: the node is
+    already a voter. INVALID_VOTER_KEY: the node has a different directory id.
+    """
 
     error_code: ErrorCode = ErrorCode.NONE
     error_message: str | None = None
@@ -48,7 +52,7 @@ class RemoveRaftVoter(Request):
 
 @frozen
 class RemoveRaftVoterResponse(Response):
-    """VOTER_NOT_FOUND; INVALID_REQUEST where the voters that are left could not commit anything."""
+    """VOTER_NOT_FOUND: the node is not a voter. INVALID_REQUEST: the remaining voters would be unable to commit."""
 
     error_code: ErrorCode = ErrorCode.NONE
     error_message: str | None = None

@@ -16,7 +16,7 @@ IP: Final = "ip"
 
 
 class QuotaMatch(IntEnum):
-    """What a component of a question asks for: this name, the default, or whatever is set for its type."""
+    """How a filter component matches: an exact name, the default, or any entity of its type."""
 
     EXACT = 0
     DEFAULT = 1
@@ -25,7 +25,9 @@ class QuotaMatch(IntEnum):
 
 @frozen
 class QuotaEntityPart:
-    """`entity_type` is `user`, `client-id` or `ip`; `entity_name` None stands for all that have no own quota."""
+    """`entity_type` is `user`, `client-id` or `ip`. An `entity_name` of None is the default for entities without a
+    quota of their own.
+    """
 
     entity_type: str
     entity_name: str | None = None
@@ -33,7 +35,7 @@ class QuotaEntityPart:
 
 @frozen
 class QuotaOperation:
-    """Set `key` to `value`, or take it away. Bytes per second for the byte rates."""
+    """Sets `key` to `value`, or removes it. Byte rates are in bytes per second."""
 
     key: Annotated[
         str, "`producer_byte_rate`, `consumer_byte_rate`, `request_percentage`; `connection_creation_rate` of an `ip`"
@@ -44,7 +46,7 @@ class QuotaOperation:
 
 @frozen
 class QuotaAlteration:
-    """A user, a client id, or both: a client id of that user; or an address."""
+    """The entity is a user, a client id, a combination of both, or an IP address."""
 
     entity: tuple[QuotaEntityPart, ...]
     operations: tuple[QuotaOperation, ...]
@@ -74,7 +76,7 @@ class AlterClientQuotasResponse(Response):
 
 @frozen
 class QuotaFilter:
-    """`match_type` is a `QuotaMatch`; `match` is the name where that is EXACT."""
+    """`match_type` is a `QuotaMatch`. For an exact match, `match` is the name."""
 
     entity_type: Annotated[str, "`user`, `client-id` or `ip`"]
     match_type: Annotated[Int8, "0 this name, 1 the default, 2 any"]
@@ -83,7 +85,7 @@ class QuotaFilter:
 
 @frozen
 class DescribeClientQuotas(Request):
-    """All quotas whose entity meets every filter; with `strict`, of entities that have no other component."""
+    """Lists the quotas whose entity matches every filter. `strict` excludes entities that have additional components."""
 
     api_key: ClassVar[int] = 48
 

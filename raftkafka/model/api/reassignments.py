@@ -12,7 +12,7 @@ from raftkafka.model.frozen import frozen
 
 @frozen
 class ReassignablePartition:
-    """`replicas` is what the partition is to have, the preferred leader first; None cancels the reassignment in progress."""
+    """`replicas` is the target replica list, preferred leader first. None cancels the reassignment in progress."""
 
     partition: AnyPartition
     replicas: tuple[AnyNode, ...] | None = None
@@ -26,7 +26,9 @@ class ReassignableTopic:
 
 @frozen
 class AlterPartitionReassignments(Request):
-    """With `allow_replication_factor_change` False, a target of another size than now is refused (KIP-860)."""
+    """If `allow_replication_factor_change` is false, a target that changes the number of replicas is rejected
+    (KIP-860).
+    """
 
     api_key: ClassVar[int] = 45
 
@@ -50,7 +52,7 @@ class ReassignedTopic:
 
 @frozen
 class AlterPartitionReassignmentsResponse(Response):
-    """`error_code` concerns the request as a whole: nothing of it was decided, or its outcome is unknown."""
+    """`error_code` applies to the whole request: either no change was made, or the outcome is unknown."""
 
     error_code: ErrorCode = ErrorCode.NONE
     error_message: str | None = None
@@ -66,7 +68,7 @@ class ListedTopic:
 
 @frozen
 class ListPartitionReassignments(Request):
-    """`topics` None asks for every reassignment in progress; partitions that do not exist are left out of the answer."""
+    """If `topics` is None, the response lists every reassignment in progress. It omits partitions that do not exist."""
 
     api_key: ClassVar[int] = 46
 
@@ -76,7 +78,7 @@ class ListPartitionReassignments(Request):
 
 @frozen
 class OngoingReassignment:
-    """`replicas` are all that the partition has now, the added and the leaving ones included."""
+    """`replicas` lists all current replicas, including those being added or removed."""
 
     partition: AnyPartition
     replicas: tuple[AnyNode, ...]

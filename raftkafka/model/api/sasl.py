@@ -1,4 +1,4 @@
-"""SaslHandshake (17) and SaslAuthenticate (36): a connection says who it is before it asks for anything else.
+"""SaslHandshake (17) and SaslAuthenticate (36): a client authenticates before it sends other requests.
 
 Nodes use the mechanism `CLUSTER-SECRET-SHA-256`: a challenge-response over the cluster secret, in both directions.
 """

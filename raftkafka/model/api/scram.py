@@ -13,7 +13,7 @@ from raftkafka.model.frozen import frozen
 
 @frozen
 class DescribeUserScramCredentials(Request):
-    """`users` None asks for all."""
+    """If `users` is None, the response lists all users."""
 
     api_key: ClassVar[int] = 50
 
@@ -22,7 +22,7 @@ class DescribeUserScramCredentials(Request):
 
 @frozen
 class ScramCredentialInfo:
-    """Nothing of the password: only the mechanism and its iterations."""
+    """Reveals only the mechanism and the iteration count, nothing about the password."""
 
     mechanism: Annotated[Int8, "1 SCRAM-SHA-256 or 2 SCRAM-SHA-512"]
     iterations: int
@@ -30,7 +30,7 @@ class ScramCredentialInfo:
 
 @frozen
 class DescribedUser:
-    """RESOURCE_NOT_FOUND for a user without credentials."""
+    """RESOURCE_NOT_FOUND: the user has no credentials."""
 
     user: str
     error_code: ErrorCode = ErrorCode.NONE
@@ -54,7 +54,7 @@ class ScramDeletion:
 
 @frozen
 class ScramUpsertion:
-    """`salted_password` is PBKDF2 of the password: the broker is never told the password itself."""
+    """`salted_password` is the PBKDF2 hash of the password. The password itself is never sent."""
 
     name: str
     mechanism: Int8
@@ -81,7 +81,7 @@ class AlteredUser:
 
 @frozen
 class AlterUserScramCredentialsResponse(Response):
-    """One result for each user. All changes of a user are made, or none."""
+    """One result per user. The changes to one user are atomic."""
 
     results: tuple[AlteredUser, ...]
     throttle_time_ms: int = 0

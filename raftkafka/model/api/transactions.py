@@ -41,11 +41,12 @@ class TxnTopic:
 class AddPartitionsToTxn(Request):
     """The producer is about to write to these partitions.
 
-    INVALID_PRODUCER_ID_MAPPING: the transactional id has another producer id. PRODUCER_FENCED: another producer has taken the id over.
-    CONCURRENT_TRANSACTIONS: the last transaction is not complete yet; ask again.
+    INVALID_PRODUCER_ID_MAPPING: the transactional id maps to a different producer id. PRODUCER_FENCED: another producer
+    has taken the id over. CONCURRENT_TRANSACTIONS: the last transaction is not complete yet; retry.
 
-    Leaders of partitions send it as well (KIP-890). `verify_only`: whether the transaction has the partitions; INVALID_TXN_STATE: it has not.
-    `transaction_version` 2: the client leaves it to the leaders to add partitions, and has another epoch after each EndTxn.
+    Partition leaders also send this request (KIP-890). With `verify_only`, the coordinator only checks that the
+    partitions belong to the transaction, and returns INVALID_TXN_STATE if they do not. With `transaction_version` 2,
+    the leaders add partitions on behalf of the client, and each EndTxn increments the producer epoch.
     """
 
     api_key: ClassVar[int] = 24
@@ -96,9 +97,9 @@ class AddOffsetsToTxnResponse(Response):
 
 @frozen
 class EndTxn(Request):
-    """Commit or abort. No error: the outcome is decided, and consumers see it soon.
+    """Commits or aborts a transaction. Success means that the outcome is final; consumers see it shortly afterwards.
 
-    `transaction_version` 2: the answer has the producer id and the epoch of the next transaction (KIP-890).
+    With `transaction_version` 2, the response has the producer id and epoch for the next transaction (KIP-890).
     """
 
     api_key: ClassVar[int] = 26
@@ -120,9 +121,10 @@ class EndTxnResponse(Response):
 
 @frozen
 class TxnOffsetCommit(Request):
-    """To the coordinator of the group: the offsets count once the transaction is committed (KIP-447).
+    """Sent to the group coordinator. The offsets take effect when the transaction commits (KIP-447).
 
-    It follows AddOffsetsToTxn, unless `transaction_version` is 2: then the coordinator of the group adds its partition to the transaction.
+    The producer sends AddOffsetsToTxn first. With `transaction_version` 2 it skips that step, and the group coordinator
+    adds its own partition to the transaction.
     """
 
     api_key: ClassVar[int] = 28
@@ -146,7 +148,9 @@ class TxnOffsetCommitResponse(Response):
 
 @frozen
 class ListTransactions(Request):
-    """To every broker: the transactions that it coordinates. An empty filter lets everything pass; -1 for any duration."""
+    """Sent to every broker; each lists the transactions that it coordinates. An empty filter, or a duration of -1,
+    matches all transactions.
+    """
 
     api_key: ClassVar[int] = 66
 
@@ -157,7 +161,9 @@ class ListTransactions(Request):
 
 @frozen
 class ListedTransaction:
-    """`transaction_state` in Kafka's words: Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort."""
+    """`transaction_state` uses Kafka's names: Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit,
+    CompleteAbort.
+    """
 
     transactional_id: str
     producer_id: ProducerId
@@ -174,7 +180,7 @@ class ListTransactionsResponse(Response):
 
 @frozen
 class DescribeTransactions(Request):
-    """To the coordinator of these transactional ids."""
+    """Sent to the coordinator of these transactional ids."""
 
     api_key: ClassVar[int] = 65
 
@@ -183,7 +189,9 @@ class DescribeTransactions(Request):
 
 @frozen
 class DescribedTransaction:
-    """TRANSACTIONAL_ID_NOT_FOUND: no producer has used the id within `transactional.id.expiration.ms`. The start is -1 where no transaction is open."""
+    """TRANSACTIONAL_ID_NOT_FOUND: no producer has used the id within `transactional.id.expiration.ms`. The start time
+    is -1 if no transaction is open.
+    """
 
     transactional_id: str
     error_code: ErrorCode = ErrorCode.NONE
@@ -203,7 +211,7 @@ class DescribeTransactionsResponse(Response):
 
 @frozen
 class MarkedPartition:
-    """`leader_epoch` in which the receiving broker should lead it; -1 for any."""
+    """`leader_epoch` is the epoch in which the receiving broker must lead the partition; -1 accepts any epoch."""
 
     topic_id: TopicId
     partition: PartitionIndex
@@ -212,10 +220,11 @@ class MarkedPartition:
 
 @frozen
 class TxnMarker:
-    """The end of a producer's transaction in partitions that the receiving broker leads.
+    """Ends a producer's transaction in partitions that the receiving broker leads.
 
-    `number` counts the decisions of a coordinator within its epoch: a delayed request must not end the producer's next transaction. -1 for an operator.
-    `transaction_version` 2: the marker has a greater epoch than the records of the transaction (KIP-1228).
+    `number` orders a coordinator's decisions within its epoch, so that a delayed request cannot end the producer's next
+    transaction. Operators send -1. With `transaction_version` 2, the marker has a higher epoch than the records of the
+    transaction (KIP-1228).
     """
 
     producer_id: ProducerId
@@ -229,7 +238,7 @@ class TxnMarker:
 
 @frozen
 class WriteTxnMarkers(Request):
-    """From coordinators, and from operators who abort a hanging transaction (KIP-664)."""
+    """Sent by coordinators, and by operators who abort a hanging transaction (KIP-664)."""
 
     api_key: ClassVar[int] = 27
 
@@ -238,7 +247,7 @@ class WriteTxnMarkers(Request):
 
 @frozen
 class TxnMarkerResult:
-    """An error for each partition of the marker, in its order."""
+    """One error code per partition of the marker, in the same order."""
 
     error_codes: tuple[ErrorCode, ...]
 

@@ -1,6 +1,8 @@
-"""From a broker to the controller, for its ZooKeeper clients: AlterZkSession (10002), ChangeZnodes (10003), TouchZkSessions (10004).
+"""From a broker to the controller, for its ZooKeeper clients: AlterZkSession (10002), ChangeZnodes (10003),
+TouchZkSessions (10004).
 
-Layer 0. Kafka has no such APIs. What came of a change is no part of the answer: the broker finds it where the change is applied.
+Layer 0. Kafka has no such APIs. The response does not carry the result of a change: the broker learns it when it
+applies the change.
 """
 
 from __future__ import annotations
@@ -19,17 +21,19 @@ from raftkafka.model.zookeeper.ops import Operation
 
 
 class SessionStep(IntEnum):
-    """What is to become of a session."""
+    """The requested change to a session."""
 
     CREATE = 0
     MOVE = 1
-    """Its client has connected again, here."""
+    """The client has reconnected to this broker."""
     END = 2
 
 
 @frozen
 class AlterZkSession(Request):
-    """Between nodes only, like ChangeZnodes and TouchZkSessions. `step`: 0 a new session, 1 its client has connected again, 2 its end."""
+    """Only nodes may send this request, ChangeZnodes and TouchZkSessions. `step` is 0 to open a session, 1 when its
+    client has reconnected, and 2 to close it.
+    """
 
     api_key: ClassVar[int] = 10_002
 
@@ -42,10 +46,11 @@ class AlterZkSession(Request):
 
 @frozen
 class AlterZkSessionResponse(Response):
-    """`attached`: the entry that has connected the session to its broker, to be waited for there.
+    """`attached` is the Raft entry that attached the session to its broker. The broker waits until it has applied that
+    entry.
 
-    RESOURCE_NOT_FOUND: there is no such session (any more). SASL_AUTHENTICATION_FAILED: another password.
-    POLICY_VIOLATION: there are too many.
+    RESOURCE_NOT_FOUND: the session does not exist. SASL_AUTHENTICATION_FAILED: the password is wrong. POLICY_VIOLATION:
+    there are too many sessions.
     """
 
     error_code: ErrorCode = ErrorCode.NONE
@@ -54,7 +59,9 @@ class AlterZkSessionResponse(Response):
 
 @frozen
 class ChangeZnodes(Request):
-    """`cxid` is the broker's number for it, unique in its life; `identities` are what the client has proved there."""
+    """`cxid` identifies the change and is unique until the broker restarts. `identities` lists the client's
+    authenticated identities.
+    """
 
     api_key: ClassVar[int] = 10_003
 
@@ -62,14 +69,12 @@ class ChangeZnodes(Request):
     session_id: Int64
     cxid: Size
     identities: tuple[Identity, ...]
-    change: Annotated[
-        Operation, INT32, "ZooKeeper's code of it; its record follows the header, as ZooKeeper's own protocol has it"
-    ]
+    change: Annotated[Operation, INT32, "ZooKeeper's opcode; the operation follows the header, in ZooKeeper's encoding"]
 
 
 @frozen
 class ChangeZnodesResponse(Response):
-    """NONE: it is committed. MESSAGE_TOO_LARGE: no entry holds it."""
+    """NONE: the change is committed. MESSAGE_TOO_LARGE: it does not fit in a Raft entry."""
 
     error_code: ErrorCode = ErrorCode.NONE
 
@@ -78,7 +83,7 @@ class ChangeZnodesResponse(Response):
 class HeardSession:
     session_id: Int64
     age_ms: Size
-    """How long ago its client was heard."""
+    """Time since the client's last message."""
 
 
 @frozen

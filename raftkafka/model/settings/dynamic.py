@@ -1,7 +1,7 @@
 """Settings that may change while a node runs, for one broker or for all of them (KIP-226).
 
-Layer 0. The values live in the metadata; each node lays them over what its file says. Only what is read each time it is used may
-stand in `DYNAMIC`: a value that counts from the next start on would be a promise that is not kept.
+Layer 0. The values live in the metadata and override each node's file. `DYNAMIC` may list only settings that are read
+on every use: any other would not take effect until a restart.
 """
 
 from __future__ import annotations
@@ -16,12 +16,14 @@ from raftkafka.model.settings.values import Settings
 VALUE_CHARS_MAX: Final = 1_024
 
 CLUSTER_WIDE: Final = frozenset({"min.insync.replicas", "unclean.leader.election.enable"})
-"""By these every partition is judged alike, whoever leads or controls: a default of all brokers, never of one (as in KIP-966)."""
+"""These must be the same on every leader and controller, so they cannot be set per broker (as in KIP-966)."""
 
 LISTS: Final = frozenset({"log.cleanup.policy"})
 
 _LARGEST: Final = {"log.cleaner.dedupe.buffer.size": (1 << 31) - 1}
-"""Files may say more. In the metadata it would be refused by nodes of earlier releases, whose copy would then be another one."""
+"""Limits for dynamic values; files may exceed them. Nodes of earlier releases would reject a larger value, and their
+metadata would diverge.
+"""
 
 DYNAMIC: Final = (
     frozenset(
@@ -55,24 +57,24 @@ DYNAMIC: Final = (
 
 
 WITHOUT_EFFECT: Final = frozenset({"replica.alter.log.dirs.io.max.bytes.per.second"})
-"""Dynamic configs of Kafka that its tools set and delete, for something that does not exist here: accepted, and not stored."""
+"""Dynamic configs that Kafka's tools set and delete for features that do not exist here. Accepted but not stored."""
 
 
 def why_invalid(name: str, value: str) -> str | None:
-    """None for a value that the key may have, else what is wrong with it; the key is one of `DYNAMIC`."""
+    """Why the value is invalid for this key of `DYNAMIC`, or None if it is valid."""
     if len(value) > VALUE_CHARS_MAX:
         return f"Invalid value for configuration {name}: longer than {VALUE_CHARS_MAX} characters"
     try:
         BY_NAME[name].parse(value)
         if name in _LARGEST and int(value) > _LARGEST[name]:
-            raise ValueError(f"must be at most {_LARGEST[name]}; the files of brokers may say more")
+            raise ValueError(f"must be at most {_LARGEST[name]}; set larger values in server.properties")
     except ValueError as error:
         return f"Invalid value {value!r} for configuration {name}: {error}"
     return None
 
 
 def why_not_together(configs: Mapping[str, str]) -> str | None:
-    """What is wrong with values that are each possible; None for nothing."""
+    """Why these individually valid values conflict, or None."""
     least = configs.get("log.cleaner.min.compaction.lag.ms")
     most = configs.get("log.cleaner.max.compaction.lag.ms")
     if least is not None and most is not None and int(least) > int(most):
@@ -84,7 +86,7 @@ def why_not_together(configs: Mapping[str, str]) -> str | None:
 
 
 def overlaid(settings: Settings, configs: Mapping[str, str]) -> Settings:
-    """The settings with these dynamic values in place of their own; what another version allows and this one does not is left out."""
+    """The settings with these dynamic values applied. Values that only another version accepts are skipped."""
     sections: dict[str, dict[str, Any]] = {}
     for name, value in configs.items():
         if name in DYNAMIC and why_invalid(name, value) is None:
@@ -95,6 +97,6 @@ def overlaid(settings: Settings, configs: Mapping[str, str]) -> Settings:
 
 
 def not_dynamic(names: Iterable[str]) -> str | None:
-    """Kafka's sentence about keys that cannot change while a broker runs; None when all of them can."""
+    """Kafka's error message for keys that cannot change at run time, or None if all can."""
     fixed = sorted({name for name in names if name not in DYNAMIC})
     return f"Cannot update these configs dynamically: {', '.join(fixed)}" if fixed else None

@@ -1,4 +1,4 @@
-"""What is to be said about a settings file, line by line. Layer 0."""
+"""Errors, warnings and notes about the lines of a settings file. Layer 0."""
 
 from __future__ import annotations
 
@@ -8,7 +8,9 @@ from raftkafka.model.frozen import frozen
 
 
 class Level(Enum):
-    """ERROR: no node starts with the file, or not beside the others. WARNING: it works and will surprise. NOTE: good to know."""
+    """ERROR: the node cannot start, or conflicts with another. WARNING: valid but probably unintended. NOTE:
+    informational.
+    """
 
     ERROR = "error"
     WARNING = "warning"
@@ -33,7 +35,7 @@ class Finding:
 
     @property
     def sentence(self) -> str:
-        """Without the level: where every finding is an error, or every one a note."""
+        """The message without its level, for lists in which all findings have the same level."""
         return f"{self.place}: {self.text}"
 
     def as_document(self) -> dict[str, object]:

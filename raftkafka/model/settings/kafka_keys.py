@@ -1,6 +1,6 @@
-"""Kafka's other keys: known, so that a file written for Kafka starts a node, and answered with a sentence each.
+"""Kafka's remaining keys. They are accepted so that a file written for Kafka starts a node.
 
-Layer 0. Each becomes a note.
+Layer 0. Each produces a note that explains why it has no effect.
 """
 
 from __future__ import annotations
@@ -41,16 +41,16 @@ ZOOKEEPER_KEYS: Final = frozenset(
 )
 
 EXPLAINED: Final = {
-    "advertised.host.name": "advertised.listeners counts",
-    "advertised.port": "advertised.listeners counts",
-    "control.plane.listener.name": "requests to the controller use the listener of the brokers",
-    "host.name": "listeners counts",
-    "port": "listeners counts",
+    "advertised.host.name": "use advertised.listeners instead",
+    "advertised.port": "use advertised.listeners instead",
+    "control.plane.listener.name": "requests to the controller use the inter-broker listener",
+    "host.name": "use listeners instead",
+    "port": "use listeners instead",
     "broker.id.generation.enable": "ids are not generated: set broker.id",
     "controlled.shutdown.enable": "a clean stop always moves leaders away first",
-    "controller.quorum.bootstrap.servers": "controller.quorum.voters names the voters; alone, it may name this node only",
-    "controller.socket.timeout.ms": "controller.quorum.request.timeout.ms counts",
-    "inter.broker.listener.name": "brokers use this listener among themselves, without it the first one",
+    "controller.quorum.bootstrap.servers": "set the voters in controller.quorum.voters; without that key, this one may name only this node",
+    "controller.socket.timeout.ms": "use controller.quorum.request.timeout.ms instead",
+    "inter.broker.listener.name": "brokers connect to each other on this listener; default: the first listener",
     "log.cleaner.enable": "log.cleanup.policy and a topic's cleanup.policy decide",
     "log.flush.interval.messages": "log.flush.policy decides when the log is synced",
     "log.flush.scheduler.interval.ms": "log.flush.policy decides when the log is synced",
@@ -62,19 +62,19 @@ EXPLAINED: Final = {
 UNUSED: Final = frozenset(NAMES.split())
 
 _EVENT_LOOP: Final = "one event loop serves a node, without such threads and queues"
-_RAFT: Final = "the nodes' Raft has intervals and sizes of its own"
+_RAFT: Final = "this Raft implementation has its own intervals and sizes"
 _TIERED: Final = "there is no tiered storage, logs stay on the disks of the brokers"
 _METRICS: Final = "metrics are served for Prometheus at http.listener"
-_JAVA: Final = "classes of Java cannot be loaded, so nothing is checked by them"
+_JAVA: Final = "Java classes cannot be loaded, so their checks do not run"
 _VERSIONS: Final = "nodes agree on versions among themselves"
-_TRANSACTIONS: Final = "the coordinator of transactions needs no such setting"
+_TRANSACTIONS: Final = "the transaction coordinator needs no such setting"
 _NO_TOKENS: Final = "there are no delegation tokens"
 _NODES: Final = "nodes log in to each other with the cluster secret"
 _OPENSSL: Final = "OpenSSL has its own defaults"
 _STORES: Final = "the type of a store is recognized by its content"
 _SHARE_GROUPS: Final = "there are no share groups"
 _MOVES: Final = "replicas do not move between the log directories of a broker"
-_PURGATORY: Final = "requests that no longer wait are dropped at once"
+_PURGATORY: Final = "completed requests are purged immediately"
 _PATIENCE: Final = "a node waits for the others for as long as it takes"
 _WITHOUT_REASON: Final = "nothing here depends on it"
 
@@ -86,8 +86,8 @@ _REASONS: Final = {
     "background.threads": _EVENT_LOOP,
     "client.quota.callback.": _JAVA,
     "client.telemetry.": _METRICS,
-    "compression.": "codecs pack at their default level",
-    "config.providers": "values count as they are written, ${...} is not replaced",
+    "compression.": "codecs use their default compression level",
+    "config.providers": "values are taken literally; ${...} is not expanded",
     "controlled.shutdown.": "a clean stop has a fixed time to move leaders away",
     "controller.message.queue.": _EVENT_LOOP,
     "controller.quorum.": _RAFT,
@@ -99,7 +99,7 @@ _REASONS: Final = {
     "early.start.listeners": "all listeners open together",
     "eligible.leader.replicas.enable": "eligible leader replicas are always kept",
     "errors.deadletterqueue.": _SHARE_GROUPS,
-    "fetch.max.bytes": "the limit that consumers name counts",
+    "fetch.max.bytes": "the consumer's own limit applies",
     "fetch.purgatory.": _PURGATORY,
     "follower.fetch.last.tiered.": _TIERED,
     "group.consumer.": "groups use the classic protocol",
@@ -107,7 +107,7 @@ _REASONS: Final = {
     "group.coordinator.new.enable": "groups use the classic protocol",
     "group.coordinator.rebalance.protocols": "groups use the classic protocol",
     "group.share.": _SHARE_GROUPS,
-    "group.streams.": "there are no groups of the Streams protocol",
+    "group.streams.": "the Streams group protocol is not supported",
     "initial.broker.registration.": _PATIENCE,
     "inter.broker.protocol.version": _VERSIONS,
     "internal.metadata.": _RAFT,
@@ -119,7 +119,7 @@ _REASONS: Final = {
     "log.message.format.version": _VERSIONS,
     "log.preallocate": "segments grow as they are written",
     "log.remote.": _TIERED,
-    "max.connections.per.ip.overrides": "max.connections.per.ip holds for every address",
+    "max.connections.per.ip.overrides": "max.connections.per.ip applies to every address",
     "max.decompressed.message.bytes": "the limit is fixed",
     "metadata.": _RAFT,
     "metric.": _METRICS,
@@ -136,8 +136,8 @@ _REASONS: Final = {
     "quota.producer.default": "rk config set producer_byte_rate=N --default-client-id sets it",
     "remote.": _TIERED,
     "replica.alter.log.dirs.": _MOVES,
-    "replica.lag.max.messages": "replica.lag.time.max.ms counts",
-    "replica.socket.": "the system sizes the buffers of connections",
+    "replica.lag.max.messages": "use replica.lag.time.max.ms instead",
+    "replica.socket.": "the operating system sizes the socket buffers",
     "reserved.broker.max.id": "ids are not generated",
     "rlmm.config.": _TIERED,
     "rsm.config.": _TIERED,
@@ -145,8 +145,8 @@ _REASONS: Final = {
     "security.providers": _JAVA,
     "server.max.startup.": _PATIENCE,
     "share.": _SHARE_GROUPS,
-    "socket.": "the system sizes the buffers of connections",
-    "socket.connection.": "a connection that fails is tried again soon",
+    "socket.": "the operating system sizes the socket buffers",
+    "socket.connection.": "failed connections are retried after a short delay",
     "socket.listen.backlog.size": "the queue of new connections has a fixed length",
     "ssl.": _OPENSSL,
     "ssl.keystore.type": _STORES,
@@ -155,7 +155,7 @@ _REASONS: Final = {
     "transaction.": _TRANSACTIONS,
     "unstable.": _VERSIONS,
 }
-"""Why a key changes nothing, by the beginning of its name; the longest beginning counts."""
+"""Why a key has no effect, by prefix. The longest matching prefix wins."""
 
 _OPEN_FAMILIES: Final = (
     "config.providers.",
@@ -166,13 +166,13 @@ _OPEN_FAMILIES: Final = (
     "rlmm.config.",
     "rsm.config.",
 )
-"""Below these, users choose the names."""
+"""Prefixes followed by user-defined names."""
 _FAMILIES: Final = ("ssl.", "sasl.", "zookeeper.", "remote.log.", "log.remote.", "group.share.")
-"""Keys that begin so are accepted also where no version of Kafka has them."""
+"""Keys with these prefixes are accepted even if no Kafka version has them."""
 
 
 def note_on(name: str) -> str | None:
-    """Why a key of Kafka's changes nothing here; None when Kafka has no such key."""
+    """Why a Kafka key has no effect here, or None if Kafka has no such key."""
     if name in EXPLAINED:
         return EXPLAINED[name]
     if name in ZOOKEEPER_KEYS:
@@ -186,6 +186,6 @@ def note_on(name: str) -> str | None:
 
 
 def is_misspelt(name: str) -> bool:
-    """True for a key that is accepted for its beginning alone."""
+    """Whether the key is accepted only because of its prefix."""
     known = name in EXPLAINED or name in ZOOKEEPER_KEYS or name in UNUSED
     return not known and name.startswith(_FAMILIES) and not name.startswith(_OPEN_FAMILIES)

@@ -1,7 +1,7 @@
-"""What is to be said about `server.properties` files, each by itself and all together.
+"""Checks `server.properties` files, individually and as a cluster.
 
-Layer 0. `reading` judges each file, so an error here is one that `rk broker` refuses. Only what two brokers must not have in common (their
-ids, the addresses that they advertise) is added: it is seen with the files side by side.
+Layer 0. `reading` checks each file, so `rk broker` rejects the same errors. This module adds the conflicts between
+files: duplicate ids and advertised addresses.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ class _File:
 
     @property
     def broker(self) -> str:
-        """How messages name its broker."""
+        """The name of this file's broker in messages."""
         given = self.found.get("broker.id") or self.found.get("node.id")
         return f"broker {given.value}" if given is not None and given.value else f"the broker of {self.name}"
 
@@ -41,7 +41,7 @@ _AT_BOOT: Final = ("/tmp/", "/var/tmp/", "/dev/shm/")  # noqa: S108 - a log dire
 
 
 def lint(files: Sequence[tuple[str, str | bytes]]) -> list[Finding]:
-    """What is to be said about these files, given as names and contents; in the order of files and lines."""
+    """The findings for these (name, content) pairs, ordered by file and line."""
     findings: list[Finding] = []
     read: list[_File] = []
     for name, content in files:
@@ -58,7 +58,7 @@ def lint(files: Sequence[tuple[str, str | bytes]]) -> list[Finding]:
 
 
 def _of_zookeeper(file: _File) -> Iterator[Finding]:
-    """`zookeeper.connect` is read as Kafka reads it: blanks do not count, a chroot may stand at the end."""
+    """Check `zookeeper.connect` as Kafka does: whitespace is ignored, and a chroot may follow the servers."""
     found = file.found.get("zookeeper.connect")
     if found is None or not found.value:
         return
@@ -70,7 +70,7 @@ def _of_zookeeper(file: _File) -> Iterator[Finding]:
             yield _at(file, found, Level.WARNING, f"zookeeper.connect: {server!r} is not of the form host:port")
     if not servers:
         yield _at(file, found, Level.WARNING, "zookeeper.connect: names no server")
-    blanks = ", the blanks do not count" if re.search(r"\s", found.value) else ""
+    blanks = ", whitespace is ignored" if re.search(r"\s", found.value) else ""
     chroot = f", chroot {slash}{path.strip()}" if slash else ""
     servers_text = "1 server" if len(servers) == 1 else f"{len(servers)} servers"
     yield _at(file, found, Level.NOTE, f"zookeeper.connect: accepted, {servers_text}{chroot}{blanks}")
@@ -122,7 +122,7 @@ def _same_addresses(files: Sequence[_File]) -> Iterator[Finding]:
 
 
 def _endpoints(text: str) -> Iterator[tuple[str, int]]:
-    """The addresses that clients would be told, also where Markdown surrounds them."""
+    """The advertised addresses, even if Markdown surrounds them."""
     for part in split_list(text.replace("*", "")):
         match = _ENDPOINT.fullmatch(part)
         if match is not None and match["host"] not in _EVERY_INTERFACE and len(match["port"]) <= 5:
@@ -136,12 +136,14 @@ def _other_voters(files: Sequence[_File]) -> Iterator[Finding]:
     for file, found in voters[1:]:
         before, there = voters[0]
         if set(split_list(found.value)) != set(split_list(there.value)):
-            text = f"controller.quorum.voters: differs from {before.name}:{there.line}: these nodes form no cluster"
+            text = (
+                f"controller.quorum.voters: differs from {before.name}:{there.line}: these nodes cannot form a cluster"
+            )
             yield _at(file, found, Level.ERROR, text)
 
 
 def _without_secret(files: Sequence[_File]) -> Iterator[Finding]:
-    """A voter that is the only one starts without the secret, and no other node can join it."""
+    """A sole voter can start without the secret, but then no other node can join it."""
     key = "controller.quorum.voters"
     if len(files) > 1 and any("cluster.secret.file" in file.found for file in files):
         for file in files:

@@ -21,7 +21,7 @@ __all__ = ["Loaded", "UnusableSettingsError", "is_known", "load", "nearest"]
 
 @frozen
 class Loaded:
-    """Settings that may be started, and `notes` for the log: one line each, with file and line."""
+    """Valid settings, and `notes` for the log: one line each, with file and line."""
 
     settings: Settings
     notes: tuple[str, ...]

@@ -1,7 +1,8 @@
 """How clients log in at a listener: `sasl.*` and the JAAS configs of Kafka's brokers. Layer 0.
 
-As in Kafka, `listener.name.NAME.sasl...` goes before `sasl...`, and users of PLAIN stand in the JAAS config of the listener. Users that
-are created while the cluster runs stand in the metadata, and log in with PLAIN as well as with SCRAM.
+As in Kafka, `listener.name.NAME.sasl...` overrides `sasl...`, and PLAIN users are defined in the JAAS config of the
+listener. Users that are created while the cluster runs are stored in the metadata, and log in with PLAIN as well as
+with SCRAM.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ def mechanisms(text: str) -> tuple[str, ...]:
     found = tuple([each.upper() for each in parsers.split_list(text)])
     unknown = [each for each in found if each not in MECHANISMS]
     if unknown or not found:
-        raise ValueError(f"there are {', '.join(MECHANISMS)}, not {', '.join(unknown) or 'none'}")
+        raise ValueError(f"the supported mechanisms are {', '.join(MECHANISMS)}, not {', '.join(unknown) or 'none'}")
     return found
 
 
@@ -67,7 +68,7 @@ KEYS: Final[Mapping[str, parsers.Parser]] = {
     "sasl.oauthbearer.sub.claim.name": parsers.word,
 }
 JAAS: Final = "plain.sasl.jaas.config"
-"""Only behind the name of a listener, as in Kafka."""
+"""Valid only with a listener prefix, as in Kafka."""
 
 
 def sasl_of(value: Callable[[str], Any], jaas: tuple[tuple[str, str], ...] | None, *, encrypts: bool) -> SaslSettings:

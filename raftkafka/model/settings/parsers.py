@@ -37,17 +37,17 @@ def integer(low: int, high: int = INT32_MAX) -> Parser:
 
 def node_id(text: str) -> int:
     if text == "-1":
-        raise ValueError("ids are not generated; give each node a number of its own")
+        raise ValueError("ids are not generated; give each node a unique id")
     return _bounded(text, 0, INT32_MAX)
 
 
 def duration(unit_ms: int, *, unlimited: bool = False) -> Parser:
-    """A count of units, at least 1, as milliseconds; -1 stays -1 (for ever) where `unlimited`."""
+    """A count of units, at least 1, as milliseconds; -1 stays -1 (no limit) if `unlimited`."""
 
     def parse(text: str) -> int:
         count = _bounded(text, -1 if unlimited else 1, INT64_MAX // unit_ms)
         if count == 0:
-            raise ValueError("must be -1 (for ever) or at least 1, not 0")
+            raise ValueError("must be -1 (no limit) or at least 1, not 0")
         return count if count < 0 else count * unit_ms
 
     return parse
@@ -71,17 +71,17 @@ def one_of(*choices: str) -> Parser:
 
 
 def pause(text: str) -> int:
-    """Milliseconds; Kafka's 0 counts as 1, so that a loop always lets others work."""
+    """Milliseconds. Kafka's 0 becomes 1, so that a loop always yields."""
     return max(1, _bounded(text, 0, INT64_MAX))
 
 
 def idle_time(text: str) -> int:
-    """Milliseconds; -1 is for ever."""
+    """Milliseconds; -1 means no limit."""
     return INT64_MAX if text == "-1" else _bounded(text, 1, INT64_MAX)
 
 
 def capped(low: int, high: int) -> Parser:
-    """A number of Kafka's wider range, as the nearest one that is possible here."""
+    """Accept Kafka's wider range, and clamp the number to the supported one."""
 
     def parse(text: str) -> int:
         return min(max(low, _bounded(text, min(low, 1), INT32_MAX)), high)
@@ -187,7 +187,7 @@ def zookeeper_listener(text: str) -> Listener | None:
 
 
 def voters(text: str) -> tuple[Voter, ...]:
-    """`1@host:9093, 2@host:9093`; empty for a node alone."""
+    """`1@host:9093, 2@host:9093`; empty for a single node."""
     return tuple(_voter(part) for part in split_list(text))
 
 
@@ -203,7 +203,7 @@ def protocol_map(text: str) -> tuple[tuple[str, str], ...]:
 
 
 def roles(text: str) -> tuple[str, ...]:
-    """Of `process.roles`: broker, controller or both."""
+    """Parse `process.roles`: broker, controller or both."""
     return tuple([one_of("broker", "controller")(each) for each in split_list(text)])  # type: ignore[misc]
 
 
@@ -219,14 +219,14 @@ def addresses(text: str) -> tuple[tuple[str, int], ...]:
 
 
 def authorizer(text: str) -> str:
-    """The classes of Kafka's own authorizers, all of which are one here; empty for none."""
+    """One of Kafka's built-in authorizer classes, which are equivalent here; empty for none."""
     if text and text.rpartition(".")[2] not in _AUTHORIZERS:
         raise ValueError(f"must be one of Kafka's own ({', '.join(_AUTHORIZERS)}), not {text!r}")
     return text
 
 
 def principals(text: str) -> tuple[str, ...]:
-    """`User:name;User:name`: names in certificates have commas."""
+    """`User:name;User:name`. The separator is a semicolon because names in certificates contain commas."""
     found = tuple([each.strip() for each in text.split(";") if each.strip()])
     for each in found:
         if not re.match(r"\w+:.", each):
@@ -239,7 +239,7 @@ def names(text: str) -> tuple[str, ...]:
 
 
 def split_list(text: str) -> list[str]:
-    """Parts between commas, without the blanks around them and without empty ones."""
+    """Split at commas, strip whitespace and drop empty parts."""
     return [stripped for part in text.split(",") if (stripped := part.strip())]
 
 
@@ -283,7 +283,7 @@ def _host(text: str) -> str:
 
 
 def _is_ipv6(text: str) -> bool:
-    """Kafka takes an address without its brackets as well."""
+    """Kafka also accepts an IPv6 address without brackets."""
     try:
         return ipaddress.ip_address(text).version == 6
     except ValueError:

@@ -1,8 +1,8 @@
-r"""Java properties, line by line: text becomes keys and values that still know where they stood.
+r"""Parses Java properties into keys and values with their line numbers.
 
 Layer 0. The format is that of `java.util.Properties.load`: comments with `#` or `!`, separators `=`, `:` or blanks, a
-backslash that continues a line, the escapes `\t \n \r \f \uXXXX`. One difference on purpose: blanks at the end of a value
-are dropped, since a port with an invisible blank behind it has cost people hours.
+backslash that continues a line, the escapes `\t \n \r \f \uXXXX`. One deliberate difference: trailing whitespace is
+dropped from values, because an invisible space after a port is hard to find.
 """
 
 from __future__ import annotations
@@ -21,8 +21,9 @@ _LETTER_ESCAPES: Final = {"t": "\t", "n": "\n", "r": "\r", "f": "\f"}
 
 @frozen
 class Property:
-    """One key with its value. `line` counts from 1 and is the line on which the key stands, `last_line` the one on which the value
-    ends; 0 for a property that no file has."""
+    """A key and its value. `line` (from 1) is the line of the key and `last_line` the end of the value; 0 if the
+    property is not from a file.
+    """
 
     key: str
     value: str
@@ -32,7 +33,7 @@ class Property:
 
 @frozen
 class Malformed:
-    """A line that is no property, and why."""
+    """A line that cannot be parsed, and the reason."""
 
     line: int
     problem: str
@@ -51,7 +52,7 @@ def parse(text: str, *, source: str) -> tuple[Property, ...]:
 
 
 def scan(text: str) -> tuple[tuple[Property, ...], tuple[Malformed, ...]]:
-    """As `parse`, with the malformed lines beside the sound ones."""
+    """Like `parse`, but returns the malformed lines instead of raising."""
     found: list[Property] = []
     malformed: list[Malformed] = []
     for line, last_line, logical in _logical_lines(text):
@@ -63,7 +64,7 @@ def scan(text: str) -> tuple[tuple[Property, ...], tuple[Malformed, ...]]:
 
 
 def _logical_lines(text: str) -> Iterator[tuple[int, int, str]]:
-    """Lines joined where a backslash continues them, without comments and empty ones; the numbers are those of the first and last."""
+    """Join continued lines and skip comments and empty lines. Yields the first and last line number with each text."""
     parts: list[str] = []
     began = number = 0
     for number, natural in enumerate(natural_lines(text), start=1):
@@ -72,7 +73,7 @@ def _logical_lines(text: str) -> Iterator[tuple[int, int, str]]:
             if not line or line[0] in "#!":
                 continue
             began = number
-        # An even number of backslashes at the end is that many halves of escaped backslashes, not a continuation.
+        # An even number of trailing backslashes is a run of escaped backslashes, not a continuation.
         backslashes = len(line) - len(line.rstrip("\\"))
         if backslashes % 2:
             parts.append(line[:-1])

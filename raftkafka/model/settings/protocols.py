@@ -1,7 +1,7 @@
-"""What each listener speaks, and with which certificates: `listener.security.protocol.map` and `ssl.*`.
+"""The security protocol and certificates of each listener: `listener.security.protocol.map` and `ssl.*`.
 
-Layer 0. As in Kafka, `listener.name.NAME.ssl...` goes before `ssl...` for that listener, and a listener whose name is a protocol
-speaks it unless the map says otherwise.
+Layer 0. As in Kafka, `listener.name.NAME.ssl...` overrides `ssl...` for that listener, and a listener named after a
+protocol uses that protocol unless the map says otherwise.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ def _words(text: str) -> tuple[str, ...]:
 
 def _algorithm(text: str) -> str:
     if text.strip().lower() not in {"", "https"}:
-        raise ValueError("is https, or empty to accept certificates of other hosts")
+        raise ValueError("must be https, or empty to skip host name verification")
     return text.strip().lower()
 
 
@@ -68,14 +68,14 @@ class Keys(Protocol):
 
 
 def is_security_key(name: str) -> bool:
-    """Also for one listener alone."""
+    """Whether this is a security key, with or without a listener prefix."""
     found = _PREFIXED.fullmatch(name)
     base = name if found is None else found[1]
     return base in KEYS or base in logins.KEYS or (found is not None and base == logins.JAAS)
 
 
 class ListenerSecurity:
-    """Finds out what each listener speaks, with which certificates, and how clients log in there."""
+    """Determines the protocol, certificates and login mechanisms of each listener."""
 
     def __init__(self, keys: Keys, controllers: set[str]) -> None:
         self._keys = keys
@@ -86,7 +86,7 @@ class ListenerSecurity:
         self.protocols: dict[str, SecurityProtocol] = {}
 
     def add(self, listener: Listener, *, key: str = "listeners", default: str = "") -> None:
-        """`default` is the protocol of a listener whose name is none."""
+        """`default` applies if the listener is not named after a protocol."""
         name = listener.name
         protocol = self._protocol(name, default)
         if protocol is None:
@@ -123,7 +123,7 @@ class ListenerSecurity:
             lambda each: self._value(name, each, logins.KEYS[each]), jaas, encrypts=protocol.encrypts
         )
         if not protocol.encrypts and PLAIN in sasl.mechanisms:
-            text = f"sasl.enabled.mechanisms: PLAIN sends passwords as they are, so {name} has to be SASL_SSL for it"
+            text = f"sasl.enabled.mechanisms: PLAIN sends passwords in clear text, so {name} has to be SASL_SSL for it"
             self._keys.error("sasl.enabled.mechanisms", text, key, _MAP)
         if OAUTHBEARER in sasl.mechanisms and not sasl.oauth.jwks_url:
             text = (

@@ -1,7 +1,7 @@
-"""One pass over a `server.properties`: the settings, and everything that is to be said about them.
+"""Reads a `server.properties` in one pass into settings and findings.
 
-Layer 0. Every error of the file is found, not only the first. Invariant: a rule about several keys is silent where one of them has an
-error of its own, since the setting then has its default, and what follows from that would mislead.
+Layer 0. All errors are reported, not only the first. Invariant: a rule about several keys is skipped if one of them is
+invalid, because that setting then has its default and the message would mislead.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ OVERRIDE: Final = "--override"
 
 
 class Reading:
-    """`settings` are usable if no finding is an error. `found` has the properties that count, overrides included."""
+    """`settings` are usable if no finding is an error. `found` has the effective properties, overrides included."""
 
     def __init__(self, content: str | bytes, *, source: str, overrides: Mapping[str, str]) -> None:
         self._source = source
@@ -48,10 +48,10 @@ class Reading:
 
     @property
     def findings(self) -> list[Finding]:
-        """In the order of lines; each once."""
+        """The findings in line order, without duplicates."""
         return sorted(dict.fromkeys(self._findings), key=lambda each: (each.file != self._source, each.line))
 
-    # What `roles` asks for
+    # The interface that `roles` uses
 
     def parsed(self, name: str, parser: parsers.Parser) -> Any:
         """The parsed value of a key; None if the file does not have it, or an error was noted."""
@@ -64,7 +64,7 @@ class Reading:
             return None
 
     def error(self, name: str, text: str, *others: str) -> None:
-        """An error of the value of `name`, unless it follows from one of the same key or of `others`."""
+        """Report an error for `name`, unless that key or one of `others` already has one."""
         if not self._wrong.isdisjoint((name, *others)):
             return
         self._wrong.add(name)
@@ -93,11 +93,11 @@ class Reading:
             if found.key in self._overrides:
                 continue
             if (earlier := self.found.get(found.key)) is not None:
-                text = f"'{found.key}' stands on line {earlier.line} too; the later one counts"
+                text = f"'{found.key}' is also set on line {earlier.line}; the later value applies"
                 self._findings.append(Finding(file=self._source, line=found.line, level=Level.NOTE, text=text))
             self.found[found.key] = found
             if has_foreign_bytes("".join(lines[found.line - 1 : found.last_line])):
-                text = f"{found.key}: {found.value!r} is read as ISO 8859-1, as Java does; save the file as UTF-8 if it is another text"
+                text = f"{found.key}: {found.value!r} is read as ISO 8859-1, as Java does; save the file as UTF-8 if that is wrong"
                 self._findings.append(Finding(file=self._source, line=found.line, level=Level.NOTE, text=text))
         self.found |= {key: Property(key=key, value=value, line=0) for key, value in self._overrides.items()}
 
@@ -130,7 +130,7 @@ class Reading:
                 if value != values[target]:
                     self.error(key.name, f"{key.name} and {winner.name} differ; one of them is enough")
             else:
-                self.note(key.name, f"'{key.name}' is ignored: '{winner.name}' goes first")
+                self.note(key.name, f"'{key.name}' is ignored: '{winner.name}' takes precedence")
         return values
 
     @staticmethod
@@ -149,7 +149,7 @@ class Reading:
 
     def _judge(self) -> None:
         for fault in faults(self.settings):
-            # A file of Kafka's has the controller's listener among the others.
+            # Kafka's files list the controller listener in `listeners`.
             listed = fault.key == "controller.listener" and fault.key not in self.found
             key, text = ("listeners", fault.text.partition(": ")[2]) if listed else (fault.key, fault.text)
             if self._wrong.isdisjoint((key, *fault.others)):

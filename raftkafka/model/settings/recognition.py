@@ -1,4 +1,4 @@
-"""Which keys exist: ours, Kafka's, and what was perhaps meant by any other. Layer 0."""
+"""Recognizes raftkafka's and Kafka's keys, and suggests corrections for unknown ones. Layer 0."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ SHAPING: Final = frozenset(
         "security.inter.broker.protocol",
     }
 )
-"""Kafka's keys that give other keys their meaning; they fill no field of their own."""
+"""Kafka keys that affect how other keys are read and have no field of their own."""
 
 
 def is_known(name: str) -> bool:
@@ -28,13 +28,13 @@ def is_known(name: str) -> bool:
 
 
 def nearest(name: str) -> str:
-    """What was perhaps meant, as the end of a sentence."""
+    """A "did you mean" suffix for an error message."""
     close = similar(name, cutoff=0.6)
     return f"; did you mean '{close}'?" if close else ""
 
 
 def similar(name: str, *, cutoff: float) -> str | None:
-    """The known key that is written most alike, if its likeness (0 to 1) reaches `cutoff`."""
+    """The most similar known key, if its similarity (0 to 1) reaches `cutoff`."""
     known = [*BY_NAME, *SHAPING, *kafka_keys.UNUSED, *kafka_keys.EXPLAINED, *kafka_keys.ZOOKEEPER_KEYS]
     by_letters = {each.lower(): each for each in known}
     close = difflib.get_close_matches(name.strip().lower(), by_letters, n=1, cutoff=cutoff)

@@ -1,7 +1,7 @@
-"""What Kafka's keys of listeners and roles make of a node: whose listener is whose, and which quorum it belongs to.
+"""Interprets Kafka's listener and role keys: the purpose of each listener, and the node's quorum.
 
-Layer 0. As in Kafka, `controller.listener.names` takes listeners out of those for clients, `inter.broker.listener.name` chooses the
-one that brokers use, and clients are told no address of a controller. Unlike Kafka's, every node is a broker.
+Layer 0. As in Kafka, `controller.listener.names` takes listeners out of those for clients, `inter.broker.listener.name`
+chooses the one that brokers use, and controller addresses are not advertised. Unlike in Kafka, every node is a broker.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _BOOTSTRAP: Final = "controller.quorum.bootstrap.servers"
 
 
 class Keys(Protocol):
-    """The keys of a file, and a place for what is to be said about them; see `reading.Reading`."""
+    """The keys of a file and a collector for findings; see `reading.Reading`."""
 
     def parsed(self, name: str, parser: parsers.Parser) -> Any: ...
 
@@ -46,7 +46,7 @@ def with_roles(settings: Settings, keys: Keys) -> Settings:
 def _with_security(
     settings: Settings, keys: Keys, controllers: set[str]
 ) -> tuple[Settings, dict[str, SecurityProtocol]]:
-    """What every listener speaks. That of the controller is called CONTROLLER afterwards, whatever its name in the file."""
+    """Set the security protocol of every listener. The controller listener is renamed to CONTROLLER."""
     security = ListenerSecurity(keys, controllers | {CONTROLLER})
     for listener in settings.listeners:
         security.add(listener)
@@ -75,12 +75,12 @@ def _without_controllers(settings: Settings, keys: Keys, controllers: set[str]) 
         return settings
     others = tuple([each for each in settings.listeners if each.name not in controllers])
     if not others:
-        text = "names the controller's alone, and every node is a broker as well; add one for clients, such as"
+        text = "names only the controller listener, but every node is a broker as well; add one for clients, such as"
         keys.error("listeners", f"listeners: {text} PLAINTEXT://localhost:9092")
         others = Settings().listeners
     told = tuple([each for each in settings.advertised_listeners if each.name not in controllers])
     if told != settings.advertised_listeners:
-        text = "the controller's address is not told to clients; nodes find it in controller.quorum.voters"
+        text = "the controller's address is not advertised to clients; nodes find it in controller.quorum.voters"
         keys.note("advertised.listeners", f"advertised.listeners: {text}")
     return replace(
         settings,
@@ -109,7 +109,7 @@ def _with_inter_broker_listener_first(
 
 
 def _check_quorum(settings: Settings, keys: Keys) -> None:
-    """Kafka finds the voters by asking these servers; here their ids have to be known, so only a node alone needs no voters."""
+    """Kafka discovers the voters through these servers. Here the voter ids must be configured, except on a single node."""
     servers: tuple[tuple[str, int], ...] = keys.parsed(_BOOTSTRAP, parsers.addresses) or ()
     if not servers:
         return

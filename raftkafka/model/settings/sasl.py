@@ -27,7 +27,7 @@ class OAuthSettings:
 
 @frozen
 class SaslSettings:
-    """Of one listener. `plain_users` are pairs of name and password."""
+    """The SASL settings of one listener. `plain_users` holds (name, password) pairs."""
 
     mechanisms: tuple[str, ...] = tuple(SCRAM_MECHANISMS)
     plain_users: tuple[tuple[str, str], ...] = ()

@@ -9,7 +9,7 @@ from raftkafka.model.frozen import frozen
 
 
 class SecurityProtocol(Enum):
-    """What a listener speaks, see `listener.security.protocol.map`."""
+    """The protocol of a listener; see `listener.security.protocol.map`."""
 
     PLAINTEXT = "PLAINTEXT"
     SSL = "SSL"
@@ -26,7 +26,7 @@ class SecurityProtocol(Enum):
 
 
 class ClientAuth(Enum):
-    """`ssl.client.auth`: whether clients show a certificate."""
+    """`ssl.client.auth`: whether clients present a certificate."""
 
     NONE = "none"
     REQUESTED = "requested"

@@ -1,7 +1,8 @@
-"""Rules that bind several settings together.
+"""Rules that involve several settings.
 
-Layer 0. `faults` finds what cannot work or would be unsafe, `validate` refuses it, and `advise` names what works and will surprise. They are
-pure, so that settings built in code (tests, embedding) are held to the same rules as those from a file.
+Layer 0. `faults` finds unworkable or unsafe combinations, `validate` rejects them, and `advise` reports valid but
+surprising ones. They are pure, so that settings built in code (tests, embedding) are held to the same rules as those
+from a file.
 """
 
 from __future__ import annotations
@@ -16,12 +17,12 @@ from raftkafka.model.settings.tls import ClientAuth, TlsSettings
 from raftkafka.model.settings.values import Listener, Settings
 
 Where = Callable[[str], str]
-"""From a key to what stands before a message about it: `server.properties:12: `, or nothing."""
+"""Maps a key to the prefix of messages about it: `server.properties:12: `, or an empty string."""
 
 
 @frozen
 class Fault:
-    """`key` is the one to look at; `others` are those whose values take part, so that the fault may follow from a wrong one of them."""
+    """`key` is the setting to fix. `others` are also involved, so an invalid value in one of them may be the cause."""
 
     key: str
     text: str
@@ -29,7 +30,7 @@ class Fault:
 
 
 def is_loopback(host: str) -> bool:
-    """True for `localhost` and loopback addresses. A name that would have to be resolved first is not taken for one."""
+    """True for `localhost` and loopback addresses. Other names are not resolved."""
     if host == "localhost":
         return True
     try:
@@ -63,7 +64,7 @@ def validate(settings: Settings, *, where: Where = lambda _: "") -> None:
 
 
 def faults(settings: Settings) -> Iterator[Fault]:
-    """Everything for which `validate` refuses these settings."""
+    """All faults for which `validate` rejects these settings."""
     for check in (_listeners, _exposure, _voters, _sizes, _times):
         yield from check(settings)
 
@@ -98,18 +99,18 @@ def _family(host: str) -> int:
 
 
 def _exposure(settings: Settings) -> Iterator[Fault]:
-    """Listeners that other hosts can reach although they authenticate nobody."""
+    """Listeners that other hosts can reach although they do not authenticate clients."""
     if settings.allow_insecure_listeners:
         return
     tls = dict(settings.tls)
     exposed = [
-        ("listeners", each, "clients do not log in there: let it be SASL_SSL, or SSL with ssl.client.auth=required")
+        ("listeners", each, "clients do not log in there: use SASL_SSL, or SSL with ssl.client.auth=required")
         for each in settings.listeners
         if each.name not in dict(settings.sasl) and not _wants_certificates(tls.get(each.name))
     ]
     http, zookeeper, raft = settings.http_listener, settings.zookeeper.listener, controller_listener(settings)
     if http is not None and http.name not in tls:
-        exposed.append(("http.listener", http, "it does not encrypt: call it HTTPS, with a certificate"))
+        exposed.append(("http.listener", http, "it does not encrypt: use HTTPS, with a certificate"))
     if zookeeper is not None and not (zookeeper.name in tls and settings.authorizer.enabled):
         text = "ZooKeeper clients log in there only if it encrypts (SSL://) and authorizer.class.name is set"
         exposed.append(("zookeeper.listener", zookeeper, text))
@@ -186,13 +187,13 @@ def _times(settings: Settings) -> Iterator[Fault]:
             ),
             others=("broker.session.timeout.ms",),
         )
-    # pysyncobj asks for more than three times; so does whoever wants to lose two heartbeats before an election.
+    # pysyncobj requires a factor above three, which also tolerates two lost heartbeats before an election.
     if controller.raft_heartbeat_ms * 3 >= controller.election_timeout_min_ms:
         yield Fault(
             key="controller.quorum.election.timeout.ms",
             text=(
                 f"controller.quorum.election.timeout.ms={controller.election_timeout_min_ms} must be more than three times "
-                f"controller.quorum.heartbeat.interval.ms={controller.raft_heartbeat_ms}, or voters never rest"
+                f"controller.quorum.heartbeat.interval.ms={controller.raft_heartbeat_ms}, or voters keep starting elections"
             ),
             others=("controller.quorum.heartbeat.interval.ms",),
         )
@@ -208,7 +209,7 @@ def _times(settings: Settings) -> Iterator[Fault]:
 
 
 def advise(settings: Settings) -> Iterator[tuple[str, str]]:
-    """Pairs of key and sentence about settings that are legal and will surprise."""
+    """(key, message) pairs for settings that are valid but probably unintended."""
     voters, replicas = len(settings.voters) or 1, settings.default_replication_factor
     if voters % 2 == 0:
         yield "controller.quorum.voters", f"{voters} voters survive no more failures than {voters - 1} would"
@@ -222,6 +223,6 @@ def advise(settings: Settings) -> Iterator[tuple[str, str]]:
             "min.insync.replicas",
             (
                 f"min.insync.replicas={settings.log.min_insync_replicas} exceeds default.replication.factor={replicas}: "
-                "topics made with the default accept no acks=all"
+                "topics created with the default reject acks=all"
             ),
         )

@@ -20,10 +20,10 @@ INT64_MAX: Final = (1 << 63) - 1
 
 
 class FlushPolicy(Enum):
-    """`log.flush.policy`: what an acknowledgement with acks=all has survived.
+    """`log.flush.policy`: how durable a record is when acks=all acknowledges it.
 
-    GROUP: synced to the disks of the leader and of the in-sync replicas, one sync serving all batches that wait.
-    OS: in the page caches (Kafka's default). INTERVAL: as OS, and synced every `log.flush.interval.ms`.
+    GROUP: synced to the disks of the leader and of the in-sync replicas, one sync serving all batches that wait. OS: in
+    the page caches (Kafka's default). INTERVAL: as OS, and synced every `log.flush.interval.ms`.
     """
 
     GROUP = "group"
@@ -67,12 +67,12 @@ class Voter:
 
 @frozen
 class LogSettings:
-    """Defaults of topics; a topic's own config of the same name goes first."""
+    """Topic defaults. A topic's own config takes precedence."""
 
     segment_bytes: int = 1 << 30  # log.segment.bytes
     segment_ms: int = 168 * 3_600_000  # log.roll.ms / log.roll.hours
     segment_jitter_ms: int = 0  # log.roll.jitter.ms / .hours
-    retention_ms: int = 168 * 3_600_000  # log.retention.ms / .minutes / .hours; -1 = for ever
+    retention_ms: int = 168 * 3_600_000  # log.retention.ms / .minutes / .hours; -1 = no limit
     retention_bytes: int = -1  # log.retention.bytes
     retention_check_interval_ms: int = 300_000  # log.retention.check.interval.ms
     cleanup_policy: str = "delete"  # log.cleanup.policy
@@ -133,7 +133,7 @@ class NetworkSettings:
     unauthenticated_request_max_bytes: int = 64 << 10  # on listeners that demand authentication
     receive_ring_bytes: int = 1 << 20  # socket.receive.ring.bytes (ours)
     in_flight_max: int = 1_000  # max.in.flight.requests per connection on the broker's side (ours)
-    unsent_max_bytes: int = 64 << 20  # a reader who does not read: above it no further request is taken
+    unsent_max_bytes: int = 64 << 20  # above this, no more requests are read from a slow client
     connections_max: int = 10_000  # max.connections
     connections_per_ip_max: int = 10_000  # max.connections.per.ip
     idle_timeout_ms: int = 600_000  # connections.max.idle.ms
@@ -147,7 +147,7 @@ class NetworkSettings:
 
 @frozen
 class GroupSettings:
-    """Of consumer groups and of the topic in which they are kept."""
+    """Settings of consumer groups and `__consumer_offsets`."""
 
     min_session_timeout_ms: int = 6_000  # group.min.session.timeout.ms
     max_session_timeout_ms: int = 1_800_000  # group.max.session.timeout.ms
@@ -162,14 +162,14 @@ class GroupSettings:
     offsets_topic_segment_bytes: int = 100 << 20  # offsets.topic.segment.bytes
 
     def replication_factor(self, voters: int) -> int:
-        """Kafka's default is 3, and with it a single broker has no groups; here, fewer voters take fewer replicas."""
+        """Kafka's default of 3, capped at the number of voters so that a single broker can host groups."""
         given = self.offsets_topic_replication_factor
         return given if given is not None else min(3, max(1, voters))
 
 
 @frozen
 class TransactionSettings:
-    """Of transactions and of the topic in which they are kept."""
+    """Settings of transactions and `__transaction_state`."""
 
     max_timeout_ms: int = 900_000  # transaction.max.timeout.ms
     id_expiration_ms: int = 7 * 24 * 3_600_000  # transactional.id.expiration.ms
@@ -180,14 +180,14 @@ class TransactionSettings:
     topic_segment_bytes: int = 100 << 20  # transaction.state.log.segment.bytes
 
     def replication_factor(self, voters: int) -> int:
-        """Kafka's default is 3; here, fewer voters take fewer replicas."""
+        """Kafka's default of 3, capped at the number of voters."""
         given = self.topic_replication_factor
         return given if given is not None else min(3, max(1, voters))
 
 
 @frozen
 class ZooKeeperSettings:
-    """Of the port for tools that know only ZooKeeper (all ours but the session time-outs, which are ZooKeeper's)."""
+    """Settings of the ZooKeeper port. Only the session timeouts have equivalents in ZooKeeper."""
 
     listener: Listener | None = None  # zookeeper.listener
     writable: bool | None = None  # zookeeper.writable; None: on loopback
@@ -200,7 +200,7 @@ class ZooKeeperSettings:
 
 @frozen
 class AuthorizerSettings:
-    """Who may do what. Without an authorizer every client may do everything."""
+    """Authorization settings. Without an authorizer every client may do everything."""
 
     class_name: str = ""  # authorizer.class.name
     super_users: tuple[str, ...] = ()  # super.users
@@ -212,7 +212,7 @@ class AuthorizerSettings:
 
 
 class TracesExporter(Enum):
-    """`otel.traces.exporter`: where traces go to. OTLP: to a collector, over HTTP."""
+    """`otel.traces.exporter`: where traces are sent. OTLP: to a collector, over HTTP."""
 
     NONE = "none"
     OTLP = "otlp"
@@ -220,7 +220,7 @@ class TracesExporter(Enum):
 
 @frozen
 class TracingSettings:
-    """Named as OpenTelemetry's own settings; what is not here is said by its `OTEL_*` variables."""
+    """Named after OpenTelemetry's settings. The `OTEL_*` variables configure the rest."""
 
     exporter: TracesExporter = TracesExporter.NONE  # otel.traces.exporter
     endpoint: str = ""  # otel.exporter.otlp.endpoint; empty: OTEL_EXPORTER_OTLP_ENDPOINT, else port 4318 of this host
@@ -229,7 +229,7 @@ class TracingSettings:
 
 @frozen
 class Settings:
-    """Everything that a node is told from outside."""
+    """The complete configuration of a node."""
 
     node_id: NodeId = NodeId(1)  # broker.id / node.id
     rack: str | None = None  # broker.rack
@@ -247,8 +247,8 @@ class Settings:
     http_listener: Listener | None = Listener(name="HTTP", host="127.0.0.1", port=9644)  # http.listener
     http_allowed_hosts: tuple[str, ...] = ()  # http.allowed.hosts; empty: the names of the listeners
     http_auth_token_file: Path | None = None  # http.auth.token.file; the node reads it into http_auth_token
-    http_auth_token: bytes = b""  # the file's content; empty: nobody has to log in on loopback, nobody may elsewhere
-    audit_log_file: Path | None = None  # audit.log.file; None: with the other lines of the log
+    http_auth_token: bytes = b""  # the file's content; empty: open on loopback, closed elsewhere
+    audit_log_file: Path | None = None  # audit.log.file; None: the node's log
     num_partitions: int = 1  # num.partitions
     default_replication_factor: int = 1  # default.replication.factor
     auto_create_topics_enable: bool = True  # auto.create.topics.enable
@@ -267,4 +267,4 @@ class Settings:
     tracing: TracingSettings = TracingSettings()
     authorizer: AuthorizerSettings = AuthorizerSettings()
     given: tuple[tuple[str, str], ...] = field(default=(), compare=False)
-    """Keys and texts of the file that these settings were read from; empty where there was none."""
+    """The keys and raw values from the settings file; empty if there was no file."""

@@ -1,1 +1,1 @@
-"""The values of ZooKeeper's protocol: what the tree, the broker and the wire speak of. Layer 0."""
+"""The values of ZooKeeper's protocol, shared by the tree, the broker and the wire. Layer 0."""

@@ -1,4 +1,4 @@
-"""Who may do what to a node: ZooKeeper's permissions and its access control lists. Layer 0."""
+"""ZooKeeper's permissions and access control lists. Layer 0."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class Acl:
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
 class Identity:
-    """What a session has proved, or is known by: its address under `ip`, each digest it has sent under `digest`."""
+    """An identity of a session: its address (scheme `ip`) or a digest that it has sent (scheme `digest`)."""
 
     scheme: str
     id: str

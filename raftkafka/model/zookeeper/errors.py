@@ -1,6 +1,6 @@
 """ZooKeeper's error codes, by the names and numbers of its `KeeperException.Code` (3.9).
 
-Layer 0. As everywhere a peer's fault is a code in an answer, and `ZkError` carries one to where the answer is made.
+Layer 0. A peer's fault becomes a code in the response; `ZkError` carries it to the code that builds the response.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from raftkafka.model.errors import RaftKafkaError
 
 
 class ZkErrorCode(IntEnum):
-    """From -1 to -99 the fault is the system's, from -100 on the request's."""
+    """Codes from -1 to -99 are system errors; -100 and below are request errors."""
 
     OK = 0
     SYSTEMERROR = -1

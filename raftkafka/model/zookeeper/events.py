@@ -1,4 +1,4 @@
-"""What a client waits for: kinds of watches, and the events that they end in. Numbers are ZooKeeper's. Layer 0."""
+"""Watch types and watch events, with ZooKeeper's numbers. Layer 0."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class KeeperState(IntEnum):
 
 
 class WatcherType(IntEnum):
-    """Which watches checkWatches and removeWatches mean."""
+    """Selects the watches for checkWatches and removeWatches."""
 
     CHILDREN = 1
     DATA = 2

@@ -1,7 +1,7 @@
-"""How a node is created and when it goes, by the numbers of ZooKeeper's `CreateMode` and `EphemeralType`.
+"""Creation modes and lifetimes of znodes, with the numbers of ZooKeeper's `CreateMode` and `EphemeralType`.
 
-Layer 0. The owner field of a Stat says what kind of node it is: 0 for a persistent one, a session for an ephemeral one, and
-two ranges that no session id has for containers and for nodes with a time to live.
+Layer 0. The owner field of a Stat says what kind of node it is: 0 for a persistent one, a session for an ephemeral one,
+and two ranges that no session id has for containers and for nodes with a time to live.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ class CreateMode(IntEnum):
 
     @property
     def ephemeral(self) -> bool:
-        """Goes with its session."""
+        """The node is deleted when its session ends."""
         return self in {CreateMode.EPHEMERAL, CreateMode.EPHEMERAL_SEQUENTIAL}
 
     @property
@@ -35,17 +35,17 @@ class CreateMode(IntEnum):
 
     @property
     def container(self) -> bool:
-        """Goes when its last child has gone."""
+        """The node is deleted after its last child."""
         return self is CreateMode.CONTAINER
 
     @property
     def ttl(self) -> bool:
-        """Goes when it had no children and was not changed for its time to live."""
+        """The node is deleted once it has no children and has not changed for its time to live."""
         return self in {CreateMode.PERSISTENT_WITH_TTL, CreateMode.PERSISTENT_SEQUENTIAL_WITH_TTL}
 
 
 CONTAINER_OWNER: Final = -(1 << 63)
-"""What stands in the place of an owner for a container (`EphemeralType.CONTAINER_EPHEMERAL_OWNER`)."""
+"""The owner value of a container (`EphemeralType.CONTAINER_EPHEMERAL_OWNER`)."""
 TTL_MAX_MS: Final = (1 << 40) - 1
 """The longest time to live: what 40 bits hold (`EphemeralType.TTL`)."""
 _TTL_MARK: Final = 0xFF << 56
@@ -53,7 +53,7 @@ _SIGN: Final = 1 << 63
 
 
 def ttl_owner(ttl_ms: int) -> int:
-    """What stands in the place of an owner for a node with a time to live, from 1 to TTL_MAX_MS: 0xff, 16 reserved bits, 40 bits of it."""
+    """The owner value of a TTL node: 0xff, 16 reserved bits, and 40 bits of `ttl_ms` (1 to TTL_MAX_MS)."""
     if not 0 < ttl_ms <= TTL_MAX_MS:
         raise ValueError(f"a time to live is from 1 to {TTL_MAX_MS} ms, not {ttl_ms}")
     return (_TTL_MARK | ttl_ms) - (_SIGN << 1)

@@ -1,7 +1,7 @@
-"""What a client may change in the tree, and what comes of it.
+"""ZooKeeper's write operations and their results.
 
-Layer 0. Versions are compared with those of the node, ANY_VERSION matches all. Data may be None, which ZooKeeper tells from
-empty. Results are of the same order as operations; a Multi is carried out whole or not at all.
+Layer 0. A version must match the node's, unless it is ANY_VERSION. Data may be None, which ZooKeeper distinguishes from
+empty. Results are in the order of the operations; a Multi is atomic.
 """
 
 from __future__ import annotations
@@ -55,14 +55,14 @@ class SetAcl:
 
 @frozen
 class Check:
-    """Changes nothing and fails unless the node is there with this version; of use within a Multi."""
+    """Fails unless the node exists with this version, and changes nothing. Used within a Multi."""
 
     path: str
     version: int = ANY_VERSION
 
 
 SingleOp = Create | Delete | SetData | SetAcl | Check
-"""A Multi holds all of them but SetAcl, which ZooKeeper's form of it has no place for."""
+"""A Multi may contain any of these except SetAcl, which ZooKeeper's format does not allow."""
 
 
 @frozen
@@ -103,7 +103,7 @@ class CheckResult:
 
 @frozen
 class ErrorResult:
-    """Of a failed Multi, OK stands before the operation that failed and RUNTIMEINCONSISTENCY behind it."""
+    """In a failed Multi, operations before the failed one report OK and later ones RUNTIMEINCONSISTENCY."""
 
     code: ZkErrorCode
 

@@ -1,6 +1,7 @@
 """Paths of nodes, by the rules of ZooKeeper's `PathUtils`.
 
-Layer 0. Invariant: a path that `path_problem` has nothing against is "/" or segments that are not empty, not "." and not "..".
+Layer 0. Invariant: a path that `path_problem` accepts is "/" or consists of segments that are not empty, not "." and
+not "..".
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from typing import Final
 from raftkafka.model.zookeeper.errors import ZkError, ZkErrorCode
 
 ROOT: Final = "/"
-# ZooKeeper counts UTF-16 units, so whatever needs two of them is a surrogate and refused.
+# ZooKeeper checks UTF-16 units and rejects surrogates, which excludes all characters above U+FFFF.
 _FORBIDDEN: Final = re.compile("[\x00-\x1f\x7f-\x9f\ud800-\uf8ff\ufff0-\uffff\U00010000-\U0010ffff]")
 _SEQUENCE_DIGITS: Final = 10
 
@@ -35,17 +36,17 @@ def path_problem(path: str) -> str | None:
 
 
 def validate_path(path: str, *, sequential: bool = False) -> None:
-    """Refuse what cannot name a node; a `sequential` one may end with /, its name is then the number alone.
+    """Reject an invalid path. A `sequential` path may end with /; the node's name is then just the number.
 
     Raises:
         ZkError: BADARGUMENTS.
     """
     if problem := path_problem(path + "1" if sequential else path):
-        raise ZkError(ZkErrorCode.BADARGUMENTS, f"{path!r} is no path: {problem}")
+        raise ZkError(ZkErrorCode.BADARGUMENTS, f"{path!r} is not a valid path: {problem}")
 
 
 def parent(path: str) -> str:
-    """Of a valid path; "/" is its own parent, as it has none."""
+    """The parent of a valid path. "/" is its own parent."""
     return path[: path.rfind("/")] or ROOT
 
 
@@ -64,5 +65,5 @@ def depth(path: str) -> int:
 
 
 def sequential_path(path: str, number: int) -> str:
-    """`path` with the number of a sequential node; a count that has run over is negative, as in Java's `%010d`."""
+    """`path` with the number of a sequential node; a counter that has overflowed is negative, as in Java's `%010d`."""
     return f"{path}{number:0{_SEQUENCE_DIGITS}d}"

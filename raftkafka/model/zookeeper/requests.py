@@ -1,6 +1,6 @@
-"""What a client asks besides changes of the tree (`ops`), and the answers.
+"""ZooKeeper requests other than writes (`ops`), and their responses.
 
-Layer 0. A read with `watch` leaves a one-shot watch of the session behind. Every answer may be an ErrorResult instead.
+Layer 0. A read with `watch` sets a one-shot watch for the session. Any response may be an ErrorResult.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from raftkafka.model.zookeeper.stat import Stat
 
 @frozen
 class Exists:
-    """Its watch waits for the creation of a node that is not there."""
+    """If the node does not exist, the watch fires when it is created."""
 
     path: str
     watch: bool = False
@@ -42,7 +42,7 @@ class GetAcl:
 
 @frozen
 class GetEphemerals:
-    """Those of the own session whose paths begin with `prefix`; "" and "/" are all."""
+    """Lists the session's ephemeral nodes whose paths start with `prefix`; "" and "/" match all."""
 
     prefix: str
 
@@ -63,14 +63,14 @@ class MultiRead:
 
 @frozen
 class Sync:
-    """Its answer comes when this node has applied what was committed when it was asked."""
+    """Answered once this node has applied everything committed before the request."""
 
     path: str
 
 
 @frozen
 class SetWatches:
-    """What a client watches when it comes back: what happened since `relative_zxid` fires at once (setWatches, setWatches2)."""
+    """Restores watches after a reconnect. Changes since `relative_zxid` fire immediately (setWatches, setWatches2)."""
 
     relative_zxid: int
     data: tuple[str, ...] = ()
@@ -136,7 +136,7 @@ class CloseSession:
 
 @frozen
 class Unknown:
-    """Of an operation that has no code here; answered UNIMPLEMENTED."""
+    """An operation with an unknown opcode, answered with UNIMPLEMENTED."""
 
     op_code: int
 
@@ -228,7 +228,7 @@ class SaslResult:
 
 @frozen
 class Done:
-    """Of what has nothing to tell but that it was done: pings, watches, auth, the end of a session."""
+    """The empty result of pings, watch requests, auth and session close."""
 
 
 Answer = (
@@ -250,7 +250,7 @@ Answer = (
 
 @frozen
 class Reply:
-    """`zxid`: for a change its own, else the last one that this node had applied; 0 where no tree was asked."""
+    """`zxid` is that of the change for a write, otherwise the last one applied here; 0 if the tree was not consulted."""
 
     answer: Answer
     zxid: int = 0

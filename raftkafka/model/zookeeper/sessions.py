@@ -1,4 +1,4 @@
-"""How a client comes: a new session, or an old one at another door. Layer 0."""
+"""The handshake that opens a new session or resumes an existing one. Layer 0."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ NO_PASSWORD: Final = bytes(PASSWORD_BYTES)
 
 @frozen
 class ConnectRequest:
-    """`session_id` NO_SESSION asks for a new session; any other one is proved by its password.
+    """A `session_id` of NO_SESSION requests a new session. Resuming a session requires its password.
 
-    A client that has seen a later zxid than this node has applied must not be let in: time would go back for it.
+    A client that has seen a later zxid than this node has applied must be refused, or it would see older state.
     """
 
     timeout_ms: int
@@ -23,13 +23,15 @@ class ConnectRequest:
     password: bytes = NO_PASSWORD
     last_zxid_seen: int = 0
     read_only: bool = False
-    """It is content with a server that cannot write."""
+    """The client accepts a read-only server."""
     protocol_version: int = 0
 
 
 @frozen
 class ConnectResponse:
-    """`timeout_ms` is what was agreed upon. NO_SESSION with no timeout: the session is over; the connection closes then."""
+    """`timeout_ms` is the negotiated timeout. NO_SESSION with no timeout means that the session expired; the connection
+    then closes.
+    """
 
     timeout_ms: int
     session_id: int

@@ -1,4 +1,4 @@
-"""What ZooKeeper tells about a node beside its data. Layer 0."""
+"""The metadata of a znode. Layer 0."""
 
 from __future__ import annotations
 
@@ -7,7 +7,9 @@ from raftkafka.model.frozen import frozen
 
 @frozen
 class Stat:
-    """Zxids are of the changes that made the node, its data and its children as they are; times are milliseconds, UTC."""
+    """The zxids identify the node's creation and the last changes to its data and children. Times are milliseconds,
+    UTC.
+    """
 
     czxid: int = 0
     mzxid: int = 0

@@ -1,4 +1,4 @@
-"""What an operator is shown of a server by four-letter words. Layer 0."""
+"""The server status that four-letter words report. Layer 0."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ from raftkafka.model.frozen import frozen
 
 @frozen
 class TreeStatus:
-    """Of the node and its tree. `mode` is `leader`, `follower`, `observer` or `standalone`.
+    """The status of the node and its tree. `mode` is `leader`, `follower`, `observer` or `standalone`.
 
-    `serving` False: no quorum, or not caught up yet; whoever asks for a session is sent elsewhere.
+    `serving` is False while the node has no quorum or has not caught up; clients must then connect elsewhere.
     """
 
     serving: bool
@@ -29,7 +29,7 @@ class TreeStatus:
 
 @frozen
 class SessionStatus:
-    """Of one session that is connected here, or of one of the cluster that owns ephemeral nodes."""
+    """A session that is connected to this node, or any session that owns ephemeral nodes."""
 
     session_id: int
     timeout_ms: int
@@ -52,7 +52,9 @@ class TrafficStatus:
 
 @frozen
 class ConnectionStatus:
-    """`session_id` is 0 before the session is there. `established_ms` is since the epoch, `answered_ms` on a clock of its own."""
+    """`session_id` is 0 until the session is established. `established_ms` is Unix time; `answered_ms` uses a separate
+    clock.
+    """
 
     address: str
     reading: bool

@@ -1,7 +1,7 @@
-"""Three files that Kafka's brokers had, each with ZooKeeper, become those of one cluster here.
+"""Converts the settings files of ZooKeeper-based Kafka brokers into those of one raftkafka cluster.
 
-Layer 0. Addresses of nodes and trust in a network are never guessed: they are taken from `Known`, or asked for. Invariant: nothing is
-decided about the cluster before every question has an answer.
+Layer 0. Node addresses and trust in the network are never guessed: they come from `Known`, or the user is asked.
+Invariant: no cluster-wide change is made until every question is answered.
 """
 
 from __future__ import annotations
@@ -22,15 +22,16 @@ from raftkafka.model.settings.validate import is_loopback
 from raftkafka.model.settings.values import Listener, Settings
 
 VOTERS_MAX: Final = 5
-"""More of them make decisions slower and hardly safer."""
+"""More voters slow down commits and add little safety."""
 _VOTERS: Final = "controller.quorum.voters"
 _TRUST: Final = "allow.insecure.listeners"
 
 
 @frozen
 class Known:
-    """What no file tells: addresses by node id, where the nodes have the cluster's secret, and how they are protected from their network: by
-    the certificates in a directory, unless the network is trusted."""
+    """Facts that the files lack: addresses by node id, the path of the cluster secret, and either a certificate
+    directory or trust in the network.
+    """
 
     addresses: Mapping[int, str]
     is_trusted: bool
@@ -40,7 +41,7 @@ class Known:
 
 @frozen
 class Question:
-    """The options that answer it, and why they are needed."""
+    """The options that the user must supply, and why."""
 
     options: str
     why: str
@@ -61,7 +62,7 @@ def repair(files: Sequence[tuple[str, bytes]], known: Known) -> Repair:
     """Change the files of one cluster, given as names and contents, so that its nodes start.
 
     Raises:
-        ValueError: a content is no text.
+        ValueError: a file is not text.
     """
     drafts = tuple([Draft(name, content) for name, content in files])
     for draft in drafts:
@@ -93,7 +94,7 @@ def _shared_ids(drafts: Sequence[Draft]) -> list[Question]:
     ids = [draft.value("node.id", "broker.id") or str(Settings().node_id) for draft in drafts]
     if len(set(ids)) == len(ids):
         return []
-    return [Question(options="a broker.id to each file", why="nodes need numbers of their own")]
+    return [Question(options="a broker.id to each file", why="each node needs a unique id")]
 
 
 def _questions(nodes: Sequence[Node], known: Known) -> list[Question]:
@@ -104,12 +105,12 @@ def _questions(nodes: Sequence[Node], known: Known) -> list[Question]:
         servers = split_list((nodes[0].draft.value("zookeeper.connect") or "").partition("/")[0])
         hosts = ", ".join([server.rpartition(":")[0] or server for server in servers])
         hint = f" (zookeeper.connect names {hosts})" if hosts else ""
-        questions.append(Question(options=options, why=f"no file tells which address these nodes have{hint}"))
+        questions.append(Question(options=options, why=f"the files do not give the addresses of these nodes{hint}"))
     exposed = [node for node in nodes if _is_exposed(node)]
     if exposed and not known.is_trusted and not known.certificates:
         local = ", unless HOST is this machine" if unknown else ""
         why = (
-            f"other hosts reach these listeners{local}: with it they encrypt, and clients log in "
+            f"other hosts reach these listeners{local}: this option enables encryption and logins "
             "(--trusted-network leaves them open)"
         )
         questions.append(Question(options="--certs certs", why=why))
@@ -117,7 +118,7 @@ def _questions(nodes: Sequence[Node], known: Known) -> list[Question]:
 
 
 def _is_exposed(node: Node) -> bool:
-    """Other machines reach its listeners, and its file does not allow that yet."""
+    """Whether other machines can reach the node's listeners although its file does not allow that yet."""
     if (node.draft.value(_TRUST) or "").lower() == "true":
         return False
     if is_loopback(node.address):
@@ -132,7 +133,7 @@ def _write_quorum(nodes: Sequence[Node]) -> None:
     voters = _voters(nodes)
     named = ",".join([f"{node.node_id}@{_bracketed(node.address)}:{node.raft_port}" for node in voters])
     for node in nodes:
-        why = "the nodes keep the cluster's metadata themselves, these vote"
+        why = "the nodes store the cluster metadata themselves; these are the voters"
         node.draft.put(_VOTERS, named, why, beside="zookeeper.connect")
         wanted = "broker,controller" if node in voters else "broker"
         if (
@@ -140,7 +141,7 @@ def _write_quorum(nodes: Sequence[Node]) -> None:
             and set(node.roles) != set(wanted.split(","))
             and not (node in voters and node.roles == ("controller",))
         ):
-            node.draft.put("process.roles", wanted, "as controller.quorum.voters has it")
+            node.draft.put("process.roles", wanted, "to match controller.quorum.voters")
 
 
 def _write_secret(node: Node, known: Known, *, neighbours: int) -> None:
@@ -182,7 +183,7 @@ def _write_listeners(node: Node, known: Known) -> None:
 
 def _drop_zookeeper(node: Node, *, is_alone: bool) -> None:
     alone = (
-        "; this node is a cluster of its own, if it is one of several, give all their files at once" if is_alone else ""
+        "; this node is a cluster of its own; if it is one of several, pass all their files at once" if is_alone else ""
     )
     for key in sorted(ZOOKEEPER_KEYS & node.draft.found.keys()):
         node.draft.drop(key, "there is no ZooKeeper" + alone * (key == "zookeeper.connect"))

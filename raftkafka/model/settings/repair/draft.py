@@ -1,6 +1,6 @@
 """A settings file that is being changed, key by key.
 
-Layer 0. Invariant: lines that no change names stay as they are, byte for byte, with their comments, line ends and encoding.
+Layer 0. Invariant: unchanged lines are preserved byte for byte, with their comments, line ends and encoding.
 """
 
 from __future__ import annotations
@@ -18,14 +18,14 @@ _END: Final = re.compile(r"[\r\n]*\Z")
 
 @frozen
 class Change:
-    """`line` counts from 1 in the original file and is 0 for what was added to it."""
+    """`line` counts from 1 in the original file and is 0 for an added line."""
 
     line: int
     text: str
 
 
 class Draft:
-    """`name` stands for the file in messages. Raises ValueError where the content is no text."""
+    """`name` identifies the file in messages. Raises ValueError if the content is not text."""
 
     def __init__(self, name: str, content: bytes) -> None:
         self.name = name
@@ -39,7 +39,7 @@ class Draft:
 
     @property
     def found(self) -> dict[str, Property]:
-        """The properties that count, as they are now."""
+        """The effective properties, including the changes so far."""
         return {each.key: each for each in scan(self.text)[0]}
 
     @property
@@ -55,12 +55,12 @@ class Draft:
         return self._file.encoded(self.text)
 
     def value(self, *keys: str) -> str | None:
-        """Of the first of these keys that the file has."""
+        """The value of the first of these keys that the file has."""
         found = self.found
         return next((found[key].value for key in keys if key in found), None)
 
     def put(self, key: str, value: str, why: str, *, beside: str | None = None) -> None:
-        """Set a key where it stands, else on a new line after `beside`, else at the end."""
+        """Set a key in place, else on a new line after `beside`, else at the end."""
         found = self.found
         written = f"{key}={_escaped(value)}"
         if key in found:
@@ -87,7 +87,7 @@ class Draft:
         self._note(key, f"without {key}", why)
 
     def _split(self) -> list[str]:
-        """The lines with their ends."""
+        """The lines, including their line endings."""
         return [line for line in _LINE.findall(self.text) if line]
 
     def _replace(self, found: Property, written: str) -> None:

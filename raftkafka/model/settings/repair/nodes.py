@@ -1,6 +1,6 @@
-"""What the files of a cluster say about its nodes: ids, listeners, addresses.
+"""The nodes that a cluster's files describe: ids, listeners, addresses.
 
-Layer 0. A file that cannot be understood as that of a node gives none, and its errors remain.
+Layer 0. A file that cannot be interpreted yields no node, and its errors remain.
 """
 
 from __future__ import annotations
@@ -18,10 +18,13 @@ from raftkafka.model.settings.values import Listener, Settings, Voter
 
 @dataclass(slots=True, kw_only=True)
 class Node:
-    """`listeners` are those for clients, `advertised` what clients are told, `controllers` those of Raft; they change while ports and
-    hosts are chosen. `quorum` has the addresses that the file gives for Raft. `address` is the host under which others find the node, ""
-    while it is not known. `joins` is True for a node that becomes part of a cluster with the others; a file of one that is in a cluster
-    already may have reasons for what it says."""
+    """A node as its file describes it.
+
+    `listeners` (for clients), `advertised` and `controllers` (for Raft) change as ports and hosts are chosen. `quorum`
+    has the Raft addresses from the file. `address` is the host at which other nodes reach this one, or "" while
+    unknown. `joins` is True if the node is forming a new cluster with the others; the settings of an existing cluster
+    member may be deliberate.
+    """
 
     draft: Draft
     node_id: int
@@ -37,7 +40,7 @@ class Node:
 
     @property
     def endpoint(self) -> tuple[str, int] | None:
-        """Where other brokers look for it; without such an address, where other voters do."""
+        """The node's inter-broker address, or its Raft address if it has none."""
         for told in (self.advertised, self.listeners, self.quorum):
             found = [each for each in told if not is_every_interface(each.host)]
             named = [each for each in found if each.name == self.inter_broker]
@@ -88,7 +91,7 @@ def _node(draft: Draft) -> Node | None:
 
 
 def find_addresses(nodes: Sequence[Node], given: Mapping[int, str]) -> None:
-    """Set the address of each node: the one that was given, else the one in its file, unless others have the same there."""
+    """Set each node's address to the given one, or else to the one in its file unless another file has it too."""
     told = Counter(node.endpoint for node in nodes if node.node_id not in given)
     for node in nodes:
         if node.node_id in given:

@@ -1,6 +1,6 @@
 """Hosts, ports and directories for the nodes of a cluster, so that several of them can run on one machine.
 
-Layer 0. What a file says is kept unless another node on the same machine has it.
+Layer 0. A configured value is kept unless another node on the same machine uses it.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ CLIENT_PORT: Final = 9_092
 
 
 class _Machine:
-    """What the nodes on one machine have taken."""
+    """The resources in use by the nodes on one machine."""
 
     def __init__(self, nodes: Sequence[Node]) -> None:
         self.nodes = nodes
@@ -42,7 +42,7 @@ class _Machine:
 
 
 def separate(nodes: Sequence[Node]) -> None:
-    """Choose the listeners of all nodes, and write what else must differ between neighbours."""
+    """Choose the listeners of all nodes, and write the other settings that must differ on one machine."""
     left = list(nodes)
     while left:
         machine = _Machine([node for node in left if _are_neighbours(node, left[0])])
@@ -64,7 +64,7 @@ def _are_neighbours(one: Node, other: Node) -> bool:
 
 def _choose_listeners(node: Node, machine: _Machine) -> None:
     if not node.listeners:
-        # A controller of Kafka's serves no clients; here it is a broker as well.
+        # A Kafka controller serves no clients; here it is also a broker.
         node.listeners = [Listener(name="PLAINTEXT", host=node.controllers[0].host, port=CLIENT_PORT)]
     shown = node.endpoint[0] if node.endpoint is not None else ""
     ports: dict[int, int] = {}
@@ -85,7 +85,7 @@ def _choose_listeners(node: Node, machine: _Machine) -> None:
 
 
 def _host(node: Node, listener: Listener) -> str:
-    """Where a listener binds so that it is reached at the node's address, and from no other machine if that is a loopback address."""
+    """The host to bind so that the listener is reachable at the node's address, and only locally if that is loopback."""
     if is_loopback(node.address):
         same = {listener.host, node.address} <= {"localhost", "127.0.0.1"}
         return listener.host if same else node.address
@@ -106,7 +106,7 @@ def _write_http_listener(node: Node, machine: _Machine) -> None:
         return
     port = machine.port(listener.host, listener.port)
     if port != listener.port:
-        why = "another node on this machine has the port before it"
+        why = "another node on this machine uses the original port"
         node.draft.put("http.listener", str(replace(listener, port=port)), why, beside="listeners")
 
 
@@ -115,4 +115,4 @@ def _write_directories(node: Node, machine: _Machine) -> None:
     before = split_list(node.draft.value(key) or str(Settings().log_dirs[0]))
     after = [machine.directory(each, node.node_id) for each in before]
     if after != before:
-        node.draft.put(key, ",".join(after), "another node on this machine has the directory")
+        node.draft.put(key, ",".join(after), "another node on this machine uses the directory")

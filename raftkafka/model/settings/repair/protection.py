@@ -1,4 +1,4 @@
-"""Listeners that other hosts reach learn to encrypt, and to ask clients who they are. Layer 0."""
+"""Enables encryption and client authentication on listeners that other hosts can reach. Layer 0."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _MAP: Final = "listener.security.protocol.map"
 
 
 def protect(node: Node, certificates: str) -> None:
-    """`certificates` is the directory that has the node's certificate, and that of the authority, on every node."""
+    """`certificates` is the directory, on every node, with the node's certificate and the CA certificate."""
     draft = node.draft
     node.listeners = [_renamed(each) for each in node.listeners]
     node.advertised = [_renamed(each) for each in node.advertised]
@@ -39,13 +39,13 @@ def protect(node: Node, certificates: str) -> None:
             f"{certificates}/node-{node.node_id}.pem",
             "the node's own certificate, with its key",
         ),
-        ("ssl.truststore.location", f"{certificates}/ca.pem", "the authority of the cluster"),
+        ("ssl.truststore.location", f"{certificates}/ca.pem", "the cluster's certificate authority"),
         *[
             (f"listener.name.{name.lower()}.ssl.client.auth", "required", "only nodes connect there")
             for name in controllers
         ],
         ("authorizer.class.name", AUTHORIZER, "a user may do what access control lists allow"),
-        ("super.users", SUPER_USER, "may do everything, and gives the others their rights"),
+        ("super.users", SUPER_USER, "has all permissions and grants them to other users"),
     ):
         if not draft.value(key):
             draft.put(key, value, reason, beside=_MAP)

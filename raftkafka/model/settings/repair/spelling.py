@@ -1,6 +1,6 @@
-"""Typing errors within one file: keys that are almost ones of ours or Kafka's, and characters that were copied along with a value.
+"""Corrects typos in one file: misspelt keys, and stray characters pasted with a value.
 
-Layer 0. Only what can be read in one way is changed; the rest stays an error.
+Layer 0. Only unambiguous mistakes are corrected; the rest remain errors.
 """
 
 from __future__ import annotations

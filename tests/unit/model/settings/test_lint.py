@@ -65,7 +65,7 @@ def test_E7_blanks_and_a_chroot_in_zookeeper_connect_are_accepted():
     assert found(server()) == []
     notes = found(server(zookeeper=f"{ZOOKEEPER}/kafka"), level=Level.NOTE)
     assert (
-        "server-1.properties:14: note: zookeeper.connect: accepted, 3 servers, chroot /kafka, the blanks do not count"
+        "server-1.properties:14: note: zookeeper.connect: accepted, 3 servers, chroot /kafka, whitespace is ignored"
     ) in notes
 
 

@@ -229,7 +229,7 @@ def test_kafka_keys_without_use_are_accepted_with_a_note() -> None:
 def test_a_repeated_key_counts_the_last_time() -> None:
     loaded = read("num.partitions=2\n\nnum.partitions=3")
     assert loaded.settings.num_partitions == 3
-    assert loaded.notes == ("server.properties:3: 'num.partitions' stands on line 1 too; the later one counts",)
+    assert loaded.notes == ("server.properties:3: 'num.partitions' is also set on line 1; the later value applies",)
 
 
 def test_an_unknown_key_names_the_nearest() -> None:
@@ -319,7 +319,7 @@ def test_refusals_name_the_line_and_the_reason(text: str, line: int, words: str)
 @pytest.mark.parametrize(
     ("text", "words"),
     [
-        ("min.insync.replicas=2", "accept no acks=all"),
+        ("min.insync.replicas=2", "reject acks=all"),
         ("default.replication.factor=3\nmin.insync.replicas=2", "no topic is created"),
         ("controller.quorum.voters=1@localhost:1,2@localhost:2\ncluster.secret.file=s", "no more failures"),
     ],
