@@ -1,1 +1,1 @@
-"""Layer 3: what a broker does with requests. Asynchronous, without sockets, without the wire."""
+"""Layer 3: request handling in a broker. Asynchronous, with no sockets and no wire formats."""

@@ -13,12 +13,12 @@ from raftkafka.model.rights import AclBinding, AclOperation, AclPermission, AclR
 AUDIT_LOG: Final = logging.getLogger("raftkafka.audit")
 
 REPEATED_AFTER_S: Final = 60.0
-"""A client that is refused may retry at once, again and again: the same refusal is written once in this time."""
+"""A denied client may retry in a tight loop, so identical refusals are logged only once per interval."""
 REMEMBERED_MAX: Final = 10_000
 
 
 def audit(event: str, context: RequestContext, **fields: object) -> None:
-    """One line. The time is UTC."""
+    """Write one audit line, with the time in UTC."""
     line = {
         "time": datetime.now(UTC).isoformat(timespec="milliseconds"),
         "event": event,
@@ -44,7 +44,7 @@ def described(acl: AclBinding) -> dict[str, str]:
 
 
 class Refusals:
-    """Writes each refusal once in `REPEATED_AFTER_S`, with the number of those that were left out since."""
+    """Logs each refusal once per `REPEATED_AFTER_S`, with the number of suppressed repeats."""
 
     def __init__(self) -> None:
         self._seen: dict[tuple[str, ...], tuple[float, int]] = {}

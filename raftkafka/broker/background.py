@@ -1,7 +1,8 @@
-"""Tasks that run as long as the broker does: one that ends by a fault of ours says so at once.
+"""Long-running tasks of the broker, whose failures are reported immediately.
 
-Layer 3. An exception in a task that somebody keeps is seen by nobody, and what the task did simply stops: a follower that
-follows no more, a broker without heartbeats. Here it goes to the event loop's exception handler, where the node decides.
+Layer 3. asyncio hides a task's exception while the task is referenced, so a follower could silently stop fetching, or a
+broker stop sending heartbeats. This module passes the exception to the event loop's handler, where the node decides how
+to react.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ DUTY: Final = "raftkafka_duty"
 
 
 def start(work: Coroutine[Any, Any, T], *, name: str) -> asyncio.Task[T]:
-    """Run `work` on the running loop; `name` says in the log what has stopped."""
+    """Run `work` on the running loop. `name` identifies the task in the log if it fails."""
     task = asyncio.get_running_loop().create_task(work, name=name)
     task.add_done_callback(_tell)
     return task
@@ -45,7 +46,7 @@ class Tasks:
         task.add_done_callback(lambda done: self._running.pop(done, None))
 
     def cancel(self) -> None:
-        """End them without waiting."""
+        """Cancel the tasks without waiting."""
         for task in list(self._running):
             task.cancel()
 

@@ -17,7 +17,7 @@ class BrokerLiveness:
         self._heard: dict[NodeId, float] = {}
 
     def begin(self, nodes: Iterable[NodeId], now: float) -> None:
-        """A new controller starts counting."""
+        """Start a full session for each node when this controller takes over."""
         self._heard = dict.fromkeys(nodes, now)
 
     def touch(self, node_id: NodeId, now: float) -> None:
@@ -31,5 +31,5 @@ class BrokerLiveness:
         return heard is not None and now - heard <= seconds
 
     def expired(self, now: float) -> list[NodeId]:
-        """Nodes whose session has run out; each is named until it is forgotten or heard of again."""
+        """Nodes whose session has expired. A node stays listed until it is forgotten or sends a heartbeat."""
         return [node_id for node_id, heard in self._heard.items() if now - heard > self._timeout_s]

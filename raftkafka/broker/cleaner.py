@@ -1,7 +1,7 @@
 """Compaction of this broker's logs, one at a time, the dirtiest first.
 
-Layer 3. Every replica compacts its own log. The work is cut into slices of a millisecond or two, with rests between them that
-are longer than the slices, so that a cleaning takes less than half of the loop's time.
+Layer 3. Every replica compacts its own log. The work is cut into slices of a millisecond or two, with longer pauses in
+between, so that compaction takes less than half of the loop's time.
 """
 
 from __future__ import annotations
@@ -40,14 +40,14 @@ class LogCleaner:
         self._told: set[str] = set()
 
     async def clean_all(self) -> None:
-        """Compact whatever is dirty enough, until nothing is."""
+        """Compact logs until none is dirty enough."""
         done: set[Partition] = set()
         while (partition := self._dirtiest(done)) is not None:
             done.add(partition)
             await self._clean(partition)
 
     def _dirtiest(self, done: set[Partition]) -> Partition | None:
-        """Overdue ones go first."""
+        """The next log to compact. Overdue logs take priority."""
         best: tuple[tuple[bool, float], Partition] | None = None
         for partition in self._logs.online_partitions():
             part = None if partition in done else self._cleanable(partition)
@@ -80,7 +80,7 @@ class LogCleaner:
                 key_map_bytes=self._settings().cleaner_dedupe_buffer_bytes,
             )
         except DiskFullError as error:
-            # Nothing is lost; the next look tries again.
+            # Nothing is lost; the next check retries.
             _log.warning("%s: cannot be compacted: %s", partition, error)
             return
         except CorruptionError as error:
@@ -102,7 +102,7 @@ class LogCleaner:
         if cleaned.unread_batches and str(partition) not in self._told:
             self._told.add(str(partition))
             _log.warning(
-                "%s: %d batches are left as they are, because they do not unfold",
+                "%s: %d batches are left as they are, because they cannot be decoded",
                 partition,
                 cleaned.unread_batches,
             )

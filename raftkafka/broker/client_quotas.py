@@ -1,9 +1,9 @@
-"""Client quotas at work: how many bytes per second a user or client id may produce and fetch on this broker (KIP-13, KIP-219).
+"""Enforces client quotas: the bytes per second that a user or client id may produce and fetch here (KIP-13, KIP-219).
 
-Layer 3. A rate is measured as Kafka measures it: over `quota.window.num` windows of `quota.window.size.seconds`. Whoever goes beyond
-it is answered all the same, told for how long it is throttled, and not listened to meanwhile: the connection does that
-(`RequestContext.throttled_s`). One look per request, and none at all while the cluster has no quotas. A fetch that goes beyond is
-answered with its records, where Kafka throws them away and lets them be fetched again: the rate over time is the same.
+Layer 3. As in Kafka, a rate is measured over `quota.window.num` windows of `quota.window.size.seconds`. A client that
+exceeds its quota still gets its response, with a throttle time, and its connection stops reading for that long
+(`RequestContext.throttled_s`). The cost is one check per request, or none if the cluster has no quotas. A throttled
+fetch returns its records, whereas Kafka discards them; the long-term rate is the same.
 """
 
 from __future__ import annotations
@@ -23,11 +23,10 @@ from raftkafka.model.context import RequestContext
 from raftkafka.ports.probe import Probe
 
 CLIENTS_MAX: Final = 10_000
-"""Rates that are remembered: beyond it the one that was not touched for the longest time is forgotten. Client ids are whatever clients
-say, so their number is bounded here."""
+"""Maximum number of tracked rates; the least recently used is evicted. Clients choose their ids, so this needs a bound."""
 
 THROTTLE_MAX_S: Final = 600.0
-"""A quota that was set too small by mistake holds a connection no longer than this after it was corrected."""
+"""Limits how long a connection stays throttled after a mistakenly low quota is corrected."""
 
 
 class ByteRate:
@@ -42,7 +41,7 @@ class ByteRate:
         self._total = 0.0
 
     def record(self, count: float, now: float) -> None:
-        """So many bytes have passed, or seconds of work."""
+        """Record `count` bytes, or seconds of work."""
         samples = self._samples
         self._total += count
         if samples and now - samples[-1][0] < self.size_s:
@@ -52,13 +51,13 @@ class ByteRate:
             samples.append((now, count))
 
     def excess_s(self, rate: float, now: float) -> float:
-        """Seconds without traffic after which the rate is kept again; 0 while it is."""
+        """Idle seconds needed to get back within `rate`; 0 if it is not exceeded."""
         samples = self._samples
         while samples and now - samples[0][0] >= self.num * self.size_s:
             self._total -= samples.popleft()[1]
         if not samples:
             return 0.0
-        # A client that has just begun counts as if it had been quiet before, so it may begin with a burst.
+        # A new client is treated as previously idle, so it may start with a burst.
         elapsed_s = now - samples[0][0]
         missing = self.num - 1 - int(elapsed_s / self.size_s)
         window_s = elapsed_s + max(0, missing) * self.size_s
@@ -72,7 +71,7 @@ class _Limits(NamedTuple):
 
 
 class ClientQuotas:
-    """`active` is False while there are no quotas: then nothing else here is worth a call."""
+    """`active` is False while there are no quotas; callers can then skip all other methods."""
 
     def __init__(
         self,
@@ -104,7 +103,7 @@ class ClientQuotas:
                 self._rates.clear()
 
     def limits(self, context: RequestContext) -> _Limits:
-        """What holds for the client of this connection, remembered until a quota changes."""
+        """The limits of this connection's client, cached until a quota changes."""
         client = (context.principal, context.client_id)
         limits = self._limits.get(client)
         if limits is None:
@@ -120,7 +119,7 @@ class ClientQuotas:
     # Produce
 
     def on_produce(self, context: RequestContext, request: Produce) -> int:
-        """Count what the request brings, before anything is done with it; the throttle time in milliseconds."""
+        """Count the request's bytes before it is handled, and return the throttle time in milliseconds."""
         quota = self.limits(context).produce
         if quota is None:
             return 0
@@ -129,7 +128,7 @@ class ClientQuotas:
     # Time
 
     def timed(self, context: RequestContext, work: Callable[[], Any]) -> Any:
-        """What `work` gives; the time that it holds the event loop counts. Its answer says for how long the client is throttled."""
+        """Run `work`, charge the client for the event loop time, and add the throttle time to the response."""
         quota = self.limits(context).request
         if quota is None:
             return work()
@@ -142,7 +141,7 @@ class ClientQuotas:
     # Fetch
 
     def bounded(self, context: RequestContext, request: Fetch) -> Fetch:
-        """The request, asking for no more than may pass within all windows."""
+        """The request, limited to the bytes that the quota allows across all windows."""
         quota = self.limits(context).consume
         if quota is None:
             return request
@@ -150,7 +149,7 @@ class ClientQuotas:
         return request if request.max_bytes <= most else replace(request, max_bytes=most)
 
     def on_fetched(self, context: RequestContext, response: FetchResponse) -> FetchResponse:
-        """Count what the answer brings; the answer, with its throttle time where there is one."""
+        """Count the response's bytes, and return it with its throttle time, if any."""
         quota = self.limits(context).consume
         count = sum([len(each.records) for each in response.partitions])
         if quota is None or not count:
@@ -181,7 +180,7 @@ class ClientQuotas:
 
 
 def with_throttle(outcome: Any, throttle_ms: int) -> Any:
-    """The answer to a request that went beyond a quota, now or when it comes."""
+    """Add the throttle time to a response, which may still be pending."""
     if not hasattr(outcome, "__await__"):
         return _told(outcome, throttle_ms)
 
@@ -192,6 +191,6 @@ def with_throttle(outcome: Any, throttle_ms: int) -> Any:
 
 
 def _told(response: Any, throttle_ms: int) -> Any:
-    """The longest of several counts; some answers have no room for it."""
+    """Set the throttle time, unless the response has a longer one or no such field."""
     before = getattr(response, "throttle_time_ms", None)
     return response if before is None or before >= throttle_ms else replace(response, throttle_time_ms=throttle_ms)

@@ -1,6 +1,6 @@
-"""What DescribeConfigs says: every config with its value, where that comes from, and what stands behind it.
+"""The content of DescribeConfigs: every config with its value, source and synonyms.
 
-Layer 3, pure. The order is Kafka's: the topic, this broker, all brokers, the file, the default.
+Layer 3, pure. The precedence is Kafka's: the topic, this broker, all brokers, the file, the default.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class ConfigView:
         return self.of_topic_with(topic.configs)
 
     def of_topic_with(self, configs: Mapping[str, str]) -> Iterator[DescribedConfig]:
-        """Of a topic that has these configs of its own."""
+        """The configs of a topic with these overrides."""
         for name, config in TOPIC_CONFIGS.items():
             behind = self._behind(config.broker_keys) if config.broker_keys else _default(name, config)
             own = configs.get(name)
@@ -40,7 +40,7 @@ class ConfigView:
                 behind = [ConfigSynonym(name=name, value=own, source=ConfigSource.DYNAMIC_TOPIC_CONFIG), *behind]
             value = behind[0].value
             if own is None and config.broker_keys and behind[0].source >= ConfigSource.STATIC_BROKER_CONFIG:
-                # In the unit of the topic's config, whichever of the broker's keys says it.
+                # Use the unit of the topic config, whichever broker key supplied the value.
                 value = _text(_field(self.settings, BY_NAME[config.broker_keys[0]]))
             yield DescribedConfig(
                 name=name,
@@ -51,7 +51,7 @@ class ConfigView:
             )
 
     def of_broker(self) -> Iterator[DescribedConfig]:
-        """Of the broker whose settings these are."""
+        """The configs of this broker."""
         given = dict(self.settings.given)
         names: dict[tuple[str, str], list[str]] = {}
         for key in KEYS:
@@ -73,14 +73,14 @@ class ConfigView:
                 yield _broker_config(name, text, static, ConfigType.STRING)
 
     def of_all_brokers(self) -> Iterator[DescribedConfig]:
-        """What was set as the default of all brokers, and nothing else, as in Kafka."""
+        """Only the cluster-wide defaults that were set explicitly, as in Kafka."""
         for name, value in self.image.broker_configs.get(ALL_BROKERS, {}).items():
             source = ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG
             synonyms = [ConfigSynonym(name=name, value=value, source=source)]
             yield _broker_config(name, value, synonyms, _kind(BY_NAME[name]))
 
     def _behind(self, names: tuple[str, ...]) -> list[ConfigSynonym]:
-        """What the broker's keys say, that which counts in front; the last one is the default."""
+        """The values of these broker keys in order of precedence, ending with the default."""
         found: list[ConfigSynonym] = []
         for node_id, source in (
             (self.settings.node_id, ConfigSource.DYNAMIC_BROKER_CONFIG),
@@ -134,7 +134,7 @@ def _field(settings: Settings, key: Key) -> object:
 
 
 def _text(value: object) -> str | None:
-    """A value as it would stand in the file; None for one that is not set."""
+    """A value formatted as in a settings file; None if it is unset."""
     if value is None:
         return None
     if isinstance(value, bool):

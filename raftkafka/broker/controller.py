@@ -1,9 +1,10 @@
-"""The controller: the duties of whichever node leads Raft.
+"""The controller: the duties of the node that leads Raft.
 
-Layer 3. It hears brokers (soft state), fences those that fall silent, and lets `metadata.decide` say what a request
-changes. It acts only between a barrier in its own term and the loss of its leadership. A closed connection is news: the
-broker behind it is probed at once and fenced when it does not answer, so that fail-over need not wait for a session to
-run out. The probe is repeated while the link stays down, because a process that dies may still have answered the first.
+Layer 3. It tracks broker heartbeats (soft state), fences brokers that stop sending them, and uses `metadata.decide` to
+turn requests into commands. It acts only between a barrier in its own term and the loss of its leadership. When a
+broker's connection closes, the controller probes the broker and fences it if it does not answer, so failover need not
+wait for the session timeout. The probe is repeated while the link is down, because a dying process may still answer the
+first one.
 """
 
 from __future__ import annotations
@@ -78,16 +79,16 @@ _log = logging.getLogger("raftkafka.controller")
 INITIALIZE_RETRY_S: Final = 0.1
 BARRIER_RETRY_S: Final = 0.02
 PROBES: Final = 2
-"""Probes of a broker whose link was closed, as long as each is answered and the link stays down."""
+"""How often a broker is probed if it keeps answering while its link stays down."""
 PROBE_AGAIN_S: Final = 0.2
 BROKERS_START_S: Final = 10.0
-"""After an election: a request that needs brokers waits so long for those that are still starting."""
+"""How long, after an election, a request waits for brokers that are still starting."""
 VOTER_PATIENCE_MAX_S: Final = 60.0
-"""For an observer that catches up, whatever the request allows."""
+"""The longest wait for an observer to catch up, regardless of the request's timeout."""
 
 
 class Controller:
-    """Asleep on every node but the one that leads Raft."""
+    """Active only on the node that leads Raft."""
 
     def __init__(
         self,
@@ -138,10 +139,10 @@ class Controller:
         consensus.on_peer_change(self._peer_changed)
 
     async def handle(self, request: Request) -> Response:
-        """Answer what only the controller may answer.
+        """Handle a request to the controller.
 
         Raises:
-            ApiError: NOT_CONTROLLER when this node is not (any more) the one.
+            ApiError: NOT_CONTROLLER if this node is not the controller.
         """
         if not self.active:
             raise ApiError(ErrorCode.NOT_CONTROLLER, "this node is not the controller")
@@ -203,7 +204,7 @@ class Controller:
         self._resign()
         await self._tasks.stop()
 
-    # Taking and leaving office
+    # Gaining and losing leadership
 
     def _leader_changed(self, leader: NodeId | None, term: Term) -> None:
         elected = leader == self._consensus.node_id
@@ -217,13 +218,13 @@ class Controller:
             self._tasks.start(self._enter_office(term))
 
     async def _enter_office(self, term: Term) -> None:
-        """The image of a new leader may be behind what earlier ones committed: decide nothing before it has caught up."""
+        """Activate the controller once its image includes everything that earlier leaders committed."""
         timeout_s = self._settings.controller.request_timeout_ms / 1000
         while self._term == term:
             try:
                 await self._consensus.barrier(timeout_s=timeout_s)
             except (NotLeaderError, OutcomeUnknownError) as error:
-                _log.info("elected in term %d, but not in office yet: %s", term, error)
+                _log.info("elected in term %d, but not active as controller yet: %s", term, error)
                 await asyncio.sleep(BARRIER_RETRY_S)
             else:
                 break
@@ -241,7 +242,7 @@ class Controller:
         self._tick()
         self._tasks.start(self._initialize(term))
         self._balance.begin()
-        # The link to a broker that died before this moment is down already and will not be news again.
+        # A broker that died earlier is already disconnected and will cause no further event.
         for broker in image.brokers.values():
             if not broker.fenced and broker.node_id != self._consensus.node_id and not self._linked(broker.node_id):
                 self._suspect(broker.node_id)
@@ -257,7 +258,7 @@ class Controller:
         self._queue.fail_all(ApiError(ErrorCode.NOT_CONTROLLER, "this node is no longer the controller"))
 
     async def _initialize(self, term: Term) -> None:
-        """Name the cluster, make it agree on this controller's settings, say who that is; repeated until that is so."""
+        """Commit the cluster id, this controller's defaults and its identity, retrying until that succeeds."""
         cluster_id, level = self._new_cluster_id(), self._features.highest
         log = self._settings.log
         defaults = Defaults(
@@ -276,20 +277,24 @@ class Controller:
                 await self._submit(lambda image: brokers.decide_defaults(image, defaults))
                 await self._submit(lambda image: brokers.decide_take_office(image, self._consensus.node_id, term))
             except ApiError as error:
-                _log.info("the cluster has no id yet, or other settings than these: %s", error)
+                _log.info("cannot initialize the cluster metadata yet: %s", error)
                 await asyncio.sleep(INITIALIZE_RETRY_S)
 
     def _look_for_resignation(self) -> None:
-        """A ZooKeeper client may have deleted /controller: as in Kafka somebody takes office anew, here who leads Raft still."""
+        """Restart the controller if a ZooKeeper client has deleted /controller. Kafka would elect one; here it stays on
+        the Raft leader.
+        """
         term = self._term
         if term is None or not self.active or self._store.image.znodes.get(CONTROLLER) is not None:
             return
         if self._store.image.controller_epoch < term:
-            # It has not been said yet that this node is the controller.
+            # The image does not name this node as the controller yet.
             return
         if self._vacated != self._store.image.controller_epoch:
             self._vacated = self._store.image.controller_epoch
-            _log.warning("a ZooKeeper client has deleted /controller: taking office again, in the same term %d", term)
+            _log.warning(
+                "a ZooKeeper client has deleted /controller: restarting the controller in the same term %d", term
+            )
             self._resign()
             self._term = term
             self._take_office(term)
@@ -332,7 +337,7 @@ class Controller:
         await self._submit(lambda image: brokers.decide_unfence(image, broker.node_id, broker.epoch))
 
     async def _fence(self, broker: Broker, reason: str, *, silent: bool) -> bool:
-        """Fence this registration of a broker, not one that came after it; True when nothing is left to do."""
+        """Fence this registration of a broker, but not a later one. Returns True if no retry is needed."""
         node_id = broker.node_id
         _log.warning("fencing broker %d: %s", node_id, reason)
         led = sum(1 for _ in self._store.image.led_by(node_id))
@@ -356,7 +361,7 @@ class Controller:
         return self._consensus.is_connected(node_id)
 
     def _suspect(self, node_id: NodeId) -> None:
-        """Find out whether this broker lives; one task per broker, and every piece of news begins its count anew."""
+        """Probe whether this broker is alive. There is one task per broker, and each call resets its probe count."""
         running = node_id in self._suspected
         self._suspected[node_id] = PROBES
         if not running:
@@ -373,7 +378,7 @@ class Controller:
                 if not answers and self.active:
                     if await self._fence(broker, "its connection was closed and it does not answer", silent=False):
                         return
-                    # Nothing is known of the outcome: look again.
+                    # The outcome is unknown: probe again.
                     self._suspected[node_id] = PROBES
                 if self._suspected[node_id]:
                     await asyncio.sleep(PROBE_AGAIN_S)
@@ -385,7 +390,7 @@ class Controller:
     # Voters
 
     async def _change_voters(self, request: AddRaftVoter | RemoveRaftVoter) -> Response:
-        """What the log says of the voters is Raft's own; the metadata and its queue have no part in it."""
+        """Change the voter set directly in Raft, bypassing the metadata and its queue."""
         cluster_id, timeout_s = self._store.image.cluster_id, min(request.timeout_ms / 1000, VOTER_PATIENCE_MAX_S)
         if request.cluster_id not in (None, cluster_id):
             raise ApiError(ErrorCode.INCONSISTENT_CLUSTER_ID, f"this is cluster {cluster_id}")
@@ -423,8 +428,9 @@ class Controller:
         return await self._submit(decide)
 
     async def _brokers_registered(self, wanted: int, *, timeout_ms: int) -> None:
-        """In a cluster that starts, ports answer before all brokers are registered: let `wanted` of them register first, if there
-        are so many. Later, a broker that is missing is refused at once."""
+        """While a cluster starts, wait for `wanted` brokers to register, if it has that many: ports open before
+        registration ends. After startup, do not wait for missing brokers.
+        """
         left_s = min(self._in_office_since + BROKERS_START_S - self._now(), timeout_ms / 2000)
         expected = min(wanted, max(len(self._store.image.brokers), len(self._consensus.voters())))
         if left_s > 0:
@@ -440,8 +446,8 @@ class Controller:
     # Time
 
     async def _confirm_office(self) -> None:
-        """A node that slept may have a successor that it has not heard of. It renews no lease, its own included, before a
-        majority has shown that it still leads.
+        """Confirm leadership with a majority before renewing any lease, including this node's: a paused node may have
+        been replaced.
 
         Raises:
             ApiError: NOT_CONTROLLER.
@@ -453,7 +459,7 @@ class Controller:
                 await self._consensus.barrier(timeout_s=self._settings.controller.request_timeout_ms / 1000)
             except (NotLeaderError, OutcomeUnknownError) as error:
                 raise ApiError(
-                    ErrorCode.NOT_CONTROLLER, f"this node slept, and may not lead any more: {error}"
+                    ErrorCode.NOT_CONTROLLER, f"this node was paused and may no longer be the leader: {error}"
                 ) from error
             self._confirmed_at = asked_at
             self._notice_sleep()
@@ -475,14 +481,14 @@ class Controller:
         return asyncio.get_running_loop().time()
 
     def _tick(self) -> None:
-        """Ten times per session time-out: who has fallen silent?"""
+        """Check for expired broker sessions, ten times per session timeout."""
         now = self._now()
         timeout_s = self._settings.controller.broker_session_timeout_ms / 1000
         self._notice_sleep()
         late_s, self._next_tick = now - self._next_tick, now + self._tick_s
         self._timer = asyncio.get_running_loop().call_at(self._next_tick, self._tick)
         if late_s > timeout_s / 2:
-            # This node slept. Heartbeats may be waiting unread in its sockets, so nobody's silence means anything.
+            # This node was paused. Heartbeats may be unread in its sockets, so restart all sessions.
             self._liveness.begin(self._unfenced(), now)
             self._zookeeper.begin()
             return

@@ -1,4 +1,4 @@
-"""The way to the controller, wherever it is: a call on this node, or a request to the node that leads Raft.
+"""Sends requests to the controller: by a local call, or over the network to the Raft leader.
 
 Layer 3.
 """
@@ -13,7 +13,7 @@ from raftkafka.ports.peer import Peers, PeerUnavailableError
 
 
 class ControllerChannel:
-    """One try per call: who wants retries loops, because only the caller knows what a repetition may do."""
+    """Makes one attempt per call. The caller retries, because only it knows whether that is safe."""
 
     def __init__(self, *, consensus: Consensus, controller: Controller, peers: Peers) -> None:
         self._consensus = consensus
@@ -23,13 +23,14 @@ class ControllerChannel:
     async def ask(
         self, request: Request, *, timeout_s: float, forward: bool = True, purpose: str = "control"
     ) -> Response:
-        """The controller's answer. What another node has forwarded is not forwarded again (`forward` False): two nodes
-        with old news of who leads would hand it to and fro. What clients want travels on a `purpose` of its own, so that it
-        holds up nobody's heartbeat.
+        """Return the controller's response.
+
+        Pass `forward=False` for a request that was already forwarded, or two nodes with stale leader information would
+        bounce it between them. Client requests use a separate `purpose`, so that they do not delay heartbeats.
 
         Raises:
-            ApiError: NOT_CONTROLLER (nobody leads, or the leader did not answer in time: for a change, its outcome is
-                then unknown).
+            ApiError: NOT_CONTROLLER if there is no leader or it timed out; after a timeout, the outcome of a change is
+                unknown.
         """
         if self._controller.active or not forward:
             return await self._controller.handle(request)

@@ -1,8 +1,8 @@
-"""One change after the other: decide, commit through Raft, apply, answer.
+"""Serializes metadata changes: decide, commit through Raft, apply, answer.
 
-Layer 3. Requests that wait are decided in turn on a working image, their commands go through Raft together, and
-everybody is answered when they have been applied here. Nothing else proposes metadata. A decision that went stale is
-harmless: commands carry guards that `apply` checks.
+Layer 3. Queued requests are decided in turn on a working image, their commands go through Raft together, and all are
+answered once the commands have been applied here. Nothing else proposes metadata. A stale decision is harmless:
+commands carry guards that `apply` checks.
 """
 
 from __future__ import annotations
@@ -77,7 +77,7 @@ class ControllerQueue:
         return await waiting.answer
 
     def fail_all(self, error: ApiError) -> None:
-        """This node no longer leads: nothing that waits has been proposed."""
+        """Fail all queued requests after a loss of leadership. None of them has been proposed."""
         while self._waiting:
             _answer(self._waiting.popleft(), error)
 
@@ -88,7 +88,7 @@ class ControllerQueue:
                 try:
                     await self._decide_and_commit(batch)
                 finally:
-                    # Only a fault of ours leaves somebody without an answer; nobody shall wait for ever because of it.
+                    # Only a bug leaves a request unanswered here; fail it so that it does not hang.
                     for waiting in batch:
                         _answer(waiting, ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, "the controller failed; see its log"))
         finally:
@@ -118,7 +118,8 @@ class ControllerQueue:
         decided: list[tuple[_Waiting, Decision]] = []
         for waiting in batch:
             if undone:
-                # Only for who comes behind it: fencing a broker, which changes thousands of partitions, mostly comes alone.
+                # Apply only if another request follows: fencing changes thousands of partitions and is usually alone in
+                # its batch.
                 working, undone = apply_all(working, tentative, undone).image, ()
             try:
                 decision = waiting.decide(working)
@@ -137,7 +138,7 @@ class ControllerQueue:
         return commands, decided
 
     async def _commit(self, commands: list[Command]) -> None:
-        """Propose the commands in as many entries as their size asks for.
+        """Propose the commands in as many entries as their size requires.
 
         Raises:
             NotLeaderError: nothing was proposed.

@@ -1,7 +1,9 @@
-"""A partition of `__consumer_offsets` or `__transaction_state` as its coordinator uses it: read to the high watermark, then append, and hear of the commit.
+"""A partition of `__consumer_offsets` or `__transaction_state` as its coordinator uses it: read to the high watermark,
+then append, and wait for the commit.
 
-Layer 3. Records are appended as by a produce with acks=all. Invariants (I11): appends carry the leader epoch in which the state was
-loaded, so a coordinator that was deposed appends nothing; `settle` is called once per append, in the order of the log.
+Layer 3. Records are appended as by a produce with acks=all. Invariants (I11): appends carry the leader epoch in which
+the state was loaded, so a coordinator that was deposed appends nothing; `settle` is called once per append, in the
+order of the log.
 """
 
 from __future__ import annotations
@@ -23,7 +25,7 @@ from raftkafka.record.layout import RecordFields
 from raftkafka.record.markers import read_marker
 
 LOAD_CHUNK_BYTES: Final = 64 << 10
-"""Read and decoded in one turn of the loop, some milliseconds' work."""
+"""Bytes read and decoded per loop iteration: a few milliseconds of work."""
 
 Settle = Callable[[ErrorCode], None]
 
@@ -37,14 +39,16 @@ class Loaded(Protocol):
     unreadable: int
 
     def feed(self, key: bytes | None, value: bytes | None, producer_id: int = -1) -> None:
-        """`producer_id`: of the transaction that has the record, -1 for none."""
+        """`producer_id` identifies the record's transaction; -1 if it has none."""
         ...
 
     def end_transaction(self, producer_id: int, *, commits: bool) -> None: ...
 
 
 class CoordinatorLog(Generic[R]):
-    """`epoch` is the leadership in which this broker is the coordinator. `encode` gives key and value of a record."""
+    """`epoch` is the leader epoch in which this broker is the coordinator. `encode` returns the key and value of a
+    record.
+    """
 
     def __init__(
         self,
@@ -63,7 +67,7 @@ class CoordinatorLog(Generic[R]):
 
     @property
     def is_led(self) -> bool:
-        """True while this broker leads the partition, as it did when the state was loaded, and the controller says so."""
+        """True while the leadership in which the state was loaded lasts and this broker holds its lease."""
         partition = self.partition
         return partition.leader is not None and partition.leader_epoch == self.epoch and self._has_lease()
 
@@ -79,7 +83,7 @@ class CoordinatorLog(Generic[R]):
         """Read everything below the high watermark.
 
         Raises:
-            ApiError, CorruptionError, StorageError: as `Log.read`; the last two are this replica's own disk's.
+            ApiError, CorruptionError, StorageError: as `Log.read`; the last two concern this replica's disk.
         """
         log = self.partition.log
         end = self.partition.high_watermark
@@ -101,7 +105,7 @@ class CoordinatorLog(Generic[R]):
                     for _, key, value in decode_pairs(records, position, check_crc=False):
                         into.feed(key, value, producer_id)
                 except CorruptionError:
-                    # No disk did this: whoever wrote it wrote it so, and every replica has it.
+                    # Not disk damage: the batch was written this way, and every replica has it.
                     into.unreadable += 1
             if read.next_offset <= offset:
                 return  # nothing but a gap that compaction left
@@ -109,8 +113,9 @@ class CoordinatorLog(Generic[R]):
             await asyncio.sleep(0)
 
     def append(self, records: Sequence[R], settle: Settle, *, producer: tuple[int, int] | None = None) -> None:
-        """One batch. `settle` hears NONE once it is committed, else what the client is told. With a `producer`, its id and epoch, the records
-        belong to its transaction."""
+        """Append one batch. `settle` receives NONE once it is committed, or the error for the client. With a `producer`
+        (id and epoch), the records belong to that producer's transaction.
+        """
         try:
             rows = self._rows(records)
             now_ms = self._clock.now_ms()
@@ -130,7 +135,7 @@ class CoordinatorLog(Generic[R]):
 
     def _settled(self, settle: Settle, code: ErrorCode) -> None:
         if code is ErrorCode.NONE and not self._has_lease():
-            code = ErrorCode.NOT_LEADER_OR_FOLLOWER  # somebody else may lead already (I2)
+            code = ErrorCode.NOT_LEADER_OR_FOLLOWER  # another broker may already lead (I2)
         settle(told_to_clients(code))
 
     def _rows(self, records: Sequence[R]) -> list[RecordFields]:
@@ -143,14 +148,18 @@ class CoordinatorLog(Generic[R]):
             key, value = self._encode(record)
             left -= len(key) + (0 if value is None else len(value)) + RECORD_OVERHEAD_MAX
             if left < 0:
-                # Before the rest is encoded: a small request may name a long group id many times.
-                raise ApiError(ErrorCode.MESSAGE_TOO_LARGE, "more than fits one batch of the coordinator's log")
+                # Check before encoding the rest: a small request can repeat a long group id in many records.
+                raise ApiError(
+                    ErrorCode.MESSAGE_TOO_LARGE, "the records do not fit in one batch of the coordinator's log"
+                )
             rows.append((key, value, now_ms, ()))
         return rows
 
 
 def told_to_clients(code: ErrorCode) -> ErrorCode:
-    """What the log says, in the terms of groups (as Kafka's GroupMetadataManager): ask again, or ask somebody else."""
+    """Map a log error to a coordinator error, as Kafka's GroupMetadataManager does, so that the client retries or finds
+    the new coordinator.
+    """
     return _TOLD.get(code, code)
 
 

@@ -1,8 +1,8 @@
-"""Whether the disk of a log directory takes writes: one line in the log when it is full, one when it has space again.
+"""Tracks whether a log directory's disk is full, and logs each change once.
 
-Layer 3. A full disk is not a failure: what it holds can be read, and a write that was refused has changed nothing. While it is
-full, its replicas leave their leaderships and ISRs where other replicas are in sync (see `Partition.lacks_space`). Between full and
-not full lies a margin, so that a disk on which retention frees a little now and then does not move leaderships back and forth.
+Layer 3. A full disk is not a failure: its data can be read, and a write that was refused has changed nothing. While it
+is full, its replicas give up leadership and leave the ISR if other replicas are in sync (see `Partition.lacks_space`).
+The disk must regain a margin of free space, so that leadership does not flap when retention frees a little.
 """
 
 from __future__ import annotations
@@ -19,17 +19,17 @@ _log = logging.getLogger("raftkafka.log")
 
 LOOK_S: Final = 1.0
 LOOK_MAX_S: Final = 60.0
-"""Between looks at a full disk. The pause doubles each time that the disk is full again soon after it had space."""
+"""The longest interval between checks of a full disk. The interval doubles whenever the disk fills up again quickly."""
 TRIAL_BYTES: Final = 1 << 20
 """Written and removed again before a disk counts as having space: a quota does not show in its free bytes."""
 MARGIN_MAX_BYTES: Final = 1 << 30
 MARGIN_SHARE: Final = 20
-"""A disk has space again when this part of it is free, or MARGIN_MAX_BYTES."""
+"""A disk has space again when 1 / MARGIN_SHARE of it, or MARGIN_MAX_BYTES, is free."""
 TRIAL_FILE: Final = "space-trial"
 
 
 class DiskSpace:
-    """One for each log directory; `changed` hears of both changes."""
+    """One per log directory. `changed` is called when the disk fills up and when it has space again."""
 
     def __init__(self, disk: Disk, directory: str, *, changed: Callable[[], None]) -> None:
         self._disk = disk
@@ -39,7 +39,7 @@ class DiskSpace:
         self._freed_at = float("-inf")
         self._timer: asyncio.TimerHandle | None = None
         self.refusal: DiskFullError | None = None
-        """The first refused write since the disk is full; None while it takes writes."""
+        """The first write error since the disk filled up; None while it has space."""
 
     def refused(self, error: DiskFullError) -> None:
         """The disk has refused a write."""

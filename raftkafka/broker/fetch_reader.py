@@ -1,4 +1,4 @@
-"""One partition of a fetch: whether this node may serve it, to whom, and what it answers otherwise.
+"""Checks whether this node may serve a partition of a fetch, and builds the error response if not.
 
 Layer 3.
 """
@@ -21,8 +21,9 @@ SelectsReplica = Callable[[Partition, FetchPartition, str], NodeId]
 
 
 class FetchReader:
-    """`select_replica` is None where consumers read from leaders only (no `replica.selector.class`). `throttle` gives the one in force,
-    None while no `leader.replication.throttled.rate` is set."""
+    """`select_replica` is None if consumers read from leaders only (no `replica.selector.class`). `throttle` returns
+    the current throttle, or None while no `leader.replication.throttled.rate` is set.
+    """
 
     def __init__(
         self,
@@ -38,7 +39,7 @@ class FetchReader:
         self.throttle = throttle
 
     def check(self, row: FetchRow, *, replica: bool, rack_id: str) -> Partition:
-        """The partition to read, or why not.
+        """The partition to read.
 
         Raises:
             ApiError: with the code that goes into the answer.
@@ -49,7 +50,7 @@ class FetchReader:
             known = self.store.image.partition(row.key) is not None
             raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER if known else ErrorCode.UNKNOWN_TOPIC_ID)
         if rack_id and not replica and partition.leader is None:
-            # KIP-392: a consumer that asked for the nearest replica gets what this one knows to be committed.
+            # KIP-392: a follower serves a rack-aware consumer the records that it knows to be committed.
             partition.check_follower(wanted.current_leader_epoch)
             if partition.high_watermark < wanted.fetch_offset <= partition.log.log_end_offset:
                 raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE)
@@ -58,7 +59,7 @@ class FetchReader:
         if replica:
             return partition
         if not leader.hw_serves_consumers():
-            # What an earlier leader showed to consumers may lie above our watermark: nothing is said until it is there.
+            # An earlier leader may have served records above this high watermark: wait until it catches up.
             raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE)
         return partition
 
@@ -76,7 +77,7 @@ class FetchReader:
         )
 
     def told(self, row: FetchRow, node_id: NodeId) -> None:
-        """The answer that goes out now tells the follower `row.sent_watermark`."""
+        """Record that the outgoing response carries `row.sent_watermark` to the follower."""
         if self.select_replica is not None and row.partition is not None and row.partition.leader is not None:
             follower = row.partition.leader.follower(node_id)
             if follower is not None:
@@ -84,7 +85,7 @@ class FetchReader:
 
 
 def diverging(partition: Partition, wanted: FetchPartition) -> EpochEndOffset | None:
-    """Where the follower's log leaves the leader's, None where it does not (KIP-595)."""
+    """Where the follower's log diverges from the leader's, or None (KIP-595)."""
     if wanted.last_fetched_epoch < 0:
         return None
     log = partition.log
@@ -117,7 +118,7 @@ def respond(
 
 
 def aborted_in(partition: Partition, start: Offset, end: Offset) -> tuple[AbortedTransaction, ...]:
-    """What a consumer with `read_committed` has to leave out of the records between two offsets."""
+    """The aborted transactions between two offsets, which a `read_committed` consumer must skip."""
     return tuple(
         [
             AbortedTransaction(producer_id=ProducerId(each.producer_id), first_offset=Offset(each.first_offset))

@@ -1,7 +1,8 @@
-"""One fetch on its way to an answer: read, perhaps wait, read again.
+"""Executes one fetch: read, wait if necessary, read again.
 
-Layer 3. Records are not decoded. The checksum of each batch is verified when it is read, and a partition with damaged bytes goes offline instead of
-serving them (I15). A fetch that finds less than `min_bytes` waits for up to `max_wait_ms`.
+Layer 3. Records are not decoded. The checksum of each batch is verified when it is read, and a partition with damaged
+bytes goes offline instead of serving them (I15). A fetch that finds less than `min_bytes` waits for up to
+`max_wait_ms`.
 """
 
 from __future__ import annotations
@@ -20,14 +21,14 @@ from raftkafka.model.ids import NO_NODE, NO_OFFSET, Offset
 from raftkafka.replica.fetch_session import NO_SESSION
 
 MIN_BYTES_MAX: Final = 1 << 20
-"""A fetch that waits is read again at every wake-up; what it waits for bounds what that costs."""
+"""Caps `min_bytes`, which bounds the cost of rereading a delayed fetch at every wake-up."""
 
 RESPONSE_MAX_BYTES: Final = 55 << 20
-"""Kafka's `fetch.max.bytes` of a broker: no request is answered with more, whatever it asks for."""
+"""Kafka's broker-side `fetch.max.bytes`: the maximum response size, regardless of the request."""
 
 
 class FetchRequest:
-    """One request on its way to an answer: read, perhaps wait, read again."""
+    """A fetch in progress."""
 
     __slots__ = (
         "_answers",
@@ -65,7 +66,9 @@ class FetchRequest:
         self._delayed: DelayedFetch | None = None
 
     def attempt(self) -> bool:
-        """Read what is due; True when the answer should go out now: enough bytes, an error, or news for a follower."""
+        """Read the due partitions. True if the response is ready: it has enough bytes, an error, or an update for a
+        follower.
+        """
         session, request = self._session, self._request
         budget = min(request.max_bytes, RESPONSE_MAX_BYTES)
         self._throttle = self._reader.throttle()
@@ -85,7 +88,7 @@ class FetchRequest:
                 urgent
                 or response.error_code is not ErrorCode.NONE
                 or response.diverging_epoch is not None
-                # A follower takes a new log start over at once: DeleteRecords waits for it.
+                # Send a new log start to a follower at once: DeleteRecords waits for it.
                 or (self._replica and 0 <= row.asked.log_start_offset < response.log_start_offset)
                 or response.preferred_read_replica != NO_NODE
                 or (session.hurries and not self._whole and not count)
@@ -93,7 +96,7 @@ class FetchRequest:
         return urgent or self._full or bool(self._cold) or total >= min(request.min_bytes, MIN_BYTES_MAX)
 
     def _one(self, row: FetchRow, budget: int, *, first: bool) -> tuple[FetchPartitionResponse | None, int]:
-        """The answer for one partition, None where there is nothing to tell; how many bytes it has."""
+        """The response for one partition (None if nothing changed) and its size in bytes."""
         wanted = row.asked
         rack_id = self._request.rack_id
         try:
@@ -111,7 +114,7 @@ class FetchRequest:
                     if nearer != NO_NODE:
                         return respond(partition, wanted, b"", preferred=nearer), 0
                 end = self._end_of(partition)
-            # Between the watermark and the log end there is nothing to show yet, but nothing is wrong either.
+            # An offset between the high watermark and the log end is valid, but has no visible records yet.
             if end <= wanted.fetch_offset <= partition.log.log_end_offset:
                 return self._nothing_to_read(row, partition), 0
             max_bytes = min(wanted.max_bytes, budget)
@@ -126,11 +129,11 @@ class FetchRequest:
         if read is None:
             self._cold.append((row, partition, max_bytes))
             return respond(partition, wanted, b""), max_bytes
-        # More is there than fits: to wait longer would not make this answer any larger.
+        # The response is full, so waiting would not add to it.
         self._full = self._full or read.next_offset < end
         if not len(read.records) and read.next_offset < end:
-            # The next batch is larger than what this place in the answer may have: the row stays on the list, and comes
-            # first in the next answer, where it gets one batch of any size.
+            # The next batch exceeds the remaining budget. The row stays due and comes first in the next response, where
+            # it gets one batch of any size.
             return None, 0
         aborted = aborted_in(partition, wanted.fetch_offset, read.next_offset) if self._committed else ()
         return respond(partition, wanted, read.records, aborted=aborted), len(read.records)
@@ -150,7 +153,7 @@ class FetchRequest:
         )
 
     def _nothing_to_read(self, row: FetchRow, partition: Partition) -> FetchPartitionResponse | None:
-        """Then a session hears of a watermark or a log start that it does not know yet, and of nothing else."""
+        """Without records, a session gets an entry only if the high watermark or log start has changed."""
         log_start = partition.log.log_start_offset
         if self._whole:
             told = not self._replica or not 0 <= row.asked.log_start_offset < log_start
@@ -164,7 +167,7 @@ class FetchRequest:
     # Answering
 
     def answer(self) -> FetchResponse | asyncio.Future[FetchResponse]:
-        """Settles in this turn what each row has told, so that news from now on belong to the next answer."""
+        """Build the response. Rows are updated synchronously, so later changes go into the next response."""
         session = self._session
         rows = list(session.rows.values()) if self._whole else list(self._answers)
         self._cold_rows = {row for row, _, _ in self._cold}
@@ -180,12 +183,12 @@ class FetchRequest:
         response = self._answers.get(row)
         due = self._session.due
         if response is None:
-            # In a whole answer everybody has a place. Its row is off the list, or did not find room and stays there.
+            # A full response lists every partition, even one that is not due or did not fit (and stays due).
             if row.partition is None:
                 return self._reader.refusal(row.asked, ErrorCode.NOT_LEADER_OR_FOLLOWER)
             response = respond(row.partition, row.asked, b"")
         elif response.error_code is not ErrorCode.NONE:
-            row.sent_watermark = NO_OFFSET  # the row stays on the list until it is asked for differently
+            row.sent_watermark = NO_OFFSET  # the row stays due until its request changes
             return response
         elif len(response.records):
             assert row.partition is not None
@@ -211,7 +214,9 @@ class FetchRequest:
             self._throttle.record(partition, count)
 
     async def _read_cold(self, rows: list[FetchRow], responses: list[FetchPartitionResponse]) -> FetchResponse:
-        """Bytes that are not in the page cache are read off the loop, so that the others need not wait for the disk."""
+        """Read bytes that are not in the page cache off the event loop, so that other requests do not wait for the
+        disk.
+        """
         first = True
         places = {row: place for place, row in enumerate(rows)}
         for row, partition, max_bytes in self._cold:
@@ -219,8 +224,8 @@ class FetchRequest:
             end = partition.log.log_end_offset if self._replica else self._end_of(partition)
             try:
                 read = await partition.log.read_cold(wanted.fetch_offset, max_bytes=max_bytes, end=end, min_one=first)
-                # The leadership may have gone meanwhile, and the log been cut and continued by another leader: batches
-                # of a later epoch would hide from a follower that its own log parts from the new leader's below them.
+                # Leadership may have moved during the read, and the log may have been truncated and extended. Batches
+                # of a later epoch would hide from a follower that its log diverges below them.
                 self._reader.check(row, replica=self._replica, rack_id=self._request.rack_id)
                 aborted = aborted_in(partition, wanted.fetch_offset, read.next_offset) if self._committed else ()
                 responses[places[row]] = respond(partition, wanted, read.records, aborted=aborted)
@@ -247,7 +252,7 @@ class FetchRequest:
             turns=self._turns,
             size=session.due.__len__,
         )
-        # A connection that is closed cancels the future: then nobody waits any more.
+        # Closing the connection cancels the future, which ends the wait.
         self._future.add_done_callback(self._abandoned)
         return self._future
 
@@ -260,7 +265,7 @@ class FetchRequest:
                 return False
             answer = self.answer()
         except BaseException as error:
-            # A fault of ours: who waits hears of it now, the loop's exception handler gets it as well.
+            # A bug: report it to the waiting connection and to the loop's exception handler.
             self._future.set_exception(error)
             raise
         if isinstance(answer, FetchResponse):

@@ -1,11 +1,11 @@
-"""What fetches are about, kept between them: incremental fetch sessions (KIP-227).
+"""Incremental fetch sessions: the state kept between fetches (KIP-227).
 
-Layer 3. A row is one partition that somebody asks for. It hears of everything that happens to its partition and puts itself on
-the list of its session, so that an answer looks at the partitions with news and at no others, however many there are. A
-fetch without a session has rows, too, which live as long as it waits.
+Layer 3. A row is one requested partition. It watches the partition and adds itself to its session's due list on every
+change, so a response examines only changed partitions. A fetch without a session also has rows, which last until it
+completes.
 
-The invariant: a row that is not on the list has told all it could tell. The list is in order: whoever was served goes to its end,
-so that those who found the answer full come first the next time.
+Invariant: a row that is not due has nothing to report. A served row moves to the end of the list, so rows that did not
+fit in one response come first in the next.
 """
 
 from __future__ import annotations
@@ -32,14 +32,14 @@ from raftkafka.model.ids import (
 from raftkafka.replica.fetch_session import FINAL_EPOCH, INITIAL_EPOCH, NO_SESSION, next_epoch
 
 EVICTION_S: Final = 120.0
-"""Kafka's `min.incremental.fetch.session.eviction.ms`: how long a session is left in peace."""
+"""Kafka's `min.incremental.fetch.session.eviction.ms`: how long a session is protected from eviction."""
 
 PARTITIONS_MAX: Final = 500_000
-"""Partitions in all sessions together, some 150 bytes each; who finds no room asks without a session."""
+"""Maximum partitions across all sessions, about 150 bytes each. Beyond it, clients fetch without a session."""
 
 
 class FetchRow:
-    """One partition of one session; `sent_*` is what the asker was told last."""
+    """One partition of a session. `sent_*` hold the values last sent to the client."""
 
     __slots__ = ("_session", "asked", "hears", "key", "noted_epoch", "partition", "sent_log_start", "sent_watermark")
 
@@ -48,13 +48,13 @@ class FetchRow:
         self.key = key
         self.asked = asked
         self.partition: Partition | None = None
-        """The one that was looked at last."""
+        """The partition that this row last read."""
         self.hears = False
-        """Whether the partition tells this row of its news; urgent ones it tells once."""
+        """Whether this row is subscribed to the partition. An urgent notification ends the subscription."""
         self.sent_watermark: Offset = NO_OFFSET
         self.sent_log_start: Offset = NO_OFFSET
         self.noted_epoch: LeaderEpoch = NO_EPOCH
-        """The leadership that has taken what a follower asked as its progress."""
+        """The leader epoch in which the follower's fetch offset was recorded as its progress."""
 
     def news(self, *, urgent: bool) -> None:
         session = self._session
@@ -65,7 +65,7 @@ class FetchRow:
             session.delayed.wake()
 
     def hear_of(self, partition: Partition) -> None:
-        """Hear of news from now on: what the partition has to tell at this moment is being looked at."""
+        """Subscribe to future changes. The caller is reading the partition's current state."""
         if self.partition is not partition:
             self.hear_no_more()
             self.partition = partition
@@ -80,7 +80,9 @@ class FetchRow:
 
 
 class FetchSession:
-    """`due` are the rows to look at for the next answer. `hurries`: a watermark that moved is reason enough to answer."""
+    """`due` holds the rows to examine for the next response. With `hurries`, a new high watermark alone triggers a
+    response.
+    """
 
     __slots__ = (
         "created_at",
@@ -108,7 +110,7 @@ class FetchSession:
         self.delayed: DelayedFetch | None = None
 
     def ask(self, partitions: Iterable[FetchPartition]) -> None:
-        """Partitions that are new, or asked for differently from now on."""
+        """Add new partitions and update changed ones."""
         rows, due = self.rows, self.due
         for asked in partitions:
             row = rows.get((asked.topic_id, asked.partition))
@@ -117,7 +119,7 @@ class FetchSession:
                 row = rows[key] = FetchRow(self, key, asked)
             else:
                 if asked.current_leader_epoch != row.asked.current_leader_epoch:
-                    # The follower drops answers to what it asked in an older epoch, and the watermark in them.
+                    # The follower discards responses for an older epoch, including their high watermark.
                     row.sent_watermark = NO_OFFSET
                 row.asked = asked
                 row.noted_epoch = NO_EPOCH
@@ -130,7 +132,7 @@ class FetchSession:
             self.due.pop(row, None)
 
     def end(self) -> None:
-        """Nobody asks any more; a fetch that waits is answered with what there is."""
+        """Close the session. A delayed fetch completes with the available records."""
         if self.delayed is not None:
             self.delayed.answer_now()
         for row in self.rows.values():
@@ -138,7 +140,9 @@ class FetchSession:
 
 
 class FetchSessions:
-    """The sessions of this broker, at most `slots` of them. Followers go first, then who asks for more partitions."""
+    """The sessions of this broker, at most `slots` of them. Followers have priority, then sessions with more
+    partitions.
+    """
 
     def __init__(self, *, slots: int, random: Random, hurries: bool = False) -> None:
         self._slots = slots
@@ -152,7 +156,7 @@ class FetchSessions:
         return len(self._sessions)
 
     def open(self, request: Fetch, now: float) -> FetchSession:
-        """The session that a request belongs to, brought up to date by it; one without an id for a request on its own.
+        """Find and update the request's session. A sessionless request gets a temporary one without an id.
 
         Raises:
             ApiError: FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH.
@@ -209,7 +213,9 @@ class FetchSessions:
                 return session_id
 
     def _make_room(self, *, is_follower: bool, partitions: int, now: float) -> bool:
-        """Kafka's rule (FetchSessionCache.tryEvict): who was silent for long goes; else a new one drives out a lesser one."""
+        """Evict as Kafka's FetchSessionCache.tryEvict does: a long-idle session, or else one with lower priority than
+        the new one.
+        """
         if len(self._sessions) < self._slots:
             return True
         if not self._sessions:
@@ -231,7 +237,7 @@ class FetchSessions:
         return True
 
     def _make_followers_room(self, count: int) -> None:
-        """Consumers that ask for many partitions, whether there are such or not, must not cost replication its sessions."""
+        """Evict consumer sessions, which may list any number of partitions, so that they cannot crowd out replication."""
         for session in [each for each in self._sessions.values() if not each.is_follower]:
             if not PARTITIONS_MAX - self.partitions < count <= PARTITIONS_MAX:
                 return

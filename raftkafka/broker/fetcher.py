@@ -1,13 +1,12 @@
-"""Following: one loop per leader broker fetches all partitions that follow it in one request.
+"""Replica fetching: one loop per leader broker fetches all partitions followed from it in one request.
 
-Layer 3. What to do with an answer (append, truncate, start elsewhere) is decided in `replica.follower`; this file asks,
-carries out, and reports in the next request how far the log and its disk have come. Truncation happens only by leader
-epochs, never to the high watermark (KIP-101).
+Layer 3. `replica.follower` decides how to handle a response (append, truncate, restart at another offset). This module
+sends the requests, carries out those decisions, and reports the log end and flushed offset in the next request.
+Truncation uses only leader epochs, never the high watermark (KIP-101).
 
-Questions are incremental (KIP-227): only partitions that were touched since the last one are looked at, and all of them every
-`LOOK_AT_ALL_S`, so that thousands of idle partitions cost next to nothing. A session grows by `ROWS_MAX` partitions a question,
-and a question that waits is called back by the next one of its session: neither a thousand new partitions nor one after the
-other costs a question that names them all.
+Fetches are incremental (KIP-227). Each examines only the partitions touched since the last one, with a full scan every
+`LOOK_AT_ALL_S`, so idle partitions cost almost nothing. A session grows by up to `ROWS_MAX` partitions per request, and
+the next request of a session interrupts ("calls back") a waiting one, so adding partitions never needs a full fetch.
 """
 
 from __future__ import annotations
@@ -35,21 +34,22 @@ from raftkafka.storage.batches import walk
 _log = logging.getLogger("raftkafka.fetcher")
 
 ROWS_MAX: Final = 500
-"""Partitions named in one question, as long as the leader keeps a session: some milliseconds' work on either side."""
+"""Maximum partitions listed in one request of a session: a few milliseconds of work on each side."""
 
 CALL_BACK_S: Final = 1.0
-"""How long a question that was called back may take; then something is wrong with its connection."""
+"""How long an interrupted fetch may take before its connection is considered broken."""
 
 CONNECTIONS: Final = 8
-"""Without a session a changed set of partitions is asked for on another connection, because the answers of one come in order
-and the request before may be parked at the leader for `replica.fetch.wait.max.ms`."""
+"""Without a session, a changed set of partitions is fetched on another connection: responses arrive in order, and the
+previous request may wait at the leader for `replica.fetch.wait.max.ms`.
+"""
 
 NEW_LEADER_PAUSE_S: Final = 0.02
 
 _ASK_WHOLE: Final = frozenset({ErrorCode.FETCH_SESSION_ID_NOT_FOUND, ErrorCode.INVALID_FETCH_SESSION_EPOCH})
 
 LOOK_AT_ALL_S: Final = 0.25
-"""How often partitions that nothing was fetched for are looked at: their log start may have moved, or they went offline."""
+"""How often idle partitions are checked: their log start may have moved, or they may be offline."""
 
 
 class LeaderFetcher:
@@ -79,14 +79,14 @@ class LeaderFetcher:
         self._now_ms = now_ms
         self._partitions: dict[TopicIdPartition, Partition] = {}
         self._pausing: dict[TopicIdPartition, float] = {}
-        self._refusals: dict[TopicIdPartition, int] = {}  # in a row, of each partition
+        self._refusals: dict[TopicIdPartition, int] = {}  # consecutive errors per partition
         self._session = AskingSession()
         self._touched: dict[TopicIdPartition, None] = {}
-        """Partitions that the next question has to look at; it looks at all of them when the last such look is too old."""
+        """Partitions to examine for the next request, unless a full scan is due."""
         self._looked_at = float("-inf")
         self._rows: list[FetchPartition] = []
         self._has_more = False
-        """Whether there were more partitions to name than one question may."""
+        """Whether more partitions changed than fit in one request."""
         self._changed = asyncio.Event()
         self._connection_number = 0
         self._task: asyncio.Task[None] | None = None
@@ -127,8 +127,8 @@ class LeaderFetcher:
             if not self._session.rows:
                 await self._sleep(self._until_due(backoff_s))
                 continue
-            # The leader has yet to hear that what we hold is synced, or of further partitions, or to give us a session, in
-            # which a question can be called back: such a question must not be parked.
+            # Do not long-poll while a sync or more partitions remain to be reported, or before there is a session in
+            # which the fetch can be interrupted.
             begins = self._session.is_whole and not self._session.refused
             question = self._question(wait=not (unsynced or self._has_more or begins))
             rows = self._session.rows
@@ -139,15 +139,15 @@ class LeaderFetcher:
             appended = 0
             for answer in answers:
                 if not self._session.answered(answer):
-                    _log.debug("node %d: %s, asking whole", self._leader_id, answer.error_code.name)
+                    _log.debug("node %d: %s, sending a full fetch", self._leader_id, answer.error_code.name)
                     break
                 appended += self._take(rows, answer)
-            # A large answer says that more is waiting: then the next fetch goes out at once and the sync runs beside it.
+            # A large response suggests a backlog: fetch again at once, in parallel with the sync.
             if appended < self._settings.fetch_max_bytes // 2 and (appended or unsynced) and not self._has_more:
                 await self._synced()
 
     async def _sleep(self, seconds: float) -> None:
-        """Rest, unless the set of partitions changes."""
+        """Sleep, but wake up if the set of partitions changes."""
         try:
             async with asyncio.timeout(seconds):
                 await self._changed.wait()
@@ -155,9 +155,9 @@ class LeaderFetcher:
             return
 
     def _look(self) -> bool:
-        """Bring the session up to date with the partitions; True when something is not synced yet.
+        """Update the session from the partitions. Returns True if any has unsynced records.
 
-        What is not synced stays touched, because the leader has to hear when it is.
+        Such partitions stay touched, because the leader must learn when they are synced.
         """
         session, now = self._session, asyncio.get_running_loop().time()
         if self._pausing:
@@ -205,7 +205,7 @@ class LeaderFetcher:
         return unsynced
 
     def _held_up_s(self, partition: Partition) -> float:
-        """Seconds that the throttle holds this replica up; members of the ISR are never held up (KIP-73)."""
+        """Seconds for which this replica is throttled. ISR members are never throttled (KIP-73)."""
         assert self.throttle is not None
         state = partition.state
         if state is None or self._node_id in state.isr:
@@ -213,7 +213,7 @@ class LeaderFetcher:
         return self.throttle.pause_s(partition)
 
     def _until_due(self, longest_s: float) -> float:
-        """Seconds until the first paused partition may be asked for again."""
+        """Seconds until the first paused partition may be fetched again."""
         now = asyncio.get_running_loop().time()
         return max(0.0, min([longest_s, *(until - now for until in self._pausing.values())]))
 
@@ -236,10 +236,11 @@ class LeaderFetcher:
         )
 
     async def _ask(self, question: Fetch) -> list[FetchResponse]:
-        """The leader's answers; none when there is none.
+        """Send a fetch and return the responses; empty on failure.
 
-        When the set of partitions changes meanwhile, what waits at the leader is called back, which is a question with an
-        answer, too. Without a session it is given up."""
+        If the set of partitions changes meanwhile, a second request interrupts the fetch and adds a second response.
+        Without a session, the fetch is abandoned.
+        """
         settings = self._settings
         timeout_s = settings.fetch_wait_max_ms / 1000 + settings.lag_time_max_ms / 2000
         asked = [self._send(question, timeout_s)]
@@ -279,12 +280,12 @@ class LeaderFetcher:
             return answer
 
         task = asyncio.ensure_future(ask())
-        # Retrieved in any case: when this loop is cancelled in the turn in which the question failed, nobody asks for it.
+        # Always retrieve the exception: this task may be cancelled in the iteration in which the fetch fails.
         task.add_done_callback(lambda done: done.cancelled() or done.exception())
         return task
 
     def _call_back(self, question: Fetch) -> Fetch:
-        """The next question of the session, about nothing: the one that waits is answered before it."""
+        """An empty next request of the session, which makes the leader complete the waiting one."""
         return replace(
             question,
             max_wait_ms=0,
@@ -310,12 +311,12 @@ class LeaderFetcher:
     # Answers
 
     def _take(self, rows: dict[TopicIdPartition, FetchPartition], answer: FetchResponse) -> int:
-        """Carry out the answer; `rows` is what was asked for, in all. How many bytes were appended."""
+        """Apply a response and return the bytes appended. `rows` has all requested partitions."""
         appended = 0
         for response in answer.partitions:
             key = TopicIdPartition(response.topic_id, response.partition)
             partition, wanted = self._partitions.get(key), rows.get(key)
-            # Removed, or moved to another leader, while the answer was under way.
+            # Removed, or moved to another leader, while the fetch was in flight.
             if partition is None or wanted is None or partition.is_leader or partition.offline is not None:
                 continue
             self._touched[key] = None
@@ -333,7 +334,7 @@ class LeaderFetcher:
                 self._pause(partition, ErrorCode.KAFKA_STORAGE_ERROR)
                 continue
             if count:
-                # Whole questions are answered in their order: who was served goes behind those who were not.
+                # A full fetch is served in request order, so move served partitions to the end.
                 self._partitions[key] = self._partitions.pop(key)
             appended += count
         return appended
@@ -341,7 +342,7 @@ class LeaderFetcher:
     def _take_partition(self, partition: Partition, wanted: FetchPartition, response: FetchPartitionResponse) -> int:
         log = partition.log
         if (wanted.current_leader_epoch, wanted.fetch_offset) != (partition.leader_epoch, log.log_end_offset):
-            # A new leader, or a log end that has moved, since the question: this answers another one.
+            # The response is stale: the leader or the log end has changed since the request.
             return 0
         if response.error_code is ErrorCode.OFFSET_OUT_OF_RANGE:
             self._start_again(partition, response)
@@ -361,8 +362,8 @@ class LeaderFetcher:
                     _begin_with_batch(partition, response.records)
                 appended = partition.log.append_as_follower(response.records, now_ms=self._now_ms()).bytes
             except ApiError as error:
-                # What came does not continue this log: ask again from the log end.
-                _log.warning("%s: the leader's answer does not fit: %s", partition, error)
+                # The records do not continue this log: fetch again from the log end.
+                _log.warning("%s: the leader's response does not continue the log: %s", partition, error)
                 self._pause(partition, error.code)
                 return 0
             if self.throttle is not None:
@@ -404,20 +405,21 @@ class LeaderFetcher:
     def _pause(self, partition: Partition, code: ErrorCode) -> None:
         _log.debug("%s: fetch answered %s", partition, code.name)
         key = partition.topic_partition
-        # It is named again when the pause is over: what is not named the leader takes for a repetition of what it has refused.
+        # List the partition again after the pause; otherwise the leader would assume that the rejected request still
+        # applies.
         self._session.forget(key)
         refusals = self._refusals[key] = self._refusals.get(key, 0) + 1
         pause_s = self._settings.fetch_backoff_ms / 1000
         if code in (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.UNKNOWN_LEADER_EPOCH):
-            # The new leader learns of its election within a Raft round: ask again soon, fail-over waits for it. One that
-            # starts with a thousand logs needs longer to open them, and all the longer the more often it is asked.
+            # A new leader learns of its election within one Raft round, so retry soon to speed up failover. Then back
+            # off: frequent retries slow down a leader that is opening many logs.
             pause_s = min(pause_s, NEW_LEADER_PAUSE_S * 2 ** min(refusals - 1, 10))
         self._pausing[key] = asyncio.get_running_loop().time() + pause_s
 
     async def _synced(self) -> None:
-        """Wait until what was appended is durable, so that the next fetch tells the leader so."""
+        """Wait until the appended records are durable, so that the next fetch can report that."""
         if self._group:
-            # A partition that was deleted while the answer was under way has no flusher any more.
+            # A partition that was deleted while the fetch was in flight has no flusher any more.
             touched = [each for key in self._touched if (each := self._partitions.get(key)) is not None]
             for flusher in dict.fromkeys(map(self._flusher_of, touched)):
                 await flusher.next_sync()
@@ -440,12 +442,12 @@ class Fetchers:
         self._leader_of: dict[TopicIdPartition, NodeId] = {}
 
     def set_throttle(self, throttle: ReplicaThrottle | None) -> None:
-        """Let all of them share `throttle`, None for no limit; those that begin later get theirs where they are made."""
+        """Share `throttle` (None for no limit) among the running fetchers. Later fetchers get it when they are created."""
         for fetcher in self._by_leader.values():
             fetcher.throttle = throttle
 
     def follow(self, partition: Partition, leader_id: NodeId) -> None:
-        """Fetch `partition` from `leader_id`, and from nobody else any more."""
+        """Fetch `partition` from `leader_id` instead of its previous leader."""
         if self._leader_of.get(partition.topic_partition) != leader_id:
             self.forget(partition.topic_partition)
         self._leader_of[partition.topic_partition] = leader_id

@@ -1,7 +1,7 @@
 """Group commit of one log directory: one sync, off the loop, serves every append that waits for it.
 
-Layer 3. The next sync starts as soon as the last one ends, with whatever has come in between. A failed sync is never
-retried: the data may be gone although a second try succeeds, so the whole directory goes offline (I1, I15).
+Layer 3. The next sync starts as soon as the last one ends, with the appends that arrived meanwhile. A failed sync is
+never retried: the data may be gone although a second try succeeds, so the whole directory goes offline (I1, I15).
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ from raftkafka.ports.probe import Probe
 _log = logging.getLogger("raftkafka.log")
 
 SHARE: Final = 64
-"""Partitions in one sync. Of more the syncs run side by side, and they need no more descriptors than so many have."""
+"""Maximum partitions per sync. Larger groups use parallel syncs; this also bounds the descriptors needed."""
 SYNCS_AT_ONCE: Final = 4
 RETRY_S: Final = 0.05
-"""Until the next try where the process has no descriptor left."""
+"""Retry delay when the process is out of file descriptors."""
 
 
 class Flushable(Protocol):
@@ -39,7 +39,7 @@ _Parts = list[tuple[Flushable, list[File], Offset]]
 
 
 class Flusher:
-    """Syncs the partitions of one log directory. `on_failure` is told once, with the error."""
+    """Syncs the partitions of one log directory. `on_failure` is called once, with the error."""
 
     def __init__(self, *, disk: Disk, probe: Probe, on_failure: Callable[[StorageError], None]) -> None:
         self._disk = disk
@@ -50,7 +50,7 @@ class Flusher:
         self._next_sync: asyncio.Future[None] | None = None
         self._waiter: asyncio.Future[None] | None = None
         self._group: dict[Flushable, None] = {}
-        """What the syncs under way leave for the next ones; `_waiter` waits for all of it."""
+        """Partitions of the current group whose sync has not started. `_waiter` waits for the whole group."""
         self._share = SHARE
         self._under_way = 0
         self._retry: asyncio.TimerHandle | None = None
@@ -58,7 +58,7 @@ class Flusher:
         self._failed: StorageError | None = None
 
     def request(self, partition: Flushable) -> None:
-        """Sync `partition` with the next group; `on_flushed` tells when. Appends of this loop turn share one sync."""
+        """Sync `partition` with the next group, then call its `on_flushed`. Appends of this loop turn share one sync."""
         if self._failed is not None:
             return
         self._dirty[partition] = None
@@ -79,7 +79,7 @@ class Flusher:
             self._next_sync = self._loop.create_future()
         await asyncio.shield(self._next_sync)
 
-    # Callbacks rather than a task: a task, and the turns of the loop that it takes, cost as much as a sync.
+    # Use callbacks: a task and its extra loop iterations would cost as much as the sync.
 
     def _begin(self) -> None:
         self._group, self._dirty = self._dirty, {}
@@ -88,7 +88,7 @@ class Flusher:
         self._sync_group()
 
     def _sync_group(self) -> None:
-        """Sync what is left of the group: mostly all of it at once, of very many partitions some at a time."""
+        """Sync the rest of the group: usually at once, in steps if it is very large."""
         self._retry = None
         while self._group and self._under_way < SYNCS_AT_ONCE and self._retry is None:
             some = list(islice(self._group, self._share))
@@ -108,7 +108,8 @@ class Flusher:
             else:
                 _tell(parts)
         except NoDescriptorError:
-            # Nothing was begun: fewer at a time need fewer, and those that have their files open go first.
+            # No sync started. Retry with fewer partitions, which need fewer descriptors; those with open files go
+            # first.
             self._group.update(dict.fromkeys(some))
             self._share = max(1, len(some) // 2)
             self._retry = self._loop.call_later(RETRY_S, self._sync_group)

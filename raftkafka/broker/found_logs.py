@@ -1,6 +1,7 @@
-"""The logs that this start found, and those that it should have found: what the broker tells the cluster about them when it registers.
+"""The logs found and missing at startup, which the broker reports when it registers.
 
-Layer 3. A missing log must not count as an empty one: the cluster would elect a leader without the records that it had acknowledged (I4).
+Layer 3. A missing log must not count as an empty one: the cluster would elect a leader without the records that it had
+acknowledged (I4).
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from raftkafka.storage.inventory import ListedLog, LogName
 _log = logging.getLogger("raftkafka.log")
 
 NAMES_MAX: Final = 20
-"""Logs that one line names."""
+"""Maximum partition names in one log line."""
 
 
 class FoundLogs:
@@ -49,12 +50,12 @@ class FoundLogs:
         self._losses_admitted = False
 
     def newer_copy(self, key: TopicIdPartition, topic: str, opened: OpenLogDir) -> OpenLogDir:
-        """The directory whose log of a partition counts, `opened` or one before it; the other log is set aside.
+        """Choose between two copies of a log, in `opened` and in an earlier directory, and set the older one aside.
 
         A log is created a second time only after the cluster has given up the first one, with its disk.
 
         Raises:
-            StartupError: nothing says which of the two is the younger.
+            StartupError: the newer copy cannot be determined.
         """
         other = self._dir_of.get(key)
         if other is None:
@@ -96,8 +97,9 @@ class FoundLogs:
 
     @property
     def previous_broker_epoch(self) -> BrokerEpoch:
-        """The epoch of the last clean stop; -1 when any directory was not closed in order. Of several, an old copy of a
-        disk among them, the oldest."""
+        """The epoch of the last clean shutdown; -1 if any directory was not closed cleanly. If the directories disagree
+        (one may be an old copy), the oldest epoch.
+        """
         epochs = {opened.directory.previous_broker_epoch for opened in self._dirs}
         stops = epochs - {NO_BROKER_EPOCH}
         return min(stops) if stops and (len(stops) > 1 or len(epochs) == 1) else NO_BROKER_EPOCH
@@ -121,10 +123,10 @@ class FoundLogs:
         )
 
     def admit_losses(self, image: Image) -> bool:
-        """True when a log that this broker ought to have is missing. Its directory then goes on under another id, so that the
-        cluster counts on nothing but the logs that `held` names.
+        """True when a log that this broker ought to have is missing. Its directory then gets a new id, so that the
+        cluster relies only on the logs that `held` names.
 
-        `image` may be behind: a log of a topic that it does not know counts, one of a topic that has been deleted does no harm.
+        `image` may be stale: a log of an unknown topic counts as expected, which is harmless if the topic was deleted.
         """
 
         def may_be_expected(name: LogName, listed: ListedLog) -> bool:
@@ -138,7 +140,7 @@ class FoundLogs:
         return self._losses_admitted
 
     def report_missing(self, image: Image) -> None:
-        """The registration of this start is in `image`: say which of the logs that it gives to this broker are missing."""
+        """Log which assigned replicas are missing. `image` includes the current registration."""
         own = self._node_id
         for opened in self._dirs:
             for name, listed in list(opened.lost.items()):
@@ -172,7 +174,7 @@ def _listed(names: list[str]) -> str:
 
 
 def _is_expected(image: Image, name: LogName, listed: ListedLog, node_id: NodeId) -> bool:
-    """Whether `image` gives the log to this broker; a log without a topic id is that of the topic of its name."""
+    """Whether `image` assigns the log to this broker; a log without a topic id is matched by topic name."""
     topic_id = listed.topic_id or image.topic_ids.get(name[0])
     return topic_id is not None and is_wanted(image, TopicIdPartition(topic_id, PartitionIndex(name[1])), node_id)
 

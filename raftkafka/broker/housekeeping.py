@@ -1,7 +1,7 @@
-"""What a broker does from time to time: checkpoints, retention, looking for followers that fell behind.
+"""Periodic tasks of a broker: checkpoints, retention, detection of lagging followers.
 
 Layer 3. Every duty is an entry of one table with its interval. A duty that fails with a storage error has already taken
-its log directory offline, or noted that it is full (`disk_space`); the others go on.
+its log directory offline, or noted that it is full (`disk_space`); the others continue.
 """
 
 from __future__ import annotations
@@ -25,10 +25,10 @@ class Duty:
 
 
 class Housekeeping:
-    """Runs duties, each in its own rhythm, until it is stopped."""
+    """Runs duties, each at its own interval, until it is stopped."""
 
     def __init__(self, duties: list[Duty]) -> None:
-        # A duty never runs twice at once, whoever asked for it.
+        # A duty never runs concurrently with itself.
         self._duties = [(duty, asyncio.Lock()) for duty in duties]
         self._tasks: list[asyncio.Task[None]] = []
 
@@ -36,7 +36,7 @@ class Housekeeping:
         self._tasks = [background.start(self._repeat(duty, turn), name=duty.name) for duty, turn in self._duties]
 
     async def run_now(self) -> None:
-        """Every duty once, in the order of the table, without waiting for its time: for who has moved the clock."""
+        """Run every duty once, in table order. For callers that have advanced the clock."""
         for duty, turn in self._duties:
             await self._work(duty, turn)
 
@@ -58,7 +58,8 @@ class Housekeeping:
             try:
                 await duty.work()
             except DiskFullError as error:
-                # The directory has said so once. This comes again every few seconds, and a log needs space itself.
+                # The directory has already reported this. It recurs every few seconds, and logging needs disk space
+                # too.
                 _log.debug("%s: %s", duty.name, error)
             except StorageError as error:
                 _log.error("%s: %s", duty.name, error)

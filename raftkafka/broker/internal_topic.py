@@ -1,5 +1,5 @@
-"""`__consumer_offsets` and `__transaction_state`: which partition a group or a transactional id belongs to, and the creation of the topic when the
-first one is asked for.
+"""`__consumer_offsets` and `__transaction_state`: which partition a group or a transactional id belongs to, and the
+creation of the topic on first use.
 
 Layer 3.
 """
@@ -32,7 +32,7 @@ class InternalTopic:
         topic: NewTopic,
         timeout_s: float,
     ) -> None:
-        """`topic` is how it is created."""
+        """`topic` is the specification to create it with."""
         self._store = store
         self._channel = channel
         self._topic = topic
@@ -61,7 +61,9 @@ class InternalTopic:
             place = self.partition_of(key)
         state = None if place is None else self._store.image.partition(place)
         if state is None:
-            raise ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, f"{self._topic.name} is not there yet: {self._failure}")
+            raise ApiError(
+                ErrorCode.COORDINATOR_NOT_AVAILABLE, f"{self._topic.name} does not exist yet: {self._failure}"
+            )
         return state
 
     async def _create(self) -> None:
@@ -75,7 +77,7 @@ class InternalTopic:
             self._creating = None
 
     async def _ask(self) -> str:
-        """Nothing, or why there is still no such topic."""
+        """Ask the controller to create the topic. Returns why it is still missing, or an empty string."""
         answer = await self._channel.ask(
             CreateTopics(topics=(self._topic,)), timeout_s=self._timeout_s, purpose="forward"
         )
@@ -84,4 +86,4 @@ class InternalTopic:
         if created.error_code not in (ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS):
             return created.error_message or created.error_code.name
         known = await self._store.wait_for(lambda image: self._topic.name in image.topic_ids, timeout_s=self._timeout_s)
-        return "" if known else "it was created, and this broker has not heard of it yet"
+        return "" if known else "it was created, but is not in this broker's metadata yet"

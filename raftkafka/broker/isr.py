@@ -1,7 +1,7 @@
-"""ISR moves of the partitions that this broker leads: collected, proposed to the controller, one request at a time.
+"""ISR changes of the partitions that this broker leads: collected, proposed to the controller, one request at a time.
 
-Layer 3. A proposal is counted for the high watermark from the moment it is made (I5); what was decided is learnt from
-the image and from nowhere else, so that a lost answer cannot leave a leader with an ISR of its own.
+Layer 3. A proposal is counted for the high watermark from the moment it is made (I5). The leader learns the outcome
+only from the image, so a lost response cannot leave it with a different ISR.
 """
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ RETRY_S = 0.1
 PARTITIONS_MAX = 1_000
 """Partitions in one AlterPartition request."""
 SWEPT_PER_TURN = 1_000
-"""Partitions looked at in one turn of the loop, a millisecond's work."""
+"""Partitions checked per loop iteration: about a millisecond of work."""
 
 
 class IsrProposer:
-    """`consider` is cheap and may be called on every fetch; proposals leave with the next turn of the loop."""
+    """`consider` is cheap and may be called on every fetch; proposals are sent in the next loop iteration."""
 
     def __init__(
         self,
@@ -51,7 +51,7 @@ class IsrProposer:
         self._task: asyncio.Task[None] | None = None
 
     def consider(self, partition: Partition) -> None:
-        """Something happened that may move this partition's ISR."""
+        """Check whether this partition's ISR should change."""
         leader = partition.leader
         if leader is None or leader.proposed_isr is not None or partition in self._candidates:
             return
@@ -65,7 +65,7 @@ class IsrProposer:
     def sweep(self, partitions: Iterable[Partition]) -> None:
         """Look for followers that have fallen behind; called every half `replica.lag.time.max.ms`.
 
-        Of many partitions, SWEPT_PER_TURN in each turn of the loop.
+        Checks SWEPT_PER_TURN partitions per loop iteration.
         """
         rest = iter(partitions)
         count = 0
@@ -123,7 +123,7 @@ class IsrProposer:
             try:
                 answer = await self._channel.ask(request, timeout_s=self._timeout_s)
             except ApiError as error:
-                _log.info("ISR proposals wait: %s", error)
+                _log.info("ISR proposals are delayed: %s", error)
                 answer = None
             if isinstance(answer, AlterPartitionResponse) and answer.error_code is ErrorCode.NONE:
                 if self._decided(proposals, answer):
@@ -141,7 +141,7 @@ class IsrProposer:
             if result.error_code in done or not _still_open(partition, item):
                 continue
             _log.info("%s: the controller refused the ISR with %s", partition, result.error_code.name)
-            # Where the image has moved on in between, it reaches this node through Raft and ends the proposal.
+            # If the partition has changed meanwhile, the new image arrives through Raft and ends the proposal.
             partition.isr_refused(result.partition_epoch)
             refused = True
         return refused

@@ -1,8 +1,7 @@
-"""Preferred leaders lead again: a duty of the controller, every `leader.imbalance.check.interval.seconds`.
+"""The controller restores preferred leaders every `leader.imbalance.check.interval.seconds`.
 
-Layer 3. After a broker was away its leaderships are elsewhere, and nothing but this brings them back. The changes go through Raft a
-few at a time, each decided on the image of its own moment, so that other requests pass between them and no entry moves a
-thousand leaders at once.
+Layer 3. A broker that was down regains its leaderships only this way. The changes go through Raft a few at a time, each
+decided on the current image, so that other requests pass between them and no entry moves a thousand leaders at once.
 """
 
 from __future__ import annotations
@@ -30,7 +29,7 @@ CHANGES_PER_ENTRY: Final = 100
 
 
 class LeaderBalance:
-    """Runs between `begin` and `end`: while this node is in office."""
+    """Runs between `begin` and `end`, while this node is the controller."""
 
     def __init__(
         self,
@@ -61,11 +60,11 @@ class LeaderBalance:
             try:
                 await self.restore()
             except ApiError as error:
-                # Whatever has become of the last entry: the next look starts from what the image says then.
+                # The outcome of the last entry does not matter: the next check starts from the current image.
                 _log.info("leaders are not balanced: %s", error)
 
     async def restore(self) -> None:
-        """Bring leaderships back until the balance is good.
+        """Move leaderships to preferred replicas until they are balanced.
 
         Raises:
             ApiError: as `ControllerQueue.submit`.

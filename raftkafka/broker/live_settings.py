@@ -1,6 +1,6 @@
-"""The settings in force on this node: what its file says, and the dynamic configs of the metadata on top (KIP-226).
+"""This node's effective settings: its file, overridden by the dynamic configs in the metadata (KIP-226).
 
-Layer 3. Made before everything that reads it, so that it is the first to hear of a new image.
+Layer 3. Created before its readers, so that it is the first subscriber to get a new image.
 """
 
 from __future__ import annotations
@@ -18,11 +18,13 @@ _log = logging.getLogger("raftkafka.settings")
 
 
 class LiveSettings:
-    """Read `log` and `replica` each time; `on_change` is called after they have changed, before others hear of the image."""
+    """Do not cache `log` and `replica`. `on_change` is called after they change, before other subscribers get the
+    image.
+    """
 
     def __init__(self, settings: Settings, store: MetadataStore) -> None:
         self.file = settings
-        """What the node was started with."""
+        """The settings that the node started with."""
         self.log: LogSettings = settings.log
         self.replica: ReplicaSettings = settings.replica
         self.on_change: list[Callable[[], None]] = []

@@ -1,7 +1,8 @@
 """One log directory that is in use: its partitions, its checkpoints, and what happens when its device fails.
 
-Layer 3. A directory whose device failed, or that has disappeared, is offline until the process ends: after a failed sync the data may be gone
-although a second try succeeds. A full disk is no failure: what it has can be read (see `disk_space`).
+Layer 3. A directory whose device failed, or that has disappeared, is offline until the process ends: after a failed
+sync the data may be gone although a second try succeeds. A full disk is not a failure: its data can be read (see
+`disk_space`).
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from raftkafka.storage.inventory import ListedLog, LogName
 _log = logging.getLogger("raftkafka.log")
 
 LOGS_PER_TURN: Final = 16
-"""Logs that one turn of the loop looks at or closes, at up to half a millisecond each."""
+"""Logs examined or closed per loop iteration, at up to half a millisecond each."""
 
 _Offsets = dict[LogName, Offset]
 
@@ -41,9 +42,9 @@ class OpenLogDir:
     on_failure: Callable[[StorageError], None]
     found: dict[TopicIdPartition, str]
     lost: dict[LogName, ListedLog]
-    """What the directory ought to hold and does not."""
+    """Logs that are in the inventory but missing from the directory."""
     arrived: set[LogName]
-    """What it holds although its inventory does not say so."""
+    """Logs that are in the directory but not in its inventory."""
     recovery_points: _Offsets
     watermarks: _Offsets
     log_starts: _Offsets
@@ -56,9 +57,9 @@ class OpenLogDir:
     opening: int = 0
     failed: StorageError | None = None
     written: dict[str, _Offsets] = field(default_factory=dict)
-    """The checkpoints as this process has written them last."""
+    """The checkpoints that this process last wrote."""
     found_by_name: dict[LogName, TopicIdPartition] = field(init=False)
-    """What was `found`: a name has one log in a directory."""
+    """`found` indexed by name, which is unique within a directory."""
 
     def __post_init__(self) -> None:
         self.found_by_name = {(topic, int(key.partition)): key for key, topic in self.found.items()}
@@ -68,12 +69,12 @@ class OpenLogDir:
         return (self.recovery_points, self.watermarks, self.log_starts, self.cleaner_offsets)
 
     def strike(self, name: LogName) -> None:
-        """The directory need not hold the log any more."""
+        """Stop expecting this log in the directory."""
         self.lost.pop(name, None)
         self.directory.inventory.remove(name)
 
     async def forget_checkpoints(self, name: LogName) -> None:
-        """What the checkpoints say of an older topic of that name must never be believed of the new one."""
+        """Remove the checkpoints of this name, so that a new topic never inherits those of an older one."""
         if name in self.deleted or any(name in offsets for offsets in self.offsets()):
             for offsets in self.offsets():
                 offsets.pop(name, None)
@@ -84,11 +85,11 @@ class OpenLogDir:
             await self.write_cleaner_offsets()
 
     async def _write_offsets(self, file: str, offsets: _Offsets) -> None:
-        """Replace a checkpoint. It is written every few seconds, so this is also how a directory without records is found
-        to be gone.
+        """Replace a checkpoint. It is written every few seconds, so this also detects that an idle directory has
+        disappeared.
 
         Raises:
-            StorageError: the disk refused; unless it is full, the directory is offline.
+            StorageError: the write failed; unless the disk is full, the directory is offline.
         """
         if not self.is_there():
             raise StorageError(f"the log directory {self.directory.path} is offline: {self.failed}")
@@ -101,18 +102,18 @@ class OpenLogDir:
     async def write_watermarks(self) -> None:
         async with self.writing:
             offsets = {name_of(each): each.high_watermark for each in self.partitions.values()}
-            # What is not open yet keeps the watermark that was known of it.
+            # Logs that are not open yet keep their checkpointed high watermark.
             await self._write_offsets(checkpoint.HIGH_WATERMARK_FILE, {**self.watermarks, **offsets})
 
     async def write_recovery_points(self) -> None:
-        # First: a log that was cut needs its limit until this file says no more than it holds.
+        # Write these first: a truncated log needs its limit until this checkpoint no longer exceeds its end.
         await self.write_cleaner_offsets()
         async with self.writing:
             points = [(each, each.log.recovery_point) for each in self.partitions.values()]
             offsets = {name_of(each): point for each, point in points}
             await self._write_offsets(checkpoint.RECOVERY_POINT_FILE, {**self.recovery_points, **offsets})
             for partition, point in points:
-                # A log that was cut in between still needs its limit: the file says more than it holds.
+                # A log that was truncated meanwhile still needs its limit: the checkpoint exceeds its end.
                 if partition.log.recovery_point >= point:
                     partition.log.recovery_point_saved()
 
@@ -146,14 +147,14 @@ class OpenLogDir:
         await self.write_watermarks()
         await self.write_recovery_points()
         await self.write_log_starts()
-        # What was never self was never recovered: a mark would make the next start believe it as it is.
+        # A log that was never opened was never recovered, and a clean marker would make the next start trust it.
         known = self.directory.was_clean or self.found.keys() <= self.partitions.keys()
         if self.failed is None and known:
             never_registered = broker_epoch == NO_BROKER_EPOCH
             self.directory.mark_clean(self.directory.previous_broker_epoch if never_registered else broker_epoch)
 
     def is_there(self) -> bool:
-        """False when the directory is offline; one that has disappeared is from now on."""
+        """False if the directory is offline. A directory that has disappeared is taken offline."""
         if self.failed is None:
             with suppress(StorageError), self.taking_offline(StorageError):
                 self.directory.check()
@@ -192,7 +193,7 @@ class OpenLogDir:
                 free, capacity = self.directory.free_bytes(), self.directory.total_bytes()
         return LogDirectoryStatistics(
             path=self.directory.path,
-            # One that was removed, or unmounted, may be noticed here first: open files go on working for a while.
+            # A removed or unmounted directory may be noticed here first, because open files keep working.
             is_online=capacity is not None,
             size_bytes=sum(partition.log.size_bytes for partition in self.partitions.values()),
             free_bytes=free,
@@ -201,7 +202,7 @@ class OpenLogDir:
 
 
 async def in_turns(partitions: Iterable[Partition]) -> AsyncIterator[Partition]:
-    """All of them as they are now, some in each turn of the loop."""
+    """Iterate over a snapshot of the partitions, yielding to the event loop periodically."""
     for at, partition in enumerate(list(partitions), start=1):
         yield partition
         if at % LOGS_PER_TURN == 0:

@@ -1,9 +1,8 @@
-"""The log directories of this broker: opens and deletes logs in them, checkpoints them, closes them in order.
+"""The log directories of this broker: opens, deletes, checkpoints and cleanly closes their logs.
 
-Layer 3. A directory whose device failed, or that is not there any more, is offline until the process ends, whatever
-becomes of it (after a failed sync the data may be gone although a second try succeeds); the partitions in the others go on.
-A full disk is no failure: what it has can be read (see `disk_space`). Whatever concerns every log is done some logs at a time,
-with turns of the loop for others in between.
+Layer 3. A directory that fails or disappears stays offline until the process ends, because after a failed sync data may
+be lost even if a retry succeeds. The other directories keep working. A full disk is not a failure: its data can be read
+(see `disk_space`). Operations on all logs run in batches and yield to the event loop in between.
 """
 
 from __future__ import annotations
@@ -68,7 +67,7 @@ class LogDirs:
         """Lock and identify every directory.
 
         Raises:
-            StartupError: one of them is locked, another broker's or cluster's, or damaged.
+            StartupError: a directory is locked, damaged, or belongs to another broker or cluster.
         """
         self._live = live
         self._settings = settings = live.file
@@ -106,10 +105,10 @@ class LogDirs:
             raise
 
     def _open_if_usable(self, path: str) -> None:
-        """Open a log directory, or do without it when its disk fails.
+        """Open a log directory, or leave it offline if its disk fails.
 
         Raises:
-            DiskFullError: it is sound, and another start may succeed.
+            DiskFullError: the directory is intact, and a later start may succeed.
             StartupError: as the constructor.
         """
         try:
@@ -158,7 +157,7 @@ class LogDirs:
         return opened
 
     def image_is_current(self, image: Image) -> None:
-        """The registration of this start is in `image`."""
+        """Called once `image` includes the current registration."""
         self._broker_epoch = image.brokers[self._settings.node_id].epoch
         self.found.report_missing(image)
 
@@ -167,7 +166,7 @@ class LogDirs:
         return key in self._dir_of
 
     def stamp(self, cluster_id: str) -> None:
-        """The cluster has told its id: directories that did not know it carry it from now on.
+        """Write the cluster id to directories that do not have it yet.
 
         Raises:
             StartupError: a directory belongs to another cluster.
@@ -188,7 +187,7 @@ class LogDirs:
     def flusher_of(self, partition: Partition) -> Flusher:
         return self._dir_of[partition.topic_partition].flusher
 
-    # What the reconciler asks for
+    # The interface that the reconciler uses
 
     async def open(self, key: TopicIdPartition, topic: Topic) -> Partition:
         """Open the log of a partition, recovering it after an unclean stop; a new one goes to the emptiest directory."""
@@ -196,13 +195,13 @@ class LogDirs:
         if not opened.is_there():
             raise StorageError(f"the log directory {opened.directory.path} is offline: {opened.failed}")
         self._forget_displaced(opened, key, topic.name)
-        # From here on something may be there, so another try must not choose another directory.
+        # Files may exist from here on, so a retry must choose the same directory.
         self._dir_of[key] = opened
         if key not in opened.found:
             opened.unfinished[key] = topic.name
         opened.opening += 1
         try:
-            # A sync that failed here must not be taken for done by the next try.
+            # A retry must not mistake a failed sync for a completed one.
             with opened.taking_offline(SyncFailedError):
                 partition = await self._open_in(opened, key, topic)
         finally:
@@ -256,31 +255,32 @@ class LogDirs:
         return partition
 
     def configure(self, partition: Partition, topic: Topic) -> None:
-        """Let the log go by the topic's configs, and by this broker's settings, as they are now."""
+        """Apply the current topic configs and broker settings to the log."""
         config = log_config(self._live.log, topic.configs)
         if partition.log.config != config:
             partition.log.reconfigure(config)
 
     def _forget_displaced(self, opened: OpenLogDir, key: TopicIdPartition, name: str) -> None:
-        """The log of an older topic of that name is moved aside by `LogDirectory.create`: its path is the new one's now,
-        so it must never be deleted as a stray."""
+        """Forget the log of an older topic of this name, which `LogDirectory.create` moves aside. The new log takes its
+        path, so that path must not be deleted as a stray.
+        """
         other = opened.found_by_name.get((name, int(key.partition)), key)
         if other != key and other in opened.found and other not in opened.partitions:
             del opened.found[other]
             self._dir_of.pop(other, None)
 
     def _emptiest(self) -> OpenLogDir:
-        # One that was removed or unmounted would be made anew, on another file system as it may be.
+        # A removed or unmounted directory would be recreated, possibly on another file system.
         online = [opened for opened in self._dirs if opened.is_there()]
         if not online:
             raise StorageError("every log directory is offline")
         return min(online, key=lambda each: (each.space.refusal is not None, len(each.partitions) + each.opening))
 
     async def delete(self, partition: Partition) -> None:
-        """Remove the log of a partition for good.
+        """Remove the log of a partition permanently.
 
         Raises:
-            StorageError: the disk refused; the directory is offline, and its next start removes what is left.
+            StorageError: the deletion failed; the directory is offline, and its next start removes what is left.
         """
         opened = self._let_go(partition)
         await opened.flusher.next_sync()
@@ -292,7 +292,9 @@ class LogDirs:
         _log.info("%s: deleted", partition)
 
     def _let_go(self, partition: Partition) -> OpenLogDir:
-        """Forget a partition, except for where it is until its log has gone; the next log of its name takes nothing over."""
+        """Forget a partition, but keep its location until the log is removed. A later log of the same name inherits
+        nothing.
+        """
         opened = self._dir_of[partition.topic_partition]
         opened.partitions.pop(partition.topic_partition, None)
         opened.found.pop(partition.topic_partition, None)
@@ -301,7 +303,7 @@ class LogDirs:
         return opened
 
     async def set_aside(self, partition: Partition) -> None:
-        """Take a damaged log out of use, its bytes kept for whoever wants to look; the next `open` makes an empty one."""
+        """Take a damaged log out of use and keep its files for inspection; the next `open` creates an empty one."""
         opened = self._let_go(partition)
         await opened.flusher.next_sync()
         path = opened.directory.partition_path(partition.topic, partition.topic_partition.partition)
@@ -312,7 +314,7 @@ class LogDirs:
         _log.warning("%s: the damaged log is kept in %s, a new one is fetched from the leader", partition, kept)
 
     async def delete_strays(self, image: Image) -> None:
-        """Delete the logs that the image does not give to this broker (any more): those found at the start, and unfinished ones."""
+        """Delete the logs that the image does not assign to this broker: those found at the start, and unfinished ones."""
         for opened in self._online():
             for key, topic in [*opened.found.items(), *opened.unfinished.items()]:
                 if is_wanted(image, key, self._settings.node_id) or key in opened.partitions:
@@ -324,7 +326,7 @@ class LogDirs:
                 if not opened.directory.has(topic, key):
                     continue
                 _log.info(
-                    "%s-%d: deleting the log, it belongs to no replica of this broker any more", topic, key.partition
+                    "%s-%d: deleting the log, the partition is no longer assigned to this broker", topic, key.partition
                 )
                 with suppress(StorageError), opened.taking_offline(StorageError):
                     await opened.directory.delete(path, unique=self._new_id())
@@ -337,7 +339,7 @@ class LogDirs:
         await self._in_each(OpenLogDir.write_watermarks)
 
     async def checkpoint_recovery_points(self) -> None:
-        """Sync what is dirty, then note how far each log need not be looked at after a crash."""
+        """Sync dirty logs, then record the offsets at which crash recovery can start."""
         await self.flush_all()
         await self._in_each(OpenLogDir.write_recovery_points)
 
@@ -345,10 +347,11 @@ class LogDirs:
         await self._in_each(OpenLogDir.write_log_starts)
 
     async def save_log_starts(self, partitions: Iterable[Partition]) -> None:
-        """Make the log starts of these durable (DeleteRecords), then remove the segments that lie wholly below.
+        """Make the log starts of these partitions durable (DeleteRecords), then remove the segments that are entirely
+        below them.
 
         Raises:
-            StorageError: the disk refused.
+            StorageError: a write failed.
         """
         moved: dict[int, list[Partition]] = {}
         for partition in partitions:
@@ -359,7 +362,7 @@ class LogDirs:
             try:
                 await self._dirs[at].write_log_starts()
             except DiskFullError:
-                # The segments make room for the checkpoint. The request has not been answered yet.
+                # Delete the segments first to make room for the checkpoint. The request is not answered yet.
                 self._delete_segments_of(self._dirs[at], here)
                 await self._dirs[at].write_log_starts()
             self._delete_segments_of(self._dirs[at], here)
@@ -370,7 +373,7 @@ class LogDirs:
                 self._delete_old_segments(partition)
 
     def contents(self) -> list[tuple[LogDirectoryStatistics, tuple[Partition, ...]]]:
-        """Each directory with what lies in it."""
+        """Each directory with its partitions."""
         opened = [(each.statistics(), tuple(each.partitions.values())) for each in self._dirs]
         return [*opened, *((_offline(path), ()) for path in self._unusable)]
 
@@ -407,14 +410,14 @@ class LogDirs:
                 now_ms=self._clock.now_ms(), high_watermark=partition.high_watermark
             )
         except (CorruptionError, StorageError) as error:
-            # It reads the batches whose time it goes by: damage there costs this log, not the broker.
+            # Retention reads batches for their timestamps. Damage takes this log offline, not the broker.
             partition.take_offline(error)
             return
         if gone:
             _log.info("%s: %d old segments deleted, starts at %d", partition, gone, partition.log.log_start_offset)
 
     async def expire_producers(self) -> None:
-        """Forget idempotent producers that have been silent for `producer.id.expiration.ms`."""
+        """Forget idempotent producers that have been idle for `producer.id.expiration.ms`."""
         expiration_ms = self._live.log.producer_id_expiration_ms
         for opened in self._online():
             async for partition in in_turns(opened.partitions.values()):
@@ -428,12 +431,12 @@ class LogDirs:
             await self.flush_all()
             await self._in_each(lambda opened: opened.close(broker_epoch))
         except StorageError as error:
-            _log.error("not closed in order: %s", error)
+            _log.error("not closed cleanly: %s", error)
         finally:
             self.release()
 
     def abandon(self) -> None:
-        """The node could not start: leave the directories as they were found, the mark of an orderly stop included."""
+        """After a failed start, leave the directories unchanged, including the clean-shutdown marker."""
         for opened in self._dirs:
             if opened.directory.was_clean:
                 opened.directory.mark_clean(opened.directory.previous_broker_epoch)
@@ -459,7 +462,7 @@ class LogDirs:
         return [opened for opened in self._dirs if opened.failed is None]
 
     async def _in_each(self, work: Callable[[OpenLogDir], Awaitable[None]]) -> None:
-        """Where one directory refuses, the others still have their turn; then it is told."""
+        """Run `work` in every online directory, then raise the last storage error, if any."""
         refusal: StorageError | None = None
         for opened in self._online():
             try:
@@ -470,8 +473,9 @@ class LogDirs:
             raise refusal
 
     def device_failed(self, partition: Partition, error: StorageError) -> None:
-        """A write or a sync failed outside the flusher: what else the device has lost is not known, so the directory goes
-        offline as a whole, as for a failed sync of records."""
+        """Take the whole directory offline after a write or sync failed outside the flusher: the device may have lost
+        other data too.
+        """
         opened = self._dir_of.get(partition.topic_partition)
         if opened is None or opened.partitions.get(partition.topic_partition) is not partition:
             return  # deleted meanwhile, and its files with it

@@ -26,7 +26,7 @@ _INVALID_TOKEN: Final = b'{"status":"invalid_token"}'
 
 @frozen
 class Token:
-    """What a valid token says. `lifetime_s` is how long it is valid still."""
+    """The claims of a valid token. `lifetime_s` is its remaining lifetime."""
 
     user: str
     lifetime_s: float
@@ -37,7 +37,7 @@ CheckToken = Callable[[str], Awaitable[Token]]
 
 
 class ClientLogins:
-    """Of one listener. `cover` is a secret of the cluster, see `ScramServer`."""
+    """The login mechanisms of one listener. `cover` is a secret of the cluster, see `ScramServer`."""
 
     def __init__(
         self, settings: SaslSettings, *, store: MetadataStore, cover: bytes, check_token: CheckToken | None = None
@@ -52,7 +52,7 @@ class ClientLogins:
         if mechanism == PLAIN:
             return PlainLogin(self.passwords)
         if mechanism == OAUTHBEARER:
-            assert self._check_token is not None, "the settings name its keys"
+            assert self._check_token is not None, "the settings must name the issuer's keys"
             return TokenLogin(self._check_token)
         kind = SCRAM_MECHANISMS[mechanism]
         return ScramLogin(kind, store=self._store, cover=self._cover)
@@ -101,7 +101,7 @@ class PlainLogin:
 
 
 class TokenLogin:
-    """RFC 7628. A token that is refused is answered with the reason's kind first, and the login fails with the next message."""
+    """RFC 7628. A rejected token first gets an error challenge; the login fails on the client's next message."""
 
     def __init__(self, check: CheckToken) -> None:
         self.user = ""

@@ -42,7 +42,7 @@ class MetadataStore:
         self._listeners.append(listener)
 
     def subscribe_outcomes(self, listener: OutcomeListener) -> None:
-        """Call `listener` with what came of the operations of ZooKeeper's clients, after all listeners have heard what changed."""
+        """Call `listener` with the results of ZooKeeper operations, after all change listeners have run."""
         self._outcome_listeners.append(listener)
 
     def apply(self, index: RaftIndex, command: bytes) -> ErrorCode:
@@ -71,10 +71,10 @@ class MetadataStore:
         self._publish(Changes.between(old, self.image))
 
     def _check_level(self, image: Image) -> None:
-        """What comes behind a level that this node does not know may mean anything: it must stop before it guesses.
+        """Stop at an unsupported feature level, because this node could misinterpret the commands that follow.
 
         Raises:
-            UnknownCommandError: so it is.
+            UnknownCommandError: the level is not supported.
         """
         if image.cluster_id and image.feature_level not in self._features:
             raise UnknownCommandError(
@@ -107,7 +107,7 @@ class MetadataStore:
 
     @staticmethod
     def allowed(resource_type: AclResourceType, name: str = CLUSTER_NAME) -> int:
-        """Everything, without an authorizer."""
+        """Without an authorizer, all operations are allowed."""
         return sum([1 << each for each in OPERATIONS_OF[resource_type]])
 
     async def wait_for(self, condition: Callable[[Image], bool], *, timeout_s: float) -> bool:

@@ -1,7 +1,8 @@
-"""One replica on this node: its log, its role, and what waits on it.
+"""One replica on this node: its log, its role, and its delayed requests.
 
-Layer 3. All checks that protect the log stand here, in this order: the replica is online, it leads, it leads in the
-epoch that was asked (I2). The high watermark moves only by `replica.leader` (leader) or by the leader's word (follower).
+Layer 3. All checks that protect the log are here, in this order: the replica is online, it leads, it leads in the
+requested epoch (I2). The high watermark moves only by `replica.leader` (leader) or by the leader's fetch responses
+(follower).
 """
 
 from __future__ import annotations
@@ -114,8 +115,9 @@ class Partition:
 
     @property
     def is_damaged(self) -> bool:
-        """True when records that this replica has acknowledged may be lost: bytes that have changed, or, where nothing is
-        synced before it is acknowledged, a sync that failed."""
+        """Whether acknowledged records may be lost: the log is corrupt, or a sync failed under a policy that
+        acknowledges before syncing.
+        """
         damaged = isinstance(self.offline, CorruptionError)
         return damaged or (self.offline is not None and not self._counts_flushed)
 
@@ -125,8 +127,9 @@ class Partition:
 
     @property
     def lacks_space(self) -> bool:
-        """True while the disk is full and this replica leads, has led since, or was refused a write: it does not follow, so that
-        it stays out of the ISR until there is space. A replica that nothing is written to stays in sync on a full disk."""
+        """Whether the disk is full and this replica has led or failed a write since it filled up. Such a replica does
+        not fetch, so it stays out of the ISR until there is space. An idle follower stays in sync on a full disk.
+        """
         full = self.space.refusal
         return full is not None and (self._refusal is full or self.leader is not None)
 
@@ -139,7 +142,7 @@ class Partition:
     # Roles
 
     def lead(self, state: PartitionState, *, min_insync_replicas: int) -> None:
-        """Take the leadership that the image gives, or take over a new ISR in the same leadership."""
+        """Become the leader as the image specifies, or adopt a new ISR within the same leadership."""
         self.set_min_insync_replicas(min_insync_replicas)
         if self.leader is not None and state.leader_epoch == self.leader_epoch:
             self.state = state
@@ -150,7 +153,7 @@ class Partition:
             self._isr_may_change(self)
             return
         high_watermark = self.high_watermark
-        # From one epoch to the next nobody else can have led: what waits for its commit waits on in the same log.
+        # No other broker can have led between consecutive epochs, so pending commits stay valid.
         self._leave_role(keep_commits=self.leader is not None and state.leader_epoch == self.leader_epoch + 1)
         self.state = state
         self.leader_id = self._node_id
@@ -173,18 +176,18 @@ class Partition:
         )
         if self._counts_flushed and self.log.flushed_offset < self.log.log_end_offset:
             self._flusher.request(self)
-        # An ISR of one commits what it has without waiting for anybody's fetch.
+        # An ISR of one commits its records without waiting for a fetch.
         self._local_progress()
         _log.debug("%s: leading in epoch %d from offset %d", self, self.leader_epoch, self.log.log_end_offset)
 
     def set_min_insync_replicas(self, count: int) -> None:
-        """What the topic asks of acks=all from now on."""
+        """Update the minimum ISR size for acks=all."""
         self.min_insync_replicas = count
         if self.leader is not None and self.leader.set_min_insync_replicas(count):
             self._watermark_moved()
 
     def follow(self, state: PartitionState) -> None:
-        """Follow the leader that the image names (it may name nobody)."""
+        """Follow the leader that the image names, if any."""
         if self.leader is not None:
             self._high_watermark = self.leader.high_watermark
             self._refusal = self.space.refusal
@@ -197,14 +200,14 @@ class Partition:
         self.leader_epoch = state.leader_epoch
 
     def leave(self) -> None:
-        """The image has no replica here any more: serve nothing from now on, whenever the log is deleted."""
+        """Stop serving a replica that is no longer assigned here. Its log is deleted later."""
         self.close()
         self.state = None
         self.leader_id = NO_NODE
         self.leader_epoch = NO_EPOCH
 
     def close(self, code: ErrorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER) -> None:
-        """Answer everything that waits; the log is closed by whoever owns its directory."""
+        """Complete all delayed requests. The owner of the log directory closes the log."""
         if self.leader is not None:
             self._high_watermark = self.leader.high_watermark
         self.leader = None
@@ -247,7 +250,7 @@ class Partition:
     # Checks
 
     def check_leader(self, current_leader_epoch: LeaderEpoch) -> LeaderState:
-        """The leader's state, or why this replica may not answer.
+        """The leader's state, if this replica leads in the requested epoch.
 
         Raises:
             ApiError: KAFKA_STORAGE_ERROR, NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH (KIP-320).
@@ -270,7 +273,7 @@ class Partition:
         if self.offline is not None:
             raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(self.offline))
         if self.state is None:
-            # No replica any more, or not yet: nobody keeps this log in step.
+            # This node is not currently a replica, so its log is not kept up to date.
             raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         if current_leader_epoch not in (NO_EPOCH, self.leader_epoch):
             stale = current_leader_epoch < self.leader_epoch
@@ -279,9 +282,9 @@ class Partition:
     # Leading
 
     def append(self, records: memoryview, *, epoch: LeaderEpoch, needs_isr: bool, now_ms: TimestampMs) -> Appended:
-        """Append what a producer sent; the view is stamped in place and not needed afterwards.
+        """Append a producer's batches; the view is stamped in place and not needed afterwards.
 
-        What an idempotent producer repeats is answered with where it stands (`bytes` is 0), and nothing is appended.
+        Duplicates from an idempotent producer are not appended; the result has their original offsets and 0 `bytes`.
 
         Raises:
             ApiError: refused, nothing was appended.
@@ -292,7 +295,7 @@ class Partition:
     def append_in_transaction(
         self, records: Sequence[RecordFields], producer: tuple[int, int], *, epoch: LeaderEpoch, now_ms: TimestampMs
     ) -> Appended:
-        """Append records of this broker's own to the transaction of a producer, given by its id and epoch.
+        """Append broker-generated records to the transaction of a producer, given by its id and epoch.
 
         Raises:
             ApiError: as `append`, INVALID_PRODUCER_EPOCH, TRANSACTION_ABORTABLE.
@@ -384,7 +387,7 @@ class Partition:
             self._isr_may_change(self)
 
     def on_replica_waits(self, node_id: NodeId, *, broker_epoch: BrokerEpoch) -> None:
-        """A follower asks again from where it has asked before: it lives, and has come no further."""
+        """A follower repeats its fetch offset: it is alive but has made no progress."""
         assert self.leader is not None
         self.leader.on_same_fetch(node_id, broker_epoch=broker_epoch, now=self._now())
         if len(self.leader.isr) < len(self.leader.replicas):
@@ -393,9 +396,9 @@ class Partition:
     # Deleting records
 
     def delete_records_before(self, offset: Offset | None) -> Offset:
-        """Raise the log start to `offset`, or to the high watermark; the offset that it stands for (KIP-107).
+        """Raise the log start to `offset`, or to the high watermark, and return that offset (KIP-107).
 
-        In memory: who answers for it makes it durable first (`LogDirs.save_log_starts`).
+        The change is in memory only. The caller makes it durable before responding (`LogDirs.save_log_starts`).
 
         Raises:
             ApiError: as `check_leader`, POLICY_VIOLATION, OFFSET_OUT_OF_RANGE.
@@ -407,18 +410,18 @@ class Partition:
         if not 0 <= wanted <= self.high_watermark:
             raise ApiError(ErrorCode.OFFSET_OUT_OF_RANGE, f"{wanted} is not in [0, {self.high_watermark}] of {self}")
         if self.log.advance_log_start(wanted):
-            # Followers hear of it at once, not when their poll is over.
+            # Notify followers now instead of at the end of their long poll.
             self.waiting_fetches.log_end_moved()
         return wanted
 
     def low_watermark(self, is_active: Callable[[NodeId], bool]) -> Offset:
-        """The lowest log start among the replicas on live brokers, as far as they have told; -1 while one has not."""
+        """The lowest log start reported by the replicas on live brokers; -1 until all have reported."""
         assert self.leader is not None
         others = (each for each in self.leader.replicas if each != self._node_id and is_active(each))
         return min((self._follower_starts.get(each, NO_OFFSET) for each in others), default=self.log.log_start_offset)
 
     async def log_starts_moved(self, *, timeout_s: float) -> None:
-        """Wait until a follower tells of another log start, at most so long."""
+        """Wait up to `timeout_s` for a follower to report a new log start."""
         self._starts_moved.clear()
         try:
             async with asyncio.timeout(timeout_s):
@@ -427,7 +430,7 @@ class Partition:
             return
 
     def isr_refused(self, partition_epoch: PartitionEpoch) -> None:
-        """The controller did not take the proposed ISR; `partition_epoch` is the one that it has in force."""
+        """The controller rejected the proposed ISR. `partition_epoch` is its current epoch."""
         if self.leader is not None and self.leader.on_isr_refused(partition_epoch=partition_epoch):
             self._watermark_moved()
 
@@ -458,17 +461,17 @@ class Partition:
     # Following
 
     def set_follower_watermark(self, leader_watermark: Offset) -> None:
-        """The leader's high watermark, as far as this log reaches; it never goes back here either (I7)."""
+        """Adopt the leader's high watermark, capped at the log end. It never decreases (I7)."""
         reachable = min(leader_watermark, self.log.log_end_offset)
         if reachable > self._high_watermark:
             self._high_watermark = Offset(reachable)
             self.waiting_fetches.watermark_moved()
 
     def truncated(self) -> None:
-        """The log was cut: what lay above its end was never committed."""
+        """Clamp the high watermark after a truncation. The removed records were never committed."""
         self._high_watermark = _within(self.log, self._high_watermark)
 
 
 def _within(log: Log, high_watermark: Offset) -> Offset:
-    """I13: log start <= high watermark <= log end. What lies before the log start was committed before it went."""
+    """I13: log start <= high watermark <= log end. Records below the log start were committed before they were deleted."""
     return Offset(max(log.log_start_offset, min(high_watermark, log.log_end_offset)))

@@ -1,6 +1,6 @@
-"""Checks a user's password against the users of the cluster, for logins that bring the password itself. Layer 3.
+"""Checks a user's password against the users of the cluster, for logins that send the password itself. Layer 3.
 
-PBKDF2 takes milliseconds on purpose, so it runs in a thread, and a password that was right is remembered as a keyed hash until the
+PBKDF2 takes milliseconds on purpose, so it runs in a thread, and a correct password is cached as a keyed hash until the
 credential changes. An unknown user costs the same time.
 """
 
@@ -19,12 +19,12 @@ from raftkafka.security.scram import salted_password
 
 REMEMBERED_MAX: Final = 10_000
 CHECKS_MAX: Final = 4
-"""At a time: a flood of wrong passwords must not take every core."""
+"""Maximum concurrent checks: a flood of wrong passwords must not occupy every core."""
 _NOBODY: Final = ScramCredential(salt=bytes(16), stored_key=b"", server_key=b"", iterations=ITERATIONS_MIN)
 
 
 class Passwords:
-    """`fixed` are the users of a settings file, which go first."""
+    """`fixed` are the users of a settings file, which take precedence."""
 
     def __init__(self, store: MetadataStore, fixed: Mapping[str, str] = MappingProxyType({})) -> None:
         self._store = store

@@ -1,4 +1,4 @@
-"""Producer ids of this broker's own: a block at a time from the controller, handed out one by one (KIP-730).
+"""Gets producer ids from the controller in blocks and hands them out one by one (KIP-730).
 
 Layer 3. Invariant: no id is handed out twice. What is left of a block when the broker stops is never used.
 """
@@ -16,7 +16,7 @@ from raftkafka.model.ids import BrokerEpoch, NodeId, ProducerId
 
 
 class ProducerIds:
-    """One question to the controller at a time, however many producers ask."""
+    """One request to the controller at a time, however many producers ask."""
 
     def __init__(
         self,
@@ -36,10 +36,10 @@ class ProducerIds:
         self._asking: asyncio.Task[None] | None = None
 
     async def take(self) -> ProducerId:
-        """An id that nobody has had before.
+        """A previously unused id.
 
         Raises:
-            ApiError: COORDINATOR_LOAD_IN_PROGRESS, the controller gives none at the moment.
+            ApiError: COORDINATOR_LOAD_IN_PROGRESS, the controller cannot allocate ids now.
         """
         while self._next >= self._end:
             if self._asking is None:

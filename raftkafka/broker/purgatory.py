@@ -1,7 +1,7 @@
-"""Answers that wait: a produce for its followers, a fetch for data.
+"""Delayed responses: a produce waits for its followers, a fetch for data.
 
-Layer 3. Every wait has a deadline and an owner; a partition that loses its leadership or goes offline answers all that
-wait on it (I18: the outcome of a produce that was appended is then unknown to us, and the code says so).
+Layer 3. Every wait has a deadline and an owner; a partition that loses its leadership or goes offline completes all its
+waits (I18: the outcome of a produce that was appended is then unknown, and the error code says so).
 """
 
 from __future__ import annotations
@@ -15,10 +15,10 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import Offset
 
 WAIT_MAX_S: Final = 60.0
-"""No request waits longer, whatever it asks for: a client that goes away leaves its waits behind until they end."""
+"""Caps every request's wait, because the waits of a disconnected client remain until they expire."""
 
 PARTITIONS_PER_TURN: Final = 256
-"""What waiting fetches may read again in one turn of the loop, a few milliseconds' work, before others get theirs."""
+"""Partitions that delayed fetches may reread per loop iteration: a few milliseconds of work."""
 
 
 class CommitWait:
@@ -58,7 +58,7 @@ class CommitQueue:
             wait.on_done(code)
 
     def discard(self, wait: CommitWait) -> None:
-        """The wait has been answered otherwise (its time is up)."""
+        """Remove a wait that has timed out."""
         try:
             self._queue.remove(wait)
         except ValueError:
@@ -66,8 +66,8 @@ class CommitQueue:
 
 
 class Turns:
-    """Tries what was woken, in order, PARTITIONS_PER_TURN of it in a turn of the loop: thousands of waiting
-    fetches, or a few of thousands of partitions each, must not keep Raft waiting until the last of them has been read.
+    """Retries woken fetches in order, PARTITIONS_PER_TURN partitions per loop iteration, so that many or large fetches
+    do not starve Raft.
     """
 
     __slots__ = ("_loop", "_queue", "_scheduled")
@@ -78,7 +78,7 @@ class Turns:
         self._scheduled = False
 
     def add(self, work: Callable[[], None], partitions: int) -> None:
-        """Call `work`, which reads so many partitions, in one of the next turns."""
+        """Schedule `work`, which reads `partitions` partitions."""
         self._queue.append((work, partitions))
         self._schedule()
 
@@ -103,8 +103,8 @@ class Turns:
 class DelayedFetch:
     """A fetch that found too little; `attempt(final)` reads again and returns True once it has answered.
 
-    Wake-ups until its turn comes are one attempt, so that a burst of appends costs one read. `size` tells how many
-    partitions that attempt will look at.
+    Wake-ups are coalesced into one attempt, so that a burst of appends costs one read. `size` returns how many
+    partitions that attempt will read.
     """
 
     __slots__ = ("_attempt", "_done", "_leave", "_scheduled", "_size", "_timer", "_turns")
@@ -133,14 +133,14 @@ class DelayedFetch:
             self._turns.add(self._try, self._size())
 
     def cancel(self) -> None:
-        """Nobody wants the answer any more."""
+        """Abandon the fetch without a response."""
         if not self._done:
             self._finish()
 
     def answer_now(self) -> None:
         """Make the last attempt at once."""
         if not self._done:
-            # Whatever becomes of it, the wait is over.
+            # The wait ends even if the attempt raises.
             try:
                 self._attempt(True)
             finally:
@@ -161,25 +161,27 @@ class DelayedFetch:
 
 
 class Watcher(Protocol):
-    """Who wants to hear of one partition."""
+    """A subscriber to the changes of one partition."""
 
     def news(self, *, urgent: bool) -> None:
-        """Something that the next answer has to tell; `urgent`: one that waits may have to leave for it."""
+        """The partition has a change for the next response. If it is `urgent`, a delayed fetch may have to complete
+        now.
+        """
 
 
 class FetchWaiters:
-    """Who wants to hear of one partition: followers of its log end (its watermark can wait for the next answer), consumers
-    of its watermark only.
+    """The watchers of one partition. Followers watch the log end (a new high watermark can wait for their next
+    response); consumers watch only the high watermark.
 
-    Urgent news are told once: who has heard them has something to look at, and joins again when it has looked. So those that
-    went away without a word cost one call, not one for every append from then on.
+    An urgent notification unsubscribes the watcher, which subscribes again after reading. An abandoned watcher
+    therefore costs one call, not one per append.
     """
 
     __slots__ = ("_consumers", "_followers")
 
     def __init__(self) -> None:
-        self._followers: dict[Watcher, None] = {}  # in order: one seed is one history
-        self._consumers: dict[Watcher, None] = {}  # in order: one seed is one history
+        self._followers: dict[Watcher, None] = {}  # ordered, for deterministic simulation
+        self._consumers: dict[Watcher, None] = {}  # ordered, for deterministic simulation
 
     def __len__(self) -> int:
         return len(self._followers) + len(self._consumers)

@@ -1,10 +1,9 @@
-"""Makes the partitions of this node what the image says: open, lead, follow, delete.
+"""Brings this node's partitions in line with the image: open, lead, follow, delete.
 
-Layer 3. The image is what should be, the replica table is what is. Roles of logs that are open change in the same loop
-turn in which Raft applied the change: fail-over waits for nothing. Of thousands that change at once, some change in each
-turn, as if the others had been committed a little later; those that this node leads come first, because others wait for
-them. Whatever needs the disk (opening, deleting) is marked dirty and carried out by one worker, so that a burst of changes
-costs one look per partition.
+Layer 3. The image is the desired state; the replica table is the actual state. Open logs change role in the loop
+iteration that applies the change, so failover is not delayed. Thousands of changes are spread over several iterations,
+starting with the partitions that this node leads, because other nodes wait for them. Partitions that need disk work
+(opening, deleting) are marked dirty for a single worker, so a burst of changes costs one pass per partition.
 """
 
 from __future__ import annotations
@@ -36,11 +35,11 @@ ROLES_PER_TURN = 256
 """Roles taken in one turn of the loop, a few milliseconds' work."""
 
 OFFLINE_MAX = 1_000
-"""Replicas of which one heartbeat says that they are offline."""
+"""Maximum offline replicas reported in one heartbeat."""
 
 RETRY_MIN_S = 0.5
 RETRY_MAX_S = 30.0
-"""Between tries to open what could not be opened, for example on a full disk; the pause doubles from try to try."""
+"""The longest delay between attempts to open a log, for example on a full disk. The delay doubles with each attempt."""
 
 
 class OpensPartitions(Protocol):
@@ -84,7 +83,7 @@ class Reconciler:
         self._log_settings = live.log
         self._role_changed = role_changed
         self._changed: dict[TopicIdPartition, None] = {}
-        """Partitions whose role has yet to be looked at, in order."""
+        """Partitions whose role still has to be updated, in order."""
         self._turn: asyncio.Handle | None = None
         self._dirty: dict[TopicIdPartition, None] = {}
         """Partitions whose log is to be opened or deleted, in order."""
@@ -92,14 +91,14 @@ class Reconciler:
         self._task: asyncio.Task[None] | None = None
         self._strays_wanted = False
         self._told = 0
-        """Where the next report of offline replicas goes on, when they are too many for one."""
+        """Where the next report of offline replicas resumes, if they do not fit in one."""
         self._may_lead = False
         self.failed: dict[TopicIdPartition, CorruptionError | StorageError] = {}
         """Partitions that cannot be opened, and why; they are tried again at the next change, and after a pause."""
         store.subscribe(self._on_change)
 
     def start(self) -> None:
-        """Begin with everything the image gives to this node."""
+        """Start reconciling all partitions assigned to this node."""
         self._task = background.start(self._run(), name="reconciler")
         for key, state in self._store.image.partitions():
             if self._node_id in state.replicas:
@@ -107,9 +106,9 @@ class Reconciler:
         self._work.set()
 
     def image_is_current(self) -> None:
-        """The registration of this start is applied here, so the image is current: leaderships in it are of this
-        incarnation, and logs that it does not name are of topics that are gone, or of replicas that were taken from this
-        broker."""
+        """Called once this node has applied its current registration. From then on, leaderships in the image belong to
+        this incarnation, and unlisted logs belong to deleted topics or removed replicas.
+        """
         self._strays_wanted = True
         if not self._may_lead:
             self._may_lead = True
@@ -127,8 +126,9 @@ class Reconciler:
         self._work.set()
 
     def offline(self) -> tuple[OfflineReplica, ...]:
-        """What this broker cannot serve, for the controller; at most OFFLINE_MAX at a time. Of more than that the controller
-        hears in turns, and only of those that it still counts on."""
+        """Up to OFFLINE_MAX replicas to report as offline. If there are more, reports rotate through those that the
+        controller still relies on.
+        """
         unopened = [
             OfflineReplica(topic_id=key.topic_id, partition=key.partition, damaged=isinstance(error, CorruptionError))
             for key, error in self.failed.items()
@@ -159,7 +159,7 @@ class Reconciler:
     def _on_change(self, image: Image, changes: Changes) -> None:
         if self._task is None:
             return
-        # Before the roles: a leader that takes over a smaller ISR has to know what it may do with it.
+        # Apply configs before roles: a leader needs the new minimum before it adopts a smaller ISR.
         if changes.configs or self._log_settings is not self._live.log:
             self._configure(image, changes)
         keys = sorted(changes.partitions)
@@ -171,7 +171,7 @@ class Reconciler:
         self._begin_turns()
 
     def _rank(self, image: Image, key: TopicIdPartition) -> int:
-        """Deletions first: a topic that was created again under its name wants the directory of the old one."""
+        """Deletions come first, because a recreated topic needs the directory of the old one."""
         state = image.partition(key)
         if state is None:
             return 0
@@ -182,7 +182,7 @@ class Reconciler:
             self._take_roles()
 
     def _take_roles(self) -> None:
-        """Look at the next of those that changed, each as the image shows it by now."""
+        """Update the roles of the next changed partitions from the current image."""
         image = self._store.image
         try:
             for key in list(islice(self._changed, ROLES_PER_TURN)):
@@ -195,7 +195,7 @@ class Reconciler:
                 self._work.set()
 
     def _configure(self, image: Image, changes: Changes) -> None:
-        """Let the logs that are open go by the configs as they are now."""
+        """Apply the current configs to the open logs."""
         all_of_them = self._log_settings is not self._live.log
         self._log_settings = self._live.log
         for partition in list(self._replicas):
@@ -215,8 +215,8 @@ class Reconciler:
                 self._fetchers.forget(key)
                 partition.leave()
                 self._role_changed(partition)
-            # An image of before the start may say so of a replica that this broker has been given again since, and whose
-            # records are acknowledged: until the image is current, the log stays.
+            # Keep the log until the image is current. The replica may since have been assigned here again and hold
+            # acknowledged records.
             return (partition is None and key not in self.failed) or not self._may_lead
         if partition is None or key in self._dirty or self._is_to_be_rebuilt(partition, state):
             return False
@@ -233,8 +233,8 @@ class Reconciler:
             if state.leader == self._node_id:
                 self._fetchers.forget(key)
                 if not self._may_lead:
-                    # An image of before the start may name this broker in an epoch in which it led with records that
-                    # its disk has lost since: followers of that epoch would truncate to it (I1).
+                    # A stale image may name this broker as the leader of an epoch whose records its disk has since
+                    # lost. Followers in that epoch would truncate to match it (I1).
                     return
                 partition.lead(state, min_insync_replicas=self._min_insync(image.topics[key.topic_id]))
                 return
@@ -253,7 +253,7 @@ class Reconciler:
         configured = topic.configs.get("min.insync.replicas")
         return int(configured) if configured is not None else self._live.log.min_insync_replicas
 
-    # What needs the disk
+    # Disk work
 
     async def _run(self) -> None:
         loop = asyncio.get_running_loop()
@@ -268,7 +268,7 @@ class Reconciler:
                 async with asyncio.timeout_at(retry_at):
                     await self._work.wait()
             except TimeoutError:
-                # A full disk has space again some day, and nothing else would tell.
+                # Retry periodically: no event signals that a full disk has space again.
                 self._dirty.update(dict.fromkeys(self.failed))
                 pause_s, retry_at = min(2 * pause_s, RETRY_MAX_S), None
             self._work.clear()
@@ -278,7 +278,8 @@ class Reconciler:
                 # Logs that are opened at the same time share the device's commits, which take most of the time.
                 await asyncio.gather(*map(self._reconcile, keys))
                 done += len(keys)
-                # Opening and deleting often wait for nothing: a thousand of them in one turn would cost an election.
+                # Opening and deleting often do not yield; a thousand in one iteration would stall Raft into an
+                # election.
                 if done >= LOGS_PER_TURN:
                     done = 0
                     await asyncio.sleep(0)
@@ -287,7 +288,7 @@ class Reconciler:
                 await self._logs.delete_strays(self._store.image)
 
     def _next_to_do(self) -> list[TopicIdPartition]:
-        """The first dirty partition, and with it those behind it as far as all of them only want their log opened, or deleted."""
+        """The next run of dirty partitions that all need their logs opened, or all need them deleted."""
         keys: list[TopicIdPartition] = []
         first = (False, False)
         for key in self._dirty:
@@ -311,7 +312,7 @@ class Reconciler:
                 if partition is not None and (state is None or self._may_lead):
                     await self._delete(partition)
                 elif key in self.failed and self._may_lead:
-                    # What is left of a log that could not be created.
+                    # Clean up the remains of a log that could not be created.
                     self._strays_wanted = True
             else:
                 if partition is not None and self._is_to_be_rebuilt(partition, state):
@@ -321,17 +322,17 @@ class Reconciler:
                     opened = await self._logs.open(key, image.topics[key.topic_id])
                     topic = self._store.image.topics.get(key.topic_id)
                     if topic is not None:
-                        # What has changed while the disk worked.
+                        # The configs may have changed while the log was opening.
                         self._logs.configure(opened, topic)
                     self._replicas.add(opened)
             self.failed.pop(key, None)
         except (CorruptionError, StorageError) as error:
-            # A full disk has said so itself; thousands of partitions may wait for it.
+            # A full disk is already logged once, and may affect thousands of partitions.
             if str(self.failed.get(key)) != str(error) and not isinstance(error, DiskFullError):
                 _log.error("partition %s cannot be served: %s", key, error)
             self.failed[key] = error
-        # The image may have moved on while the disk worked; what is open now takes the newest role. A log that has to go
-        # again stays first in line: the next topic of its name takes over its directory.
+        # The image may have changed during the disk work, so apply the latest role. A log that must now be deleted
+        # stays first in the queue, because the next topic of its name needs its directory.
         del self._dirty[key]
         newest = self._store.image.partition(key)
         waits = newest is not None and self._replicas.get(key) is None and not self._may_create(newest)
@@ -339,18 +340,19 @@ class Reconciler:
             self._dirty = {key: None, **self._dirty}
 
     def _may_create(self, state: PartitionState) -> bool:
-        """Whether an empty log may take its place where this broker has none.
+        """Whether this broker may create an empty log for a replica that has none.
 
-        Not before the controller has heard of a loss: at the next start an empty log would be taken for the lost one. And not
-        while the lost log may have been the last with all committed records: it may come back with its disk, and otherwise an
-        operator has to decide (I1).
+        The controller must know of a loss first, or the next start would mistake the empty log for the lost one.
+        Creation also waits while the lost log may be the last complete copy: its disk may return, and otherwise an
+        operator must decide (I1).
         """
         return self._may_lead and not (state.leader == NO_NODE and self._node_id in state.emptied)
 
     def _is_to_be_rebuilt(self, partition: Partition, state: PartitionState) -> bool:
-        """A damaged log is fetched again from the leader (I15), once it counts for nothing any more: as long as this
-        replica is eligible, an empty log in its place could be elected (I4). An image of before the start is no witness:
-        this replica may have become the last one that is since."""
+        """Whether to replace a damaged log with a copy from the leader (I15). The replica must no longer be eligible,
+        or the empty replacement could be elected (I4). The image must be current, because this replica may since have
+        become the last eligible one.
+        """
         return (
             self._may_lead
             and isinstance(partition.offline, CorruptionError)

@@ -1,7 +1,7 @@
-"""This broker's place in the cluster: it registers, it sends heartbeats, it knows whether it may still lead.
+"""Registers this broker, sends its heartbeats and tracks its lease to lead.
 
-Layer 3. The lease: a leader that has not reached the controller for longer than the session time-out stops
-acknowledging, because the controller may have fenced it and elected another (I2).
+Layer 3. A leader that has not reached the controller for longer than the session time-out stops acknowledging, because
+the controller may have fenced it and elected another (I2).
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ from raftkafka.model.settings.values import ControllerSettings
 _log = logging.getLogger("raftkafka.membership")
 
 RETRY_S = 0.05
-"""Between tries while nobody leads Raft, and between heartbeats until the first one unfences this broker."""
+"""Retry delay while Raft has no leader, and heartbeat interval until this broker is unfenced."""
 
 GIVE_UP_S = 1.0
 
@@ -49,7 +49,7 @@ _FATAL = frozenset(
 
 
 class Disks(Protocol):
-    """What this start found on the disks, as the registration tells it (see `model.api.broker_lifecycle`)."""
+    """The state of the disks at startup, as reported in the registration (see `model.api.broker_lifecycle`)."""
 
     @property
     def previous_broker_epoch(self) -> BrokerEpoch: ...
@@ -66,7 +66,7 @@ class Disks(Protocol):
 
 
 class Registration:
-    """Keeps this broker registered. `on_fatal` is told when the cluster will not have it."""
+    """Keeps this broker registered. `on_fatal` is called if the cluster rejects it."""
 
     def __init__(
         self,
@@ -120,7 +120,7 @@ class Registration:
         )
 
     def _on_change(self, image: Image, changes: Changes) -> None:
-        """Who reads in the image that it was fenced has no lease any more, and asks at once to be let in again."""
+        """If the image shows this broker as fenced, drop the lease and ask to be unfenced at once."""
         own = image.brokers.get(self._node_id) if self._node_id in changes.brokers else None
         if own is not None and own.fenced and own.epoch == self.broker_epoch and not self.fenced:
             self.fenced = True
@@ -128,7 +128,7 @@ class Registration:
             self._wake.set()
 
     def report_soon(self) -> None:
-        """There is news for the controller, or a new controller that wants to hear from everybody."""
+        """Send a heartbeat early, because the state or the controller has changed."""
         self._wake.set()
 
     async def leave(self, *, timeout_s: float) -> bool:
@@ -217,7 +217,7 @@ class Registration:
             want_shut_down=self._shutting_down,
             offline_replicas=self._offline_replicas(),
         )
-        # The lease counts from when the question was sent: the controller cannot have heard of us earlier.
+        # Start the lease when the request is sent: the controller cannot have received it earlier.
         began = self._now()
         try:
             answer = await self._channel.ask(request, timeout_s=self._timeout_s)

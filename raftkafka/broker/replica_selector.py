@@ -1,7 +1,7 @@
 """Which replica a consumer should read from (KIP-392, Kafka's RackAwareReplicaSelector).
 
-Layer 3. Only replicas come into question of which the leader knows that they can serve: alive, in sync, and told in an answer of
-a high watermark that reaches the wanted offset. Else a consumer would be sent back and forth.
+Layer 3. A candidate must be alive and in sync, and must have been sent a high watermark that reaches the requested
+offset. Otherwise a consumer would be sent back and forth.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from raftkafka.model.ids import NO_NODE, NodeId
 
 
 class RackAwareReplicaSelector:
-    """The most caught-up replica in the consumer's rack; the leader where it is in that rack itself, or nobody is."""
+    """Selects the most caught-up replica in the consumer's rack, or the leader if it is in that rack or no replica is."""
 
     def __init__(self, *, node_id: NodeId, store: MetadataStore) -> None:
         self._node_id = node_id

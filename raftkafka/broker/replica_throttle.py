@@ -1,7 +1,7 @@
 """The throttle of one side of replication, applied to the replicas that topics list (KIP-73).
 
-Layer 3. One bucket for all partitions together, as Kafka has it. Which replicas are listed is read from the topic's configs each
-time: only a broker with a rate has a throttle at all, and only while it lasts.
+Layer 3. As in Kafka, all partitions share one bucket. The list of throttled replicas is read from the topic's configs
+on every use, which costs nothing unless a rate is set.
 """
 
 from __future__ import annotations
@@ -28,16 +28,16 @@ class ReplicaThrottle:
         self._throttle = Throttle(rate=rate, now=now())
 
     def holds_up(self, partition: Partition) -> bool:
-        """Nothing of this partition may pass now; whether its follower is in sync is for the caller to know."""
+        """Whether this partition is throttled now. The caller checks whether the follower is in sync."""
         return self._throttle.is_exceeded(self._now()) and self._lists(partition)
 
     def pause_s(self, partition: Partition) -> float:
-        """Seconds for which nothing of this partition may pass."""
+        """Seconds until this partition may be replicated again."""
         pause_s = self._throttle.pause_s(self._now())
         return pause_s if pause_s > 0 and self._lists(partition) else 0.0
 
     def record(self, partition: Partition, count: int) -> None:
-        """So many bytes of it have passed."""
+        """Record `count` replicated bytes of this partition."""
         if self._lists(partition):
             self._throttle.record(count, self._now())
 
@@ -48,7 +48,7 @@ class ReplicaThrottle:
 
 
 class ReplicaThrottles:
-    """Both sides of this broker, None where no rate is set; a rate that changes begins with a new bucket."""
+    """The leader and follower throttles, each None if no rate is set. A changed rate starts a new bucket."""
 
     def __init__(self, *, live: LiveSettings, store: MetadataStore, now: Callable[[], float]) -> None:
         self._live = live

@@ -1,4 +1,4 @@
-"""The table of partitions that this node holds, and what the rest of the broker asks of all of them.
+"""The table of partitions that this node holds, and queries over all of them.
 
 Layer 3.
 """
@@ -17,7 +17,7 @@ class ReplicaTable:
     """Partitions by key. Only the reconciler adds and removes."""
 
     def __init__(self) -> None:
-        # A TopicPartition equals the plain tuple, which is made ten times as fast for a look-up.
+        # A TopicPartition equals the plain tuple, which is ten times faster to build for a look-up.
         self._partitions: dict[tuple[TopicId, PartitionIndex], Partition] = {}
 
     def __iter__(self) -> Iterator[Partition]:
@@ -27,8 +27,8 @@ class ReplicaTable:
         return len(self._partitions)
 
     def offline(self) -> tuple[OfflineReplica, ...]:
-        """What this broker cannot serve, and what others should lead because the disk here is full."""
-        # With every heartbeat, of tens of thousands: the first look at each has to be a short one.
+        """Replicas that this broker cannot serve, or should give up because their disk is full."""
+        # This scans tens of thousands of partitions per heartbeat, so the first test must be cheap.
         lost = (
             each
             for each in self._partitions.values()
@@ -47,10 +47,10 @@ class ReplicaTable:
         return self._partitions.get(key)
 
     def require(self, topic_id: TopicId, index: PartitionIndex) -> Partition:
-        """The partition, or why there is none here.
+        """The partition, if this node has a replica of it.
 
         Raises:
-            ApiError: NOT_LEADER_OR_FOLLOWER. Whether the topic exists at all is for the caller to look up.
+            ApiError: NOT_LEADER_OR_FOLLOWER. The caller checks whether the topic exists.
         """
         partition = self._partitions.get((topic_id, index))
         if partition is None:

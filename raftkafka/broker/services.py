@@ -1,4 +1,4 @@
-"""What the handlers of requests work with. Layer 3."""
+"""The dependencies of request handlers. Layer 3."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from raftkafka.ports.clock import Clock
 from raftkafka.ports.consensus import Consensus
 
 Outcome = Response | Awaitable[Response] | None
-"""An answer that is ready is returned as it is and costs no task. None: the client wants no answer (acks=0)."""
+"""A ready response is returned directly and needs no task. None means no response (acks=0)."""
 
 Routes = Mapping[type[Request], Callable[[RequestContext, Any], Outcome]]
 """Handlers by the class of their request."""
@@ -48,11 +48,11 @@ class Services:
     broker_epoch: Callable[[], BrokerEpoch]
     has_lease: Callable[[], bool]
     is_current: Callable[[], bool]
-    """Whether the partitions of this node are what the metadata says."""
+    """Whether the partitions of this node match the current metadata."""
     clock: Clock
     random: Random
 
     @property
     def timeout_s(self) -> float:
-        """Of a request to the controller."""
+        """The timeout for requests to the controller."""
         return self.settings.controller.request_timeout_ms / 1000

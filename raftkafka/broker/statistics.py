@@ -1,4 +1,4 @@
-"""The state of this broker at one moment, as the metrics want it: read at scrape time, so the hot path pays nothing.
+"""A snapshot of this broker for metrics. It is read at scrape time, so the hot path pays nothing.
 
 Layer 3.
 """
@@ -125,7 +125,7 @@ class StatisticsReader:
         replica = None if topic_id is None else self._replicas.get(TopicIdPartition(topic_id, partition))
         if replica is None or replica.offline is not None or replica.state is None:
             return None
-        # A follower hears of the watermark with its next fetch: it may be a little behind what was committed.
+        # A follower's high watermark lags by one fetch, so it may be below the committed offset.
         return max(0, replica.high_watermark - offset)
 
 
@@ -140,7 +140,7 @@ def _partition(partition: Partition) -> PartitionStatistics:
         high_watermark=partition.high_watermark,
         log_end_offset=partition.log.log_end_offset,
         size_bytes=partition.log.size_bytes,
-        # As in Kafka, replicas that a reassignment adds are missing to nobody before they are there.
+        # As in Kafka, replicas that a reassignment is adding do not make a partition under-replicated.
         replicas=len(state.replicas) - len(state.adding) if state is not None else 0,
         isr_size=len(state.isr) if state is not None else 0,
         least_isr=partition.leader.least_isr if partition.leader is not None else 0,

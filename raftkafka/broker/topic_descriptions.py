@@ -1,8 +1,8 @@
-"""Topics as Metadata describes them, made when somebody asks and kept until something changes.
+"""Topic descriptions for Metadata, built on demand and cached until they change.
 
-Layer 3. To describe tens of thousands of partitions takes a tenth of a second, and after a fail-over every client asks: so the
-work is done once per image, in steps that give the loop back, and what an earlier description says of a partition that
-has not changed is used again. A description shows one image, never a mixture.
+Layer 3. Describing tens of thousands of partitions takes a tenth of a second, and every client asks after a failover.
+The work is therefore done once per image, yields to the event loop, and reuses the entries of unchanged partitions. A
+description always reflects a single image.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from raftkafka.model.ids import NO_NODE, NodeId, TopicId
 from raftkafka.model.topics import INTERNAL_TOPICS
 
 PARTITIONS_PER_TURN: Final = 1_000
-"""Described in two or three milliseconds."""
+"""Partitions described per loop iteration: two or three milliseconds of work."""
 
 
 @frozen
@@ -36,12 +36,12 @@ class TopicDescriptions:
         self._one_at_a_time = asyncio.Lock()
 
     async def describe(self, image: Image, topics: list[Topic]) -> list[TopicMetadata]:
-        """What `image` says of these topics of it."""
+        """Describe these topics of `image`."""
         online = frozenset([each.node_id for each in image.brokers.values() if not each.fenced])
         known = [self._up_to_date(topic, online) for topic in topics]
         if None not in known:
             return [each.metadata for each in known if each is not None]
-        # Who asks for the same meanwhile finds it made.
+        # Concurrent requests wait here and then find the cached result.
         async with self._one_at_a_time:
             return [await self._describe(topic, online) for topic in topics]
 

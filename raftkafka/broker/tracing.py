@@ -1,8 +1,8 @@
-"""Spans of requests: stands in front of the dispatch, and in the place of the controller's queue, on nodes that trace.
+"""Request spans: wraps the dispatcher and replaces the controller queue when tracing is enabled.
 
-Layer 3. The parts of a request show from outside: a produce has appended when its handler returns, and waits for its replicas
-until its answer is there. So the handlers know nothing of it. Records stay opaque: what a producer put into their headers is
-for consumers, and a request's span begins a trace of its own.
+Layer 3. Handlers need no tracing code, because their phases are visible from outside: a produce has appended when its
+handler returns, and waits for replicas until its response is ready. Records stay opaque: trace headers in them are for
+consumers, and each request starts its own trace.
 """
 
 from __future__ import annotations
@@ -106,7 +106,7 @@ class TracedDispatch:
 
 
 class TracedControllerQueue(ControllerQueue):
-    """What a change of metadata waits for: those in line before it, the proposal, its commit by Raft, and its application here."""
+    """Traces a metadata change through queueing, proposal, Raft commit and local apply."""
 
     def __init__(
         self,
@@ -147,7 +147,7 @@ def _answered(span: Span, response: object) -> None:
 def _answered_later(span: Span, waiting: Span, done: asyncio.Future[Response]) -> None:
     waiting.end()
     if done.cancelled():
-        # The client has gone; nobody is told how it ended.
+        # The client disconnected, so no response is sent.
         span.fail("cancelled")
         span.end()
     elif (error := done.exception()) is not None:

@@ -1,4 +1,4 @@
-"""Transactions as the metrics want them: open ones, outcomes, and partitions that nothing will release. Layer 3."""
+"""Transaction metrics: open transactions, outcomes, and partitions blocked by hanging transactions. Layer 3."""
 
 from __future__ import annotations
 
@@ -14,7 +14,9 @@ from raftkafka.ports.probe import TransactionStatistics
 from raftkafka.transaction.transaction import Transaction, TransactionState
 
 MARGIN_INTERVALS: Final = 3
-"""So many rounds of `transaction.abort.timed.out.transaction.cleanup.interval.ms` a coordinator has to end what has timed out."""
+"""Grace period for aborting a timed-out transaction, in multiples of
+`transaction.abort.timed.out.transaction.cleanup.interval.ms`.
+"""
 
 _OPEN: Final = frozenset({TransactionState.ONGOING, TransactionState.PREPARE_COMMIT, TransactionState.PREPARE_ABORT})
 
@@ -51,7 +53,9 @@ class TransactionStatisticsReader:
         self._replicas = replicas
         self._clock = clock
         self._held: dict[TopicIdPartition, tuple[Offset, TimestampMs]] = {}
-        """Last stable offsets below the high watermark, and when each was seen first. Timestamps of records may be of any time."""
+        """Last stable offsets below the high watermark, and when each was first seen. Record timestamps are arbitrary
+        and cannot serve for this.
+        """
 
     def __call__(self) -> TransactionStatistics:
         now_ms = self._clock.now_ms()
@@ -72,7 +76,9 @@ class TransactionStatisticsReader:
         )
 
     def _hanging(self, now_ms: TimestampMs) -> int:
-        """Partitions that this broker leads whose last stable offset stands still for longer than any transaction may be open."""
+        """Partitions that this broker leads whose last stable offset has been stuck for longer than any transaction may
+        be open.
+        """
         settings = self._transactions.settings
         limit_ms = settings.max_timeout_ms + MARGIN_INTERVALS * settings.abort_interval_ms
         held: dict[TopicIdPartition, tuple[Offset, TimestampMs]] = {}

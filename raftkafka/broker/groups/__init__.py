@@ -1,1 +1,1 @@
-"""Layer 3: the coordinators of groups - their log, their answers that wait, their time-outs."""
+"""Layer 3: group coordinators, with their log, delayed responses and timeouts."""

@@ -1,7 +1,7 @@
 """The group coordinator of this broker: a shard for every partition of `__consumer_offsets` that it leads.
 
-Layer 3. The reconciler tells of every role that a partition takes; a shard lives from one leadership to its end. From one epoch
-to the next under the same leader nobody else can have written, so the shard and all that waits in it go on.
+Layer 3. The reconciler reports every role change, and a shard lasts as long as the leadership. If this broker leads two
+consecutive epochs, no other broker can have written, so the shard and its pending requests are kept.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ class GroupCoordinator:
         return iter(list(self._shards.values()))
 
     def role_changed(self, partition: Partition) -> None:
-        """`partition` may lead now, or not any more."""
+        """Called when `partition` may have gained or lost leadership."""
         if partition.topic != OFFSETS_TOPIC:
             return
         key = partition.topic_partition
@@ -86,7 +86,7 @@ class GroupCoordinator:
             shard.start()
 
     def shard_of(self, group_id: GroupId) -> GroupShard:
-        """Who coordinates the group.
+        """The shard that coordinates the group.
 
         Raises:
             ApiError: NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS.
@@ -96,7 +96,7 @@ class GroupCoordinator:
         if shard is None or not shard.log.is_led:
             raise ApiError(ErrorCode.NOT_COORDINATOR, f"this broker does not coordinate the group {group_id!r}")
         if not shard.is_loaded:
-            raise ApiError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, f"the group {group_id!r} is being read")
+            raise ApiError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, f"the group {group_id!r} is still loading")
         return shard
 
     def transaction_ended(self, key: TopicIdPartition, producer_id: int, *, commits: bool) -> None:
@@ -114,7 +114,7 @@ class GroupCoordinator:
             self._drop(key, shard)
 
     def statistics(self, lag_of: LagOf) -> GroupStatistics:
-        """`lag_of` says how many records of a partition lie from an offset on, where that is known here."""
+        """`lag_of` returns the number of records from an offset onwards, if this broker knows it."""
         states: Counter[str] = Counter()
         members = offsets = 0
         for shard in self:
@@ -133,8 +133,7 @@ class GroupCoordinator:
         )
 
     def _offsets(self, lag_of: LagOf) -> Iterator[GroupOffsetStatistics]:
-        """Groups that consume go before those that nobody is in; else those that came first, so that a scrape shows the
-        same ones as the one before."""
+        """Offsets of groups with members first, in insertion order, so that successive scrapes show the same groups."""
         left = GROUP_OFFSETS_MAX
         for wants_members in (True, False):
             for shard in self._shards.values():

@@ -1,7 +1,7 @@
-"""The groups of one partition of `__consumer_offsets`, while this broker leads it: their coordinator.
+"""Coordinates the groups of one partition of `__consumer_offsets` while this broker leads it.
 
-Layer 3. Runs the pure groups: hands them time, puts what they want stored into the log, and answers what they answer. Nothing is
-served before everything below the high watermark is read (I11), and nothing once the leadership in which it was read is over.
+Layer 3. Drives the pure groups: supplies the time, appends their records and delivers their responses. Requests are
+served only after the log is loaded up to the high watermark (I11), and only while that leadership lasts.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ LOAD_RETRY_S: Final = 1.0
 GROUPS_PER_TURN: Final = 100
 
 GROUPS_MAX: Final = 100_000
-"""Of one partition. Whoever asks for another one is told to come again."""
+"""Maximum groups per partition. Requests for further groups get a retriable error."""
 
 _NONE: Final = ErrorCode.NONE
 
@@ -100,9 +100,11 @@ class GroupShard:
         self._in_transactions: dict[int, set[GroupId]] = {}
         """Groups with offsets in open transactions, by producer id."""
         self._ended_meanwhile: list[tuple[int, bool]] = []
-        """Transactions whose markers were committed while the log was being read, which may have ended before them."""
+        """Transactions whose markers were committed during loading. The load may have stopped before those markers."""
         self._timers: dict[GroupId, tuple[float, asyncio.Handle]] = {}
-        """When each goes off, since uvloop's do not all know: what is due already is no timer of its own."""
+        """Timers with their deadlines, stored here because uvloop returns a plain handle for a timer that is already
+        due.
+        """
         self._waiting: dict[Ticket, asyncio.Future[Any]] = {}
         self._tickets = 0
         self._closed = False
@@ -116,14 +118,16 @@ class GroupShard:
         """Generations decided here."""
         return self._rebalances_of_forgotten + sum(group.membership.rebalances for group in self._groups.values())
 
-    # Taking and leaving office
+    # Loading and closing
 
     def start(self) -> None:
-        """Read the log once all that it holds at this moment is committed: what the last coordinator acknowledged is among it."""
+        """Load the log once its current contents are committed. They include everything that the previous coordinator
+        acknowledged.
+        """
         self.log.when_committed(self._begin_loading)
 
     def close(self) -> None:
-        """This broker is the coordinator no more. What waits for a commit hears so from the log."""
+        """Stop coordinating. The log itself fails the requests that wait for a commit."""
         self._closed = True
         if self._loading is not None:
             self._loading.cancel()
@@ -147,7 +151,7 @@ class GroupShard:
                 await self.log.load(loaded)
                 break
             except (StorageError, CorruptionError) as error:
-                # As when a consumer meets it: this replica serves no longer, and an intact one becomes the coordinator.
+                # As in a fetch, take this replica offline so that an intact one becomes the coordinator.
                 self.log.partition.take_offline(error)
                 return
             except ApiError as error:
@@ -162,10 +166,10 @@ class GroupShard:
         for group in self:
             self._arm(group)
         topics = {topic for group in self for topic, _ in group.offsets.places}
-        # Nobody may have been the coordinator when they were deleted.
+        # These topics may have been deleted while there was no coordinator.
         self.topics_deleted(frozenset(topic for topic in topics if not self._topic_exists(topic)))
         if loaded.unreadable:
-            _log.error("%s: %d records are none that groups write, left out", self.log.partition, loaded.unreadable)
+            _log.error("%s: skipped %d records that are not group records", self.log.partition, loaded.unreadable)
         took_ms = (self._loop.time() - began) * 1000
         _log.info(
             "%s: coordinator of %d groups with %d offsets, read in %.0f ms",
@@ -213,7 +217,7 @@ class GroupShard:
         group = self._groups.get(request.group_id)
         if group is None:
             return ErrorCode.UNKNOWN_MEMBER_ID
-        # Deadlines move away only: the timer that is armed comes early, and looks again.
+        # A heartbeat only extends deadlines, so the existing timer fires early and is set again.
         return group.membership.heartbeat(
             request.member_id, request.group_instance_id, request.generation_id, now=self._now()
         )
@@ -238,7 +242,7 @@ class GroupShard:
     def commit(
         self, request: OffsetCommit, producer: tuple[int, int] | None = None
     ) -> OffsetCommitResponse | asyncio.Future[OffsetCommitResponse]:
-        """With a `producer`, its id and epoch, the offsets count once its transaction is committed."""
+        """With a `producer` (id and epoch), the offsets take effect when its transaction commits."""
         group = self._groups.get(request.group_id)
         if group is None:
             if request.generation_id >= 0:
@@ -270,7 +274,7 @@ class GroupShard:
         return (group or Group(wanted.group_id, self._limits)).fetch(wanted, require_stable=require_stable)
 
     def transaction_ended(self, producer_id: int, *, commits: bool) -> None:
-        """The log has the marker of a transaction, committed."""
+        """Called when a transaction's marker is committed in the log."""
         if not self.is_loaded:
             self._ended_meanwhile.append((producer_id, commits))
             return
@@ -333,7 +337,7 @@ class GroupShard:
         return answer
 
     async def expire_offsets(self) -> None:
-        """Write tombstones for what has been kept long enough."""
+        """Write tombstones for expired offsets and groups."""
         for done, group in enumerate(self):
             if not self.is_loaded or not self.log.is_led:
                 return
@@ -348,7 +352,7 @@ class GroupShard:
                 await asyncio.sleep(0)
 
     def topics_deleted(self, names: frozenset[str]) -> None:
-        """Forget the offsets of topics that are gone, before another topic of such a name has any."""
+        """Remove the offsets of deleted topics, before a new topic of the same name gets any."""
         if not names:
             return
         for group in self:
@@ -356,7 +360,7 @@ class GroupShard:
             if records:
                 self._append_in_batches(group, records, _ignore)
 
-    # What the groups want done
+    # Effects of the groups
 
     def _perform(self, group: Group, effects: Iterable[Effect]) -> None:
         for effect in effects:
@@ -395,7 +399,7 @@ class GroupShard:
                     extra={"group": group.group_id},
                 )
 
-        # Later than this nobody waits: the rebalance is begun anew, and its record follows this one.
+        # On timeout the rebalance restarts, and its record follows this one.
         timer = self._loop.call_later(self._commit_timeout_s, lambda: settle(ErrorCode.COORDINATOR_NOT_AVAILABLE))
         self.log.append([GroupRecord(group_id=group.group_id, value=store.value)], settle)
 
@@ -421,7 +425,7 @@ class GroupShard:
         self.log.append(records, settled, producer=producer)
 
     def _append_in_batches(self, group: Group, records: Sequence[GroupLogRecord], settle: Settle) -> None:
-        """Tombstones; `settle` hears of the last batch, or of the first one that was refused."""
+        """Append tombstones. `settle` receives the result of the last batch, or of the first rejected one."""
         refused: list[ErrorCode] = []
 
         def settled(batch: Sequence[GroupLogRecord], last: bool, code: ErrorCode) -> None:
@@ -438,7 +442,7 @@ class GroupShard:
             self.log.append(batch, partial(settled, batch, last))
 
     def _append_death(self, group: Group, records: Sequence[GroupLogRecord], settle: Settle) -> None:
-        """From now on nobody joins or commits: nothing may come between the tombstones and the end."""
+        """Delete the group. Joins and commits are rejected from now on, so that no record can follow the tombstones."""
         group.membership.die()
 
         def settled(code: ErrorCode) -> None:
@@ -462,7 +466,7 @@ class GroupShard:
         return group
 
     def _drop_if_nothing(self, group: Group) -> bool:
-        """A group that never was (nobody joined, nothing was committed) leaves nothing, in the log neither."""
+        """Drop a group that never had members or offsets, without writing a record."""
         if group.is_nothing and not group.membership.generation and self._groups.get(group.group_id) is group:
             self._forget(group)
             return True
@@ -501,7 +505,9 @@ class GroupShard:
         return ticket, answer
 
     def _bound(self, answer: asyncio.Future[Any], expire: Callable[[], None]) -> None:
-        """The record stays in the log and may still be committed: what the client hears then is "ask again" (I18)."""
+        """Limit the wait for a commit. The record may still be committed later, so the client gets a retriable error
+        (I18).
+        """
         if not answer.done():
             timer = self._loop.call_later(self._commit_timeout_s, expire)
             answer.add_done_callback(lambda _: timer.cancel())
@@ -533,7 +539,7 @@ def refused_commit(request: OffsetCommit, code: ErrorCode) -> OffsetCommitRespon
 def _with_error(
     topics: tuple[OffsetCommitTopicResponse, ...], code: ErrorCode
 ) -> tuple[OffsetCommitTopicResponse, ...]:
-    """What was to succeed has failed so."""
+    """Set `code` on every partition that has no error yet."""
     if code is _NONE:
         return topics
     return tuple(
@@ -555,4 +561,4 @@ def _with_error(
 
 
 def _ignore(_: ErrorCode) -> None:
-    """The duty looks again some minutes later."""
+    """Ignore the result: the next periodic run retries."""

@@ -16,6 +16,6 @@ def all_routes(services: Services) -> Routes:
     for module in iter_modules(__path__, f"{__name__}."):
         routes = getattr(import_module(module.name), "routes", None)
         own = {} if routes is None else routes(services)
-        assert not own.keys() & found.keys(), f"{module.name} takes requests that another module takes"
+        assert not own.keys() & found.keys(), f"{module.name} handles requests that another module already handles"
         found |= own
     return found  # type: ignore[return-value]

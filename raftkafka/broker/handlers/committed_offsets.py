@@ -1,7 +1,7 @@
-"""OffsetCommit, OffsetFetch, OffsetDelete: asked of the group's coordinator.
+"""OffsetCommit, OffsetFetch and OffsetDelete, served by the group coordinator.
 
-Layer 3. Whether a topic exists is looked up here; whether the group may commit is for the group to say.
-A request may ask for one offset with its metadata many times: an answer stops at ANSWER_MAX_CHARS of them.
+Layer 3. The handler checks that topics exist; the group decides whether a commit is allowed. A request can repeat one
+offset with large metadata, so responses are limited to ANSWER_MAX_CHARS.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ from raftkafka.model.features import EPOCH_PER_TRANSACTION
 from raftkafka.model.ids import NO_OFFSET, NO_TOPIC_ID
 
 ANSWER_MAX_CHARS: Final = 8 << 20
-"""Of metadata and names in one answer to OffsetFetch: 32 MB at most, what a frame's header holds."""
+"""Maximum characters of metadata and names in an OffsetFetch response: at most 32 MB, the limit of a frame header."""
 
 _NONE = ErrorCode.NONE
 
@@ -76,7 +76,7 @@ class CommittedOffsetsHandler:
             [place], request.transactional_id, producer, adds=request.transaction_version >= EPOCH_PER_TRANSACTION
         )
         if code is not _NONE:
-            # Where a producer asks again, a group's member does so by this code.
+            # Translate the retriable error of Produce into the one that group clients retry on.
             code = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS if code is ErrorCode.NOT_ENOUGH_REPLICAS else code
             return TxnOffsetCommitResponse(topics=refused_commit(plain, code).topics)
         try:
@@ -111,7 +111,7 @@ class CommittedOffsetsHandler:
         refused: dict[tuple[int, int], ErrorCode],
         outcome: OffsetCommitResponse | asyncio.Future[OffsetCommitResponse],
     ) -> OffsetCommitResponse:
-        """The answer in the order of the request, with what was not passed on put back into its place."""
+        """The response in request order, including the partitions rejected before they reached the group."""
         answer = outcome if isinstance(outcome, OffsetCommitResponse) else await outcome
         topics: list[OffsetCommitTopicResponse] = []
         for at, (topic, answered) in enumerate(zip(request.topics, answer.topics, strict=True)):
@@ -139,7 +139,7 @@ class CommittedOffsetsHandler:
                 fetched = self._fetch(wanted, require_stable=request.require_stable)
                 left_chars -= _size_of(fetched)
             if left_chars <= 0:
-                # What does not fit is not sent, and what comes after it is not even looked up.
+                # A group that does not fit is not sent, and later groups are not looked up.
                 fetched = OffsetFetchGroupResponse(group_id=wanted.group_id, error_code=ErrorCode.MESSAGE_TOO_LARGE)
             groups.append(fetched)
         return OffsetFetchResponse(groups=tuple(groups))
@@ -190,7 +190,7 @@ class CommittedOffsetsHandler:
 
 
 def _size_of(group: OffsetFetchGroupResponse) -> int:
-    """About as many characters as it takes in an answer."""
+    """The approximate size of the group in a response, in characters."""
     size = len(group.group_id)
     for topic in group.topics:
         size += len(topic.name) + sum([len(each.metadata or "") + 16 for each in topic.partitions])
@@ -200,7 +200,7 @@ def _size_of(group: OffsetFetchGroupResponse) -> int:
 def _why_not(image: Image, topic: OffsetCommitTopic, each: OffsetCommitPartition) -> ErrorCode:
     known = image.topic_by_name(topic.name)
     if topic.topic_id != NO_TOPIC_ID and (known is None or known.topic_id != topic.topic_id):
-        # Of a topic that is gone, even when there is another one of its name.
+        # The topic was deleted, even if a new one has its name.
         return ErrorCode.UNKNOWN_TOPIC_ID
     if known is None or each.partition >= len(known.partitions):
         return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION

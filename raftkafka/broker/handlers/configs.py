@@ -1,6 +1,8 @@
-"""DescribeConfigs from this broker's own view; IncrementalAlterConfigs is asked of any broker and decided by the controller.
+"""DescribeConfigs from this broker's own view; IncrementalAlterConfigs is accepted by any broker and decided by the
+controller.
 
-Layer 3. The answer to a change waits until this broker's own image shows it, so that who asked and looks again sees it.
+Layer 3. The response to a change waits until this broker's own image shows it, so that the client can read its own
+write.
 """
 
 from __future__ import annotations
@@ -87,7 +89,7 @@ class ConfigsHandler:
         return AlterConfigsResponse(resources=(await self.alter(context, changes)).resources)
 
     def _replacing(self, resource: AlterConfigsResource) -> AlterConfigsResource:
-        """The changes that leave the resource with these configs alone."""
+        """The incremental changes that replace all of the resource's configs with these."""
         image, name = self._store.image, resource.resource_name
         own: Mapping[str, str] = {}
         if resource.resource_type == ResourceType.TOPIC:
@@ -182,7 +184,7 @@ _LISTED: Final = (_TOPICS, _BROKERS, _BROKER_LOGGERS, _CLIENT_METRICS, _GROUPS)
 
 
 def _shows(image: Image, resource: AlterConfigsResource) -> bool:
-    """The image has what was set and lacks what was deleted; of lists that were added to nothing is known here."""
+    """Whether the image reflects the SET and DELETE operations. List operations are not checked."""
     if resource.resource_type == ResourceType.TOPIC:
         topic = image.topic_by_name(resource.resource_name)
         if topic is None:

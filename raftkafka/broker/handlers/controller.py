@@ -1,8 +1,8 @@
-"""BrokerRegistration, BrokerHeartbeat, AlterPartition, AllocateProducerIds, and what brokers ask for their ZooKeeper clients: from
-the nodes of this cluster to the controller.
+"""Requests from nodes to the controller: BrokerRegistration, BrokerHeartbeat, AlterPartition, AllocateProducerIds, and
+those made for ZooKeeper clients.
 
-Layer 3. These change who leads what, or speak for clients that have proved themselves there: nobody but an authenticated node may
-ask, and only in its own name.
+Layer 3. They change leadership or act for authenticated clients, so only an authenticated node may send them, and only
+with its own id.
 """
 
 from __future__ import annotations
@@ -95,7 +95,7 @@ class ControllerHandler:
     async def _answer(
         self, context: RequestContext, request: _OfABroker, kind: type[_Answer], refused: Callable[[ApiError], _Answer]
     ) -> _Answer:
-        """The controller's answer, which is a `kind`; what `refused` makes of the reason when it cannot be had."""
+        """The controller's response of type `kind`, or on failure the one that `refused` builds from the error."""
         try:
             _own_name(context, request.broker_id)
             answer = await self._controller.handle(request)
@@ -108,7 +108,8 @@ class ControllerHandler:
 def _own_name(context: RequestContext, broker_id: NodeId) -> None:
     if not context.is_node or context.node_id != broker_id:
         raise ApiError(
-            ErrorCode.CLUSTER_AUTHORIZATION_FAILED, "only a node of the cluster may ask this, and in its own name"
+            ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
+            "only a cluster node may send this request, and only with its own id",
         )
 
 

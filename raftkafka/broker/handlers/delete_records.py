@@ -1,7 +1,7 @@
 """DeleteRecords: raise the log start of partitions that this broker leads (KIP-107).
 
-Layer 3. The new log start is on the leader's disk before anything below it goes and before it is answered. Followers take it
-over with their next fetch; the answer waits until the live ones say that they have.
+Layer 3. The new log start is on the leader's disk before any segment is deleted and before the response. Followers
+adopt it with their next fetch; the response waits until all live followers confirm it.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from raftkafka.model.ids import NO_EPOCH, Offset, TopicIdPartition
 from raftkafka.model.topics import INTERNAL_TOPICS
 
 POLL_S: Final = 0.1
-"""A replica that goes down is not waited for; nothing but looking tells."""
+"""Polling interval. No event signals that a replica went down and need not be waited for."""
 
 
 class DeleteRecordsHandler:
@@ -59,7 +59,7 @@ class DeleteRecordsHandler:
         try:
             await self._save([partition for partition, _ in raised.values()])
         except StorageError as error:
-            # Raised, but perhaps not for good: whoever asks again learns.
+            # The log start moved but may not be durable; a retry settles it.
             for at in raised:
                 answers[at] = _refusal(
                     request.partitions[at], ApiError(ErrorCode.KAFKA_STORAGE_ERROR, f"not durable: {error}")

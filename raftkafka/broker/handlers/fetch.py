@@ -1,6 +1,6 @@
-"""Fetch: who asks, how far a follower has come, and the session that spares both sides what has not changed.
+"""Fetch: identifies the client, records follower progress and manages the fetch session.
 
-Layer 3. Consumers read below the high watermark, followers up to the log end. Only partitions with news are looked at (see
+Layer 3. Consumers read below the high watermark, followers up to the log end. Only changed partitions are examined (see
 `broker.fetch_sessions`), so a follower of thousands of idle partitions costs next to nothing.
 """
 
@@ -24,8 +24,7 @@ from raftkafka.model.settings.values import ReplicaSelector
 from raftkafka.replica.leader import LeaderState
 
 LOOK_AT_ALL_S: Final = 0.25
-"""How often the partitions of a session that are not spelled out are looked at: for the lag of their follower, and for a log
-start that moved."""
+"""How often a session's unlisted partitions are checked for follower lag and a moved log start."""
 
 
 class FetchHandler:
@@ -66,7 +65,7 @@ class FetchHandler:
         return ErrorCode.NONE
 
     def _note_progress(self, session: FetchSession, request: Fetch) -> None:
-        """What the question itself tells: how far the follower has come. Only where the logs agree up to there."""
+        """Record the follower's progress from its fetch offsets, in partitions where the logs agree up to that offset."""
         for wanted in request.partitions:
             key = TopicIdPartition(wanted.topic_id, wanted.partition)
             partition = self.reader.replicas.get(key)
@@ -93,7 +92,7 @@ class FetchHandler:
         )
 
     def _look_at_all(self, session: FetchSession, request: Fetch) -> None:
-        """What a request does not spell out it repeats: the follower is where it was, and alive."""
+        """Treat unlisted partitions as requested again: the follower is alive and at the same offset."""
         for row in session.rows.values():
             partition = row.partition
             if partition is None:
@@ -107,8 +106,8 @@ class FetchHandler:
             if follower is not None and follower.fetch_offset >= 0 and row.noted_epoch == partition.leader_epoch:
                 partition.on_replica_waits(request.replica_id, broker_epoch=request.replica_epoch)
             else:
-                # It may have learned earlier than this node that it is a replica: then what it asked was nobody's progress,
-                # and as long as nothing is written it has no reason to say it again.
+                # The follower may have learned of its replica before this node did. Its fetch offset was then not
+                # recorded, and it will not resend it until records arrive.
                 self._note(row, partition, leader, request)
 
 

@@ -1,7 +1,7 @@
-"""What clients ask of any broker, and the controller decides.
+"""Forwards client requests from any broker to the controller.
 
-Layer 3. The answer waits until this broker's own image shows the change, so that who asked and looks again sees it: the
-handlers do that with `APPLY_WAIT_S`, because only they know what has to be seen.
+Layer 3. The response waits until this broker's image shows the change, so that the client can read its own write. Each
+handler does that wait (`APPLY_WAIT_S`), because only it knows the expected change.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ async def forward(
     timeout_ms: int,
     refused: Callable[[ApiError], _Answer],
 ) -> _Answer:
-    """The controller's answer, which is a `kind`; when it cannot be had, what `refused` makes of the reason."""
+    """The controller's response of type `kind`, or on failure the one that `refused` builds from the error."""
     try:
         answer = await channel.ask(
             request, timeout_s=patience_s(timeout_ms), forward=not context.is_node, purpose=FORWARD_PURPOSE
@@ -41,5 +41,5 @@ async def forward(
 
 
 def patience_s(timeout_ms: int) -> float:
-    """How long to wait for the controller: what the client allows, within reason."""
+    """How long to wait for the controller: the client's timeout, within bounds."""
     return min(FORWARD_TIMEOUT_MAX_S, max(0.1, timeout_ms / 1000))

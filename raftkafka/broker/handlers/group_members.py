@@ -1,4 +1,4 @@
-"""JoinGroup, SyncGroup, Heartbeat, LeaveGroup: asked of the group's coordinator. Layer 3."""
+"""JoinGroup, SyncGroup, Heartbeat, LeaveGroup: served by the group coordinator. Layer 3."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from raftkafka.model.topics import why_illegal
 JOIN_EXPECTS_ID_FROM: Final = 4
 """The first version of Kafka's JoinGroup whose clients know MEMBER_ID_REQUIRED (KIP-394)."""
 STRING_MAX_BYTES: Final = 32_767
-"""What a record of the group can hold."""
+"""The longest string that a group record can hold."""
 
 
 class MembershipHandler:
@@ -56,7 +56,7 @@ class MembershipHandler:
             check_group_id(request.group_id)
             return self._coordinator.shard_of(request.group_id).sync(request)
         except ApiError as error:
-            # A coordinator that has just taken over knows of no rebalance in progress: the members begin it anew, here.
+            # A new coordinator knows of no rebalance in progress, so the members start one again.
             loading = error.code is ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
             return SyncGroupResponse(error_code=ErrorCode.REBALANCE_IN_PROGRESS if loading else error.code)
 
@@ -65,7 +65,7 @@ class MembershipHandler:
             check_group_id(request.group_id)
             return HeartbeatResponse(error_code=self._coordinator.shard_of(request.group_id).heartbeat(request))
         except ApiError as error:
-            # As Kafka: sessions begin anew when the group is read, so there is nothing to tell.
+            # As in Kafka, report no error: sessions restart once the group is loaded.
             loading = error.code is ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
             return HeartbeatResponse(error_code=ErrorCode.NONE if loading else error.code)
 
@@ -97,7 +97,7 @@ def _check_names(request: JoinGroup) -> None:
 
 
 def _host(context: RequestContext) -> str:
-    """As Kafka shows it: Java's form of an address without a name."""
+    """The client's address as Kafka shows it: Java's format, without a host name."""
     return f"/{context.client_address.rpartition(':')[0] or context.client_address}"
 
 

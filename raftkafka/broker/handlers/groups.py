@@ -37,7 +37,7 @@ from raftkafka.model.ids import GroupId
 KEYS_PER_TURN: Final = 500
 
 ANSWER_MAX_BYTES: Final = 8 << 20
-"""Of descriptions in one answer, about; the last one may go over it. Groups after it are for another request."""
+"""Approximate size limit of a response; the last description may exceed it. Later groups need another request."""
 
 
 class GroupsHandler:
@@ -51,7 +51,7 @@ class GroupsHandler:
         for key in request.coordinator_keys:
             found.append(await self._find(request.key_type, key, context.listener))
             if len(found) % KEYS_PER_TURN == 0:
-                await asyncio.sleep(0)  # to find one often waits for nothing
+                await asyncio.sleep(0)  # a lookup usually does not yield
         return FindCoordinatorResponse(coordinators=tuple(found))
 
     async def _find(self, key_type: int, key: str, listener: str) -> Coordinator:
@@ -144,7 +144,7 @@ class GroupsHandler:
 
 
 def _size_of(group: DescribedGroup) -> int:
-    """About as many bytes as it takes in an answer."""
+    """The approximate size of the group in a response, in bytes."""
     members = sum(
         len(each.member_id)
         + len(each.group_instance_id or "")

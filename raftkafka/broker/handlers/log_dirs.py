@@ -1,4 +1,4 @@
-"""DescribeLogDirs: what lies in this broker's log directories.
+"""DescribeLogDirs: the contents of this broker's log directories.
 
 Layer 3.
 """
@@ -18,7 +18,7 @@ from raftkafka.ports.probe import LogDirectoryStatistics
 
 
 class HasLogDirs(Protocol):
-    """`log_dirs.LogDirs` is the real one."""
+    """Implemented by `log_dirs.LogDirs`."""
 
     def contents(self) -> Iterable[tuple[LogDirectoryStatistics, tuple[Partition, ...]]]: ...
 

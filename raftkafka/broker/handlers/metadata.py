@@ -69,7 +69,7 @@ class MetadataHandler:
             missing = [
                 n
                 for n in dict.fromkeys(request.topics)
-                # Internal topics are created by those who use them, as they need them.
+                # Coordinators create the internal topics on demand.
                 if n not in self._store.image.topic_ids and n not in INTERNAL_TOPICS and not why_illegal(n)
             ]
             if missing:
@@ -84,7 +84,7 @@ class MetadataHandler:
         )
 
     async def _create(self, names: list[str]) -> dict[str, ErrorCode]:
-        """Create what is missing with the broker's defaults; which of them could not be created, and why."""
+        """Create missing topics with the broker's defaults. Returns the errors by topic name."""
         request = CreateTopics(topics=tuple(NewTopic(name=name) for name in names))
         try:
             answer = await self._channel.ask(request, timeout_s=self._timeout_s, purpose=FORWARD_PURPOSE)
@@ -115,7 +115,7 @@ class MetadataHandler:
             self._descriptions.forget(topic_id)
 
     def _check_joined(self) -> None:
-        """A node that has not applied its own registration yet would show an image of before its start, or an empty one.
+        """Reject requests until this node has applied its own registration: its image may be stale or empty.
 
         Raises:
             ApiError: BROKER_NOT_AVAILABLE, ask another node.
@@ -173,7 +173,7 @@ class MetadataHandler:
         )
 
     async def describe_quorum(self, context: RequestContext, request: DescribeQuorum) -> DescribeQuorumResponse:
-        """Only the leader knows how far the others are, so it is asked; a node asks for nobody but clients."""
+        """Forward to the Raft leader, which alone knows each node's progress. Requests from nodes are not forwarded."""
         if not self._consensus.is_leader and not context.is_node:
             try:
                 answer = await self._channel.ask(request, timeout_s=self._timeout_s, purpose=FORWARD_PURPOSE)

@@ -1,4 +1,4 @@
-"""ListOffsets and OffsetForLeaderEpoch: where things are in the logs that this broker leads.
+"""ListOffsets and OffsetForLeaderEpoch: offset lookups in the logs that this broker leads.
 
 Layer 3.
 """
@@ -116,7 +116,7 @@ class OffsetsHandler:
                 topic_id=wanted.topic_id, partition=wanted.partition, error_code=error.code
             )
         if context.kafka_version >= 0 and wanted.leader_epoch > partition.leader_epoch:
-            # Kafka clients take an end offset for a truncation, so a future epoch has none.
+            # Return no end offset for a future epoch: Kafka clients would interpret one as truncation.
             return OffsetForLeaderEpochPartitionResponse(topic_id=wanted.topic_id, partition=wanted.partition)
         log = partition.log
         epoch, end_offset = log.epochs.end_offset_for(wanted.leader_epoch, log.log_end_offset)

@@ -1,7 +1,7 @@
-"""Produce: append to the partitions that this broker leads, and answer when the acknowledgement that was asked for holds.
+"""Produce: append to the partitions that this broker leads, and respond once `acks` is satisfied.
 
-Layer 3. acks=0: no answer. acks=1: the leader has appended. acks=all: the high watermark has passed the batch, which under
-`log.flush.policy=group` means synced on every in-sync replica (I1).
+Layer 3. acks=0: no response. acks=1: the leader has appended. acks=all: the high watermark has passed the batch, which
+under `log.flush.policy=group` means synced on every in-sync replica (I1).
 """
 
 from __future__ import annotations
@@ -83,7 +83,7 @@ class ProduceHandler:
         if not self._has_lease():
             raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker has lost touch with the controller")
         if partition.is_internal:
-            # Only the coordinator knows what its groups rely on.
+            # Only the coordinator may write here, because its state must match the log.
             raise ApiError(ErrorCode.INVALID_TOPIC_EXCEPTION, f"Cannot append to internal topic {partition.topic}")
         appended = partition.append(
             wanted.records, epoch=wanted.leader_epoch, needs_isr=acks == ALL, now_ms=self._clock.now_ms()
@@ -118,15 +118,16 @@ class ProduceHandler:
 
 
 class ProduceAnswer(asyncio.Future[ProduceResponse]):
-    """The answer of a request that waits. Who has asked to `hear` of it does so in the turn of the loop in which the last batch is
-    committed; a future tells in the next one, which a sync of 0.2 ms feels."""
+    """The response to a delayed produce. A callback registered with `hear` runs in the loop iteration that commits the
+    last batch. A future's callbacks run one iteration later, which is noticeable next to a 0.2 ms sync.
+    """
 
     def __init__(self, *, loop: asyncio.AbstractEventLoop) -> None:
         super().__init__(loop=loop)
         self._on_answer: Callable[[ProduceResponse], None] | None = None
 
     def hear(self, on_answer: Callable[[ProduceResponse], None]) -> None:
-        """At most one may; a future that is cancelled tells nothing here."""
+        """Register the single callback. It is not called if the future is cancelled."""
         self._on_answer = on_answer
 
     def end(self, response: ProduceResponse) -> None:
@@ -151,7 +152,7 @@ class PendingProduce:
         self._timer: asyncio.TimerHandle | None = None
 
     def await_commit(self, partition: Partition, position: int) -> None:
-        """Wait until everything appended to `partition` so far lies below the high watermark, which it does not yet."""
+        """Wait for the high watermark to reach the current log end of `partition`. It must still be below it."""
         wait = CommitWait(Offset(partition.log.log_end_offset - 1), partial(self._done, position))
         self._open[position] = (partition, wait)
         partition.waiting_commits.add(wait)
@@ -165,7 +166,7 @@ class PendingProduce:
     def _done(self, position: int, code: ErrorCode) -> None:
         del self._open[position]
         if code is ErrorCode.NONE and not self._has_lease():
-            # The lease ran out while the batch waited for a disk: somebody else may lead already (I2).
+            # The lease expired while the batch waited for a sync: another broker may already lead (I2).
             code = ErrorCode.NOT_LEADER_OR_FOLLOWER
         if code is not ErrorCode.NONE:
             self._fail(position, code)
@@ -181,7 +182,9 @@ class PendingProduce:
         )
 
     def _expire(self) -> None:
-        """The time is up: the batches stay in the log and may still be committed, so the outcome is unknown (I18)."""
+        """Time out the request. The batches stay in the log and may still be committed, so the outcome is unknown
+        (I18).
+        """
         for position, (partition, wait) in self._open.items():
             partition.waiting_commits.discard(wait)
             self._fail(position, ErrorCode.REQUEST_TIMED_OUT)

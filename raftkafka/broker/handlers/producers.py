@@ -41,7 +41,7 @@ class ProducersHandler:
         if not 0 < request.transaction_timeout_ms <= self._transactions.settings.max_timeout_ms:
             raise ApiError(
                 ErrorCode.INVALID_TRANSACTION_TIMEOUT,
-                f"the time-out has to be at most transaction.max.timeout.ms={self._transactions.settings.max_timeout_ms}",
+                f"the timeout must be at most transaction.max.timeout.ms={self._transactions.settings.max_timeout_ms}",
             )
         shard = self._transactions.shard_of(transactional_id)
         code, transaction = await shard.begin(

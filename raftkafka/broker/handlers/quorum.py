@@ -1,4 +1,5 @@
-"""AddRaftVoter, RemoveRaftVoter, UpdateFeatures: asked of any broker, carried out by the controller, which leads Raft.
+"""AddRaftVoter, RemoveRaftVoter, UpdateFeatures: accepted by any broker, carried out by the controller, which leads
+Raft.
 
 Layer 3.
 """
@@ -16,10 +17,10 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError
 
 FORWARD_PURPOSE: Final = "forward-quorum"
-"""Of its own: adding a voter waits until it has caught up, and must not hold up who creates topics."""
+"""A separate connection: adding a voter waits for it to catch up, which must not delay topic creation."""
 PATIENCE_MAX_S: Final = 60.0
 _GRACE_S: Final = 2.0
-"""Longer than the controller waits, so that its answer arrives."""
+"""Added to the controller's own timeout, so that its response can arrive."""
 
 _Answer = TypeVar("_Answer", AddRaftVoterResponse, RemoveRaftVoterResponse, UpdateFeaturesResponse)
 

@@ -1,6 +1,8 @@
-"""DescribeClientQuotas from this broker's image; AlterClientQuotas is asked of any broker and decided by the controller.
+"""DescribeClientQuotas from this broker's image; AlterClientQuotas is accepted by any broker and decided by the
+controller.
 
-Layer 3. The answer to a change waits until this broker's own image shows it, so that who asked and looks again sees it.
+Layer 3. The response to a change waits until this broker's own image shows it, so that the client can read its own
+write.
 """
 
 from __future__ import annotations

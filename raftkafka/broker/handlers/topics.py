@@ -1,6 +1,6 @@
-"""CreateTopics and DeleteTopics: asked of any broker, decided by the controller.
+"""CreateTopics and DeleteTopics: accepted by any broker, decided by the controller.
 
-Layer 3. The answer waits until this broker's own image shows the change, so that who asked and looks again sees it.
+Layer 3. The response waits until this broker's own image shows the change, so that the client can read its own write.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ _DEFAULTS: Final = Settings()
 
 
 class TopicsHandler:
-    """`settings` are those of this broker's file: they stand behind the configs of a topic."""
+    """`settings` come from this broker's file and supply the defaults of topic configs."""
 
     def __init__(self, *, channel: ControllerChannel, store: MetadataStore, settings: Settings = _DEFAULTS) -> None:
         self._channel = channel
@@ -80,7 +80,7 @@ class TopicsHandler:
         )
 
     async def _create_without_internal(self, context: RequestContext, request: CreateTopics) -> CreateTopicsResponse:
-        """Only a broker creates internal topics; the others of the request are not concerned."""
+        """Reject internal topics, which only brokers may create, and create the other topics."""
         allowed = tuple([topic for topic in request.topics if topic.name not in INTERNAL_TOPICS])
         answer = CreateTopicsResponse(topics=())
         if allowed:

@@ -1,1 +1,1 @@
-"""Layer 3: the coordinators of transactions - their log, their time-outs, and the markers that they send."""
+"""Layer 3: transaction coordinators, with their log, timeouts and markers."""

@@ -42,7 +42,9 @@ class TransactionCoordinator:
         return iter(list(self._shards.values()))
 
     def role_changed(self, partition: Partition) -> None:
-        """`partition` may lead now, or not any more. A new leadership reads the log again, because its epoch is that of the markers."""
+        """Called when `partition` may have gained or lost leadership. Each new epoch reloads the log, because markers
+        carry that epoch.
+        """
         if partition.topic != TRANSACTIONS_TOPIC:
             return
         key = partition.topic_partition
@@ -78,7 +80,9 @@ class TransactionCoordinator:
         if shard is None or not shard.log.is_led:
             raise ApiError(ErrorCode.NOT_COORDINATOR, f"this broker does not coordinate {transactional_id!r}")
         if not shard.is_loaded:
-            raise ApiError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, f"the state of {transactional_id!r} is being read")
+            raise ApiError(
+                ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, f"the state of {transactional_id!r} is still loading"
+            )
         return shard
 
     async def sweep(self) -> None:

@@ -1,6 +1,6 @@
 """When open transactions time out. Layer 3.
 
-By the clock of the loop: a wall clock that changes must neither end transactions early nor keep them open.
+Deadlines use the loop's clock: a change of the wall clock must neither end transactions early nor keep them open.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from raftkafka.transaction.decide import left_ms
 from raftkafka.transaction.transaction import Transaction, TransactionState
 
 AGAIN_S: Final = 0.2
-"""After a time-out that could not be stored, or while a request of the producer is being stored."""
+"""Retry delay if a timeout could not be stored, or a request of the producer is being stored."""
 
 
 class Deadlines:
@@ -27,7 +27,7 @@ class Deadlines:
         self._timer: asyncio.TimerHandle | None = None
 
     def note(self, transaction: Transaction, now_ms: TimestampMs) -> None:
-        """It has this state now."""
+        """Update the deadline from the transaction's new state."""
         name = transaction.transactional_id
         if transaction.state is not TransactionState.ONGOING:
             self._deadlines.pop(name, None)

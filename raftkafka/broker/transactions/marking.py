@@ -34,7 +34,7 @@ PURPOSE: Final = "markers"
 MARKERS_MAX: Final = 1_000
 """In one request."""
 REMEMBERED_MAX: Final = 100_000
-"""Markers whose repetition is recognized by their number."""
+"""How many markers are remembered to detect duplicates by their number."""
 _ENDED: Final = frozenset({ErrorCode.NONE, ErrorCode.TRANSACTION_COORDINATOR_FENCED})
 """The partition needs no marker of this coordinator any more."""
 
@@ -53,8 +53,9 @@ class MarkerWriter:
         self._clock = clock
         self._on_marked = on_marked
         self._newest: dict[tuple[TopicIdPartition, int], tuple[int, int]] = {}
-        """Coordinator epoch and number of the newest marker, by partition and producer id. A delayed request comes over a connection that is as
-        old as this process, so this need not be stored."""
+        """Coordinator epoch and number of the newest marker, by partition and producer id. This need not be stored: a
+        delayed request cannot survive a restart, which closes its connection.
+        """
 
     async def write(self, request: WriteTxnMarkers) -> WriteTxnMarkersResponse:
         outcomes = [[self._write(marker, each) for each in marker.partitions] for marker in request.markers]
@@ -104,7 +105,7 @@ class MarkerWriter:
         except ApiError as error:
             if error.code is not ErrorCode.INVALID_PRODUCER_EPOCH or by_operator:
                 raise
-            # A greater epoch comes only after the end of the transaction.
+            # The epoch only increases after the transaction has ended.
             return Offset(partition.log.log_end_offset - 1)
         if not by_operator:
             self._newest.pop(producer, None)
@@ -126,7 +127,7 @@ class MarkerSender:
         self._writer = writer
         self._timeout_s = timeout_s
         self._outbox: dict[NodeId, list[tuple[TxnMarker, asyncio.Future[tuple[ErrorCode, ...]]]]] = {}
-        """Markers of this turn of the loop, by the leader that gets them. One sync decides many transactions at once."""
+        """Markers queued in this loop iteration, by destination leader. One sync decides many transactions at once."""
         self._tasks = background.Tasks("transaction markers")
 
     async def end(self, transaction: Transaction, *, coordinator_epoch: LeaderEpoch, number: int) -> None:
@@ -152,7 +153,7 @@ class MarkerSender:
                 await asyncio.sleep(RETRY_S)
 
     def _leaders(self, left: set[Place]) -> dict[NodeId, list[tuple[Place, MarkedPartition]]]:
-        """The partitions by their leaders; those that do not exist any more leave `left`."""
+        """Group the partitions by leader, and remove deleted ones from `left`."""
         leaders: dict[NodeId, list[tuple[Place, MarkedPartition]]] = {}
         for place in sorted(left):
             topic = self._store.image.topic_by_name(place[0])
@@ -182,7 +183,7 @@ class MarkerSender:
     async def _ask(
         self, leader: NodeId, waiting: list[tuple[TxnMarker, asyncio.Future[tuple[ErrorCode, ...]]]]
     ) -> None:
-        """No codes: ask again."""
+        """Send a marker. An empty result means that the caller must retry."""
         request = WriteTxnMarkers(markers=tuple([marker for marker, _ in waiting]))
         codes: list[tuple[ErrorCode, ...]] = []
         try:

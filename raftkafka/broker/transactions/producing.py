@@ -28,14 +28,14 @@ Appends = Callable[[RequestContext, Produce], Outcome]
 
 
 class TransactionalProduce:
-    """In front of `append`, which serves everything else at once."""
+    """Wraps `append`. Requests that need no verification pass straight through."""
 
     def __init__(self, append: Appends, *, replicas: ReplicaTable, verifier: Verifier) -> None:
         self._append = append
         self._replicas = replicas
         self._verifier = verifier
         self._last: dict[str, asyncio.Future[None]] = {}
-        """By transactional id: done when the newest of the requests that wait has been appended."""
+        """By transactional id: completes when the latest queued request has been appended."""
         self._tasks = background.Tasks("transactional batches without an answer")
 
     def __call__(self, context: RequestContext, request: Produce) -> Outcome:
@@ -51,7 +51,9 @@ class TransactionalProduce:
         return self._verified(context, request, name)
 
     def _opening(self, request: Produce) -> dict[tuple[int, int], dict[int, Partition]]:
-        """Where the request begins the part of a transaction, by id and epoch of the producer and the place in the request."""
+        """The partitions in which this request opens a transaction, by producer (id and epoch) and index in the
+        request.
+        """
         found: dict[tuple[int, int], dict[int, Partition]] = {}
         for at, wanted in enumerate(request.partitions):
             partition = self._replicas.get(TopicIdPartition(wanted.topic_id, wanted.partition))
@@ -59,7 +61,7 @@ class TransactionalProduce:
                 header = read_header(wanted.records)
             except CorruptionError:
                 continue  # the log refuses it
-            # What this broker does not lead is refused without a question.
+            # A partition that this broker does not lead is rejected without verification.
             if partition is None or partition.leader is None or not header.is_transactional:
                 continue
             producer = header.producer_id, header.producer_epoch

@@ -1,7 +1,8 @@
-"""The transactions of one partition of `__transaction_state`, while this broker leads it: their coordinator.
+"""Coordinates the transactions of one partition of `__transaction_state` while this broker leads it.
 
-Layer 3. *Decide, store, apply*: a state counts once its record is committed, and only one record of a transactional id is under way at a time. Nothing is
-served before everything below the high watermark is read, and nothing once the leadership in which it was read is over (T7).
+Layer 3. *Decide, store, apply*: a state takes effect once its record is committed, and each transactional id has at
+most one record in flight. Requests are served only after the log is loaded up to the high watermark, and only while
+that leadership lasts (T7).
 """
 
 from __future__ import annotations
@@ -57,7 +58,7 @@ class LoadedTransactions:
             self.found[record.transactional_id] = record.value
 
     def end_transaction(self, producer_id: int, *, commits: bool) -> None:
-        """There are none in this log."""
+        """This log contains no transaction markers."""
 
 
 class TransactionShard:
@@ -90,10 +91,10 @@ class TransactionShard:
     def __iter__(self) -> Iterator[Transaction]:
         return iter(list(self._transactions.values()))
 
-    # Taking and leaving office
+    # Loading and closing
 
     def start(self) -> None:
-        """Read the log once all that it holds at this moment is committed."""
+        """Load the log once its current contents are committed."""
 
         def begin(code: ErrorCode) -> None:
             if code is _NONE and not self._closed:
@@ -198,7 +199,8 @@ class TransactionShard:
     ) -> tuple[ErrorCode, Transaction | None]:
         """The answer, and the transaction to which it belongs.
 
-        A request that comes before the last transaction is complete waits for that: clients would ask again only after a while.
+        A request that arrives before the previous transaction is complete waits for it, which avoids the client's retry
+        backoff.
         """
         patience = asyncio.get_running_loop().time() + CONCURRENT_WAIT_S
         new_id: ProducerId | None = None
@@ -258,7 +260,7 @@ class TransactionShard:
                 self._deadlines.note(transaction, self._clock.now_ms())
                 if transaction.state.is_decided:
                     self._tasks.start(self._finish(transaction))
-            if not stored.done():  # a task that was cancelled has taken it along
+            if not stored.done():  # cancelling the waiting task also cancels this future
                 stored.set_result(code)
             self._tell_changed(name)
 
@@ -280,7 +282,7 @@ class TransactionShard:
             if each is None or name in self._underway or not self.log.is_led:
                 continue
             _log.warning(
-                "%s: the transaction of producer %d is open for longer than %d ms and is aborted",
+                "%s: the transaction of producer %d has been open for longer than %d ms and is aborted",
                 name,
                 each.producer_id,
                 each.timeout_ms,

@@ -1,6 +1,8 @@
-"""The leader of a partition asks the coordinator whether the transaction of a producer has the partition, before its first batch there (KIP-890).
+"""Before a transaction's first batch in a partition, the leader asks the coordinator whether the transaction includes
+that partition (KIP-890).
 
-Layer 3. Without that, a delayed request could open a transaction that its producer has ended already, and hold consumers back until it times out.
+Layer 3. Without that, a delayed request could open a transaction that its producer has ended already, and hold
+consumers back until it times out.
 """
 
 from __future__ import annotations
@@ -58,12 +60,12 @@ class Verifier:
                 for each in closed:
                     each.log.producers.allow(producer_id, epoch)
                 return _NONE
-            # A marker came meanwhile: the answer may be about the transaction that it has ended.
+            # A marker arrived meanwhile, so the response may refer to the transaction that just ended.
         return ErrorCode.NOT_ENOUGH_REPLICAS
 
     @staticmethod
     def dismiss(partitions: Sequence[Partition], producer_id: int) -> None:
-        """The producer has written, or never will: another transaction needs another question."""
+        """Discard the verification, used or not. The next transaction needs a new one."""
         for each in partitions:
             each.log.producers.disallow(producer_id)
 
@@ -99,7 +101,7 @@ class Verifier:
 
 
 _TOLD: Final = {
-    # The producer repeats its request, as after any error that passes.
+    # Map these to an error that the producer retries.
     ErrorCode.NOT_COORDINATOR: ErrorCode.NOT_ENOUGH_REPLICAS,
     ErrorCode.COORDINATOR_NOT_AVAILABLE: ErrorCode.NOT_ENOUGH_REPLICAS,
     ErrorCode.COORDINATOR_LOAD_IN_PROGRESS: ErrorCode.NOT_ENOUGH_REPLICAS,

@@ -1,1 +1,1 @@
-"""ZooKeeper's clients on this node: their sessions, their watches, and what they read of the image."""
+"""ZooKeeper's clients on this node: their sessions, their watches, and their reads of the image."""

@@ -1,6 +1,6 @@
 """Changes of the tree by the ZooKeeper clients of this node: one at a time for each session, through the controller.
 
-Layer 3. A change whose outcome is unknown ends the connection, so that none behind it takes effect.
+Layer 3. A change whose outcome is unknown closes the connection, so that no later change takes effect.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ class ChangeQueue:
             client.working = False
 
     async def _carry_out(self, client: Client, operation: Operation, reply: Callable[[Answer], None]) -> str | None:
-        """None once it is answered; else why nobody knows what came of it."""
+        """Execute and answer the operation. Returns None, or the reason why its outcome is unknown."""
         self._cxid += 1
         answered: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         client.pending = (self._cxid, reply, answered)
@@ -78,11 +78,11 @@ class ChangeQueue:
         return None
 
     def came_of(self, index: RaftIndex, outcomes: tuple[Outcome, ...]) -> None:
-        """Of changes that were applied here just now, after the events that they fire."""
+        """Deliver the results of changes just applied here. Called after their watch events have fired."""
         for outcome in outcomes:
             client = self._sessions.by_id.get(outcome.session_id)
             if client is None or client.pending is None or client.pending[0] != outcome.cxid:
-                continue  # of another node, or of a connection that is gone
+                continue  # from another node or a closed connection
             _, reply, answered = client.pending
             if not answered.done():
                 reply(outcome.result)

@@ -1,7 +1,7 @@
-"""What a client proves by `addauth`: ZooKeeper's schemes as far as a client can have them here.
+"""The ZooKeeper authentication schemes supported for `addauth`.
 
-Layer 3. `digest` is ZooKeeper's own (`DigestAuthenticationProvider`): base64 of SHA-1 of "user:password". It is what access control
-lists hold, so no other hash would do; it keeps nobody out who has seen the list.
+Layer 3. `digest` follows ZooKeeper's `DigestAuthenticationProvider`: base64 of the SHA-1 of "user:password". ACLs store
+this hash, so it cannot be changed. It is no protection against a client that has seen the ACL.
 """
 
 from __future__ import annotations
@@ -13,16 +13,16 @@ from raftkafka.model.zookeeper.acl import Identity
 from raftkafka.model.zookeeper.requests import Auth
 
 IDENTITIES_MAX = 32
-"""Of one connection: each change carries all of them."""
+"""Maximum identities per connection. Each change carries all of them."""
 
 
 def by_address(host: str) -> Identity:
-    """What a connection is before it proves anything."""
+    """The identity of a connection before it authenticates."""
     return Identity(scheme="ip", id=host)
 
 
 def proved(request: Auth) -> Identity | None:
-    """Under `digest`; None for a scheme that nobody checks here, and for what is no text."""
+    """The `digest` identity; None for other schemes, and for credentials that are not UTF-8."""
     if request.scheme != "digest":
         return None
     try:

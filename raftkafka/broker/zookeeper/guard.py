@@ -1,6 +1,7 @@
-"""Rights at the ZooKeeper port: it shows and changes the whole cluster, so reading takes DESCRIBE on the cluster, and changing ALTER. Layer 3.
+"""Authorization at the ZooKeeper port: it shows and changes the whole cluster, so reads require DESCRIBE on the cluster
+and writes require ALTER. Layer 3.
 
-Clients are the user that their certificate names, or log in with `addauth digest NAME:PASSWORD`.
+Clients are identified by their certificate, or log in with `addauth digest NAME:PASSWORD`.
 """
 
 from __future__ import annotations

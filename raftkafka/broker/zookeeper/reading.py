@@ -1,8 +1,8 @@
-"""What reads of the tree answer, and the watches they leave behind: from the image of this node, without asking anybody.
+"""Serves ZooKeeper reads from this node's image and sets their watches.
 
-Layer 3. Rules and precedence are ZooKeeper's (`FinalRequestProcessor`, `DataTree.setWatches`, 3.8.4). Each request is answered at once and
-from one image, so that no event can come between what is seen and the watch on it. A client that may not read a node learns nothing of
-it but that it is there.
+Layer 3. Rules and precedence are ZooKeeper's (`FinalRequestProcessor`, `DataTree.setWatches`, 3.8.4). Each request is
+answered at once and from one image, so that no event can come between a read and its watch. A client that may not read
+a node learns only that it exists.
 """
 
 from __future__ import annotations
@@ -42,15 +42,15 @@ from raftkafka.model.zookeeper.requests import (
 _W = TypeVar("_W")
 
 MULTI_READ_BYTES_MAX: Final = 4 << 20
-"""Of the answer to a multiRead; clients take no more by their own `jute.maxbuffer`."""
+"""Maximum size of a multiRead response. The clients' `jute.maxbuffer` allows no more."""
 READ_BYTES: Final = 16
-"""What a result, or a name in one, counts for beside its own bytes."""
+"""The overhead counted for each result, and each name in it."""
 
 Read = Exists | GetData | GetChildren | GetAcl | GetAllChildrenNumber | GetEphemerals | MultiRead
 
 
 class Reader(Generic[_W]):
-    """Of one request: `image` is what is applied, `watcher` the connection that asks, `identities` what it has proved."""
+    """Serves one request from `image`. `watcher` is the requesting connection, authenticated as `identities`."""
 
     def __init__(
         self,
@@ -104,7 +104,7 @@ class Reader(Generic[_W]):
                 return MultiReadResult(results=tuple(self._many(request)))
 
     def _many(self, request: MultiRead) -> Iterator[GetDataResult | GetChildrenResult | ErrorResult]:
-        """Raises ZkError: QUOTAEXCEEDED. Some bytes of a request would ask for all of our memory else."""
+        """Raises ZkError (QUOTAEXCEEDED) at the size limit; otherwise a small request could exhaust memory."""
         left = MULTI_READ_BYTES_MAX
         for each in request.reads:
             left -= READ_BYTES
@@ -163,7 +163,7 @@ class Reader(Generic[_W]):
         return every if prefix.strip() in {"", "/"} else (path for path in every if path.startswith(prefix))
 
     def _find(self, path: str) -> view.Found | None:
-        """By its path letter by letter, as in ZooKeeper, where the root has a second name, ""."""
+        """Look up a node by its literal path. As in ZooKeeper, "" also names the root."""
         if not path:
             path = paths.ROOT
         if not path.startswith("/") or path.startswith("//"):
@@ -189,19 +189,18 @@ class Reader(Generic[_W]):
         self._watches.add(self._watcher, path, watch)
 
     def check_room(self, more: int) -> None:
-        """
-        Raises:
-            ZkError: QUOTAEXCEEDED, there are as many watches as there may be.
+        """Raises:
+        ZkError: QUOTAEXCEEDED, the watch limit is reached.
         """
         if self._watches.count + more > self._watches_max:
             raise ZkError(ZkErrorCode.QUOTAEXCEEDED, f"more than {self._watches_max} watches")
 
     def set_watches(self, request: SetWatches) -> list[tuple[EventType, str]]:
-        """Take up the watches of a client that was away; what has happened meanwhile is told instead of watched, unless the client may not
-        read the node.
+        """Restore the watches of a reconnected client. Missed changes fire at once, unless the client may not read the
+        node.
 
         Raises:
-            ZkError: QUOTAEXCEEDED, none was taken up.
+            ZkError: QUOTAEXCEEDED, no watch was restored.
         """
         kinds = (request.data, request.exist, request.child, request.persistent, request.persistent_recursive)
         self.check_room(sum(map(len, kinds)))
@@ -237,7 +236,7 @@ class Reader(Generic[_W]):
 
 
 def _without_hash(acl: Acl) -> Acl:
-    """Who may not administer a node sees who has rights, not the hash that would prove it."""
+    """Hide the digest hash, for clients without ADMIN permission on the node."""
     if acl.scheme != "digest":
         return acl
     return replace(acl, id=f"{acl.id.partition(':')[0]}:x")

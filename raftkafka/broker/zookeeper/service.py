@@ -1,9 +1,13 @@
-"""ZooKeeper's clients of this node: implements `ports.zookeeper.ZooKeeperService`.
+"""Serves this node's ZooKeeper clients; implements `ports.zookeeper.ZooKeeperService`.
 
-Layer 3. Reads are answered from the image of this node, changes and sessions go to the controller. Invariants: what a client sees never
-goes back in time (who has seen more than is applied here is not let in); an event is delivered before the answer that shows the
-change; of one session one change is under way at a time, and one whose outcome is not known ends the connection, so that none behind
-it takes effect. A node without contact to the controller serves nobody: its sessions are running out.
+Layer 3. Reads use this node's image; writes and session changes go to the controller. Invariants:
+
+- A client never sees older state: it is refused if it has seen more than this node has applied.
+- A watch event is delivered before any response that shows the change.
+- A session has one write in flight. If its outcome is unknown, the connection closes, so that no later write takes
+  effect.
+
+A node that cannot reach the controller serves no clients, because their sessions are expiring.
 """
 
 from __future__ import annotations
@@ -66,11 +70,11 @@ from raftkafka.model.zookeeper.status import SessionStatus, TreeStatus
 from raftkafka.ports.zookeeper import ZooKeeperLink
 
 _NOTHING: Final = Multi(operations=())
-"""A change that changes nothing: once it is applied here, so is all that was committed before it."""
+"""A no-op write. Once it is applied here, all earlier commits are applied too."""
 
 
 class ZooKeeperService:
-    """`new_session` gives a positive number of 63 bits and a password, from the node's own randomness."""
+    """`new_session` returns a random positive 63-bit id and a random password."""
 
     def __init__(
         self,
@@ -188,7 +192,7 @@ class ZooKeeperService:
     def _zxid(self) -> int:
         return self._store.applied_index
 
-    # What happens to the tree
+    # Tree changes
 
     def _changed(self, image: Image, changes: Changes) -> None:
         before, self._image = self._image, image
@@ -216,7 +220,7 @@ class ZooKeeperService:
                 if everybody or permissions.allowed(happened.acl, READ, self._clients.by_link[link].identities):
                     link.deliver(event)
 
-    # What is answered at once
+    # Requests that are answered locally
 
     def _at_once(self, client: Client, request: Request) -> Answer:
         link = client.link
@@ -251,7 +255,7 @@ class ZooKeeperService:
             case WhoAmI():
                 return WhoAmIResult(identities=tuple([digest.shown(each) for each in client.identities]))
             case Sasl():
-                # As a ZooKeeper without JAAS: a client takes UNIMPLEMENTED for a lost connection, and comes back for ever.
+                # Like ZooKeeper without JAAS. Clients treat UNIMPLEMENTED as a lost connection and reconnect forever.
                 return ErrorResult(code=ZkErrorCode.AUTHFAILED)
             case Reconfig():
                 return ErrorResult(code=ZkErrorCode.RECONFIGDISABLED)  # as a ZooKeeper without reconfigEnabled

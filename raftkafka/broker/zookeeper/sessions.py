@@ -1,6 +1,6 @@
-"""Sessions of the ZooKeeper clients of this node: they are created, moved and ended by the controller, which expires those that it no longer hears of.
+"""The sessions of this node's ZooKeeper clients. The controller creates, moves, closes and expires them.
 
-Layer 3. A node without contact to the controller ends its connections: their sessions are running out.
+Layer 3. A node that cannot reach the controller closes its connections, because their sessions are expiring.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ from raftkafka.ports.zookeeper import ZooKeeperLink
 _log = logging.getLogger("raftkafka.zookeeper")
 
 PURPOSE: Final = "zookeeper"
-"""Of the connection to the controller: its own, so that it does not hold up heartbeats."""
+"""A separate connection to the controller, so that heartbeats are not delayed."""
 TOUCH_INTERVAL_S: Final = 1.0
 REFUSAL_LOG_INTERVAL_S: Final = 10.0
 
@@ -54,15 +54,16 @@ class Client:
         self.attached = attached
         self.identities: tuple[Identity, ...] = (digest.by_address(link.host),)
         self.heard_s = now
-        self.told_s = now  # what the controller knows of it
+        self.told_s = now  # the last activity reported to the controller
         self.queue: deque[tuple[Operation, Callable[[Answer], None]]] = deque()
         self.pending: tuple[int, Callable[[Answer], None], asyncio.Future[None]] | None = None
         self.working = False
 
 
 class Sessions:
-    """`new_session` gives a positive number of 63 bits and a password, from the node's own randomness. `left` is called for each link whose session
-    ends here."""
+    """`new_session` returns a random positive 63-bit id and a random password. `left` is called for each link whose
+    session ends here.
+    """
 
     def __init__(
         self,
@@ -109,7 +110,7 @@ class Sessions:
             self._tasks.start(self._connect(link, request, answer))
 
     def forget(self, link: ZooKeeperLink) -> None:
-        """The connection is closed. Its session goes on until it runs out, or the client connects again."""
+        """Forget a closed connection. Its session remains until it expires or the client reconnects."""
         self._connecting.pop(link, None)
         client = self.by_link.pop(link, None)
         if client is not None:
@@ -121,7 +122,7 @@ class Sessions:
         now = _now()
         if now >= self._refusal_logged_s + REFUSAL_LOG_INTERVAL_S:
             self._refusal_logged_s = now
-            many = f", and {self._refused - 1} more since this was said last" if self._refused > 1 else ""
+            many = f", and {self._refused - 1} more since the last such message" if self._refused > 1 else ""
             _log.warning("refusing a session of %s%s: there are %d", link.host, many, sessions)
             self._refused = 0
 
@@ -137,7 +138,7 @@ class Sessions:
         step = SessionStep.CREATE if fresh else SessionStep.MOVE
         response = await self._alter(session_id, password, timeout_ms, step)
         if link not in self._connecting:
-            return  # gone meanwhile; a new session that nobody knows runs out
+            return  # the client disconnected; an unused new session expires
         del self._connecting[link]
         if response.error_code is not ErrorCode.NONE:
             answer(EXPIRED if response.error_code in _GONE and not fresh else None)
@@ -160,7 +161,7 @@ class Sessions:
     async def _alter(
         self, session_id: int, password: bytes, timeout_ms: int, step: SessionStep
     ) -> AlterZkSessionResponse:
-        """The controller's answer, once what it has done is applied here."""
+        """The controller's response, once its change is applied here."""
         request = AlterZkSession(
             broker_id=self._node_id, session_id=session_id, password=password, timeout_ms=timeout_ms, step=step
         )
@@ -182,15 +183,15 @@ class Sessions:
 
     async def close(self, client: Client, reply: Callable[[Answer], None]) -> None:
         session = client.session
-        client.attached = RaftIndex(-1)  # its end is wanted, and told by the reply
+        client.attached = RaftIndex(-1)  # the client asked to close; the reply confirms it
         response = await self._alter(session.session_id, session.password, session.timeout_ms, SessionStep.END)
         if response.error_code in {ErrorCode.NONE, ErrorCode.RESOURCE_NOT_FOUND}:
             reply(Done())
         else:
-            client.link.end("its session could not be closed: it will run out")
+            client.link.end("its session could not be closed: it will expire")
 
     def end(self, client: Client, reason: str) -> None:
-        """The connection closes, and may do nothing more meanwhile."""
+        """Close the connection and ignore its further requests."""
         self.by_link.pop(client.link, None)
         self._left(client.link)
         self._drop(client)
@@ -202,13 +203,13 @@ class Sessions:
             del self.by_id[client.session.session_id]
 
     async def _touch(self) -> None:
-        """While there are clients, tell the controller of those that were heard, and see that it hears us."""
+        """While there are clients, report their activity to the controller and check that it is reachable."""
         try:
             while self.by_link:
                 await asyncio.sleep(TOUCH_INTERVAL_S)
                 if not self._has_lease():
                     for client in list(self.by_link.values()):
-                        self.end(client, "this node has no contact to the controller")
+                        self.end(client, "this node cannot reach the controller")
                     return
                 await self._tell_heard()
         finally:
@@ -229,7 +230,7 @@ class Sessions:
             request = TouchZkSessions(broker_id=self._node_id, heard=heard)
             await self._channel.ask(request, timeout_s=self._timeout_s, purpose=PURPOSE)
         except ApiError as error:
-            _log.debug("the controller was not told of %d sessions: %s", len(news), error)
+            _log.debug("could not report %d sessions to the controller: %s", len(news), error)
             return
         for client in news:
             client.told_s = now

@@ -1,8 +1,8 @@
-"""The controller's part in the life of ZooKeeper's clients: it ends sessions that have run out, reaps nodes that go by
-themselves, and lets Kafka's nodes that tools have written go when what they ask for is done.
+"""The controller's ZooKeeper duties: it expires sessions, reaps container and TTL nodes, and deletes Kafka's admin
+znodes once their requests are complete.
 
-Layer 3. Soft state, empty but on the controller. It decides nothing that `metadata.znodes` has not worked out, and what it proposes is
-refused where it has become stale.
+Layer 3. Soft state, used only on the controller. `metadata.znodes` makes all decisions, and stale proposals are
+rejected.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ class ZooKeeperUpkeep:
         self._probe = probe
         self._delete_topic_enable = delete_topic_enable
         self._in_order: Image | None = None
-        """The last image in which Kafka's nodes needed nothing."""
+        """The last image in which Kafka's znodes needed no update."""
         self._clocks = SessionClocks()
         self._active = False
         self._ending = False
@@ -57,7 +57,7 @@ class ZooKeeperUpkeep:
         store.subscribe(self._changed)
 
     def begin(self) -> None:
-        """This node is the controller, or it has slept: nobody's silence means anything yet."""
+        """Restart all session timeouts, after this node became the controller or was paused."""
         self._active = True
         self._clocks.begin((each for _, each in self._store.image.znodes.sessions.items()), self._now())
         self._reap_at_s = self._now() + REAP_INTERVAL_S
@@ -78,7 +78,7 @@ class ZooKeeperUpkeep:
         return TouchZkSessionsResponse()
 
     def due(self) -> bool:
-        """Whether `work` has anything to do now; asked often, so it costs next to nothing without clients."""
+        """Whether `work` has anything to do. Called often, so it must be cheap when there are no clients."""
         return (
             self._active
             and not self._ending
@@ -86,7 +86,7 @@ class ZooKeeperUpkeep:
         )
 
     def _is_in_order(self) -> bool:
-        """Whether Kafka's nodes say how things are; looked at once per image."""
+        """Whether Kafka's znodes are up to date. Checked once per image."""
         image = self._store.image
         if image is not self._in_order and not any(True for _ in self._of_kafka(image)):
             self._in_order = image
@@ -99,12 +99,12 @@ class ZooKeeperUpkeep:
         return self._now() >= self._reap_at_s
 
     async def work(self) -> None:
-        """End what has run out and reap what is due; what fails is tried again at the next tick."""
+        """Expire sessions and reap nodes. Failures are retried at the next tick."""
         self._ending = True
         try:
             expired = self._clocks.expired(self._now())
             if expired:
-                _log.info("ending %d sessions whose clients were not heard in time", len(expired))
+                _log.info("expiring %d sessions that timed out", len(expired))
                 await self._submit(lambda image: _nobody_asks(endings(image.znodes, expired)))
                 left = self._store.image.znodes.sessions
                 self._probe.zookeeper_sessions_expired(sum(each not in left for each in expired))
@@ -115,7 +115,7 @@ class ZooKeeperUpkeep:
                 if any(True for _ in reapings(self._store.image.znodes, self._now_ms())):
                     await self._submit(lambda image: _nobody_asks(reapings(image.znodes, self._now_ms())))
         except ApiError as error:
-            _log.info("sessions and nodes that are over stay for a while: %s", error)
+            _log.info("cannot remove expired sessions and nodes yet: %s", error)
         finally:
             self._ending = False
 

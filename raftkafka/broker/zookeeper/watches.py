@@ -1,7 +1,8 @@
-"""Who waits for what, by path: the watches of all connections of this node.
+"""The watches of all connections of this node, by path.
 
-Layer 3, no I/O. The rules are those of ZooKeeper's `DataTree` and its two `WatchManager`s (3.8). An event costs the watches that it
-fires and the depth of its path, however many watches there are. Order is that of setting, so that one seed is one history.
+Layer 3, no I/O. The rules are those of ZooKeeper's `DataTree` and its two `WatchManager`s (3.8). The cost of an event
+depends only on the watches that it fires and the depth of its path. Watches fire in the order in which they were set,
+which keeps simulations deterministic.
 """
 
 from __future__ import annotations
@@ -17,10 +18,10 @@ _W = TypeVar("_W")
 
 
 class Watch(IntFlag):
-    """What one connection has set on one path."""
+    """The watches of one connection on one path."""
 
     DATA = 1
-    """Once, by getData, or by exists also on a node that is not there."""
+    """One-shot; set by getData, or by exists even on a missing node."""
     CHILDREN = 2
     """Once, by getChildren."""
     PERSISTENT = 4
@@ -44,7 +45,7 @@ _FIRED_BY: Final = {
     EventType.NODE_CHILDREN_CHANGED: Watch.CHILDREN,
     EventType.NODE_DELETED: Watch.DATA | Watch.CHILDREN,
 }
-# Plain numbers where it is done for every watch: an operation of two members of an enumeration makes a third one.
+# Plain ints for the hot path: each IntFlag operation produces another flag object.
 _RECURSIVE: Final = int(Watch.RECURSIVE)
 
 
@@ -101,11 +102,11 @@ class WatchTable(Generic[_W]):
             self._drop(watcher, path, int(_OF_TYPE[WatcherType.ANY]))
 
     def fire(self, kind: EventType, path: str) -> list[_W]:
-        """Who has to hear of this; one-shot watches are over with it. Each is named once."""
+        """The watchers to notify, each listed once. One-shot watches are removed."""
         fired: dict[_W, None] = {}
         wanted = int(_FIRED_BY[kind])
         for watcher, had in tuple(self._by_path.get(path, {}).items()):
-            # Whoever watches recursively hears of the children themselves, not that they have changed.
+            # A recursive watch gets the children's own events instead of NODE_CHILDREN_CHANGED.
             recursive = had & _RECURSIVE and kind is not EventType.NODE_CHILDREN_CHANGED
             if had & wanted or had & int(Watch.PERSISTENT) or recursive:
                 fired[watcher] = None
