@@ -1,22 +1,24 @@
-"""Only what pyproject.toml cannot say: what is compiled, which an installation can do without."""
+"""Declares the optional compiled modules. Everything else is in pyproject.toml."""
 
 import runpy
+import sys
 from pathlib import Path
 
 from setuptools import Extension, setup
 
-# Run as a file: the package's dependencies are not there when it is built.
+# Run the file instead of importing it: the package's dependencies are not installed during the build.
 suits_compiled = runpy.run_path(str(Path(__file__).with_name("raftkafka") / "model" / "interpreter.py"))[
     "suits_compiled"
 ]
 
 COMPILED = ("record._codec", "client.producer._fast", "adapters._syncs", "model._frozen")
+LINUX_ONLY = ("adapters._syncs",)  # needs eventfd and fdatasync
 
 setup(
     ext_modules=[
-        # Optional: without a compiler the Python code does all the work.
+        # Without a compiler, the package uses the Python implementations.
         Extension(f"raftkafka.{name}", sources=[f"raftkafka/{name.replace('.', '/')}.c"], optional=True)
         for name in COMPILED
-        if suits_compiled()
+        if suits_compiled() and (sys.platform == "linux" or name not in LINUX_ONLY)
     ]
 )

@@ -23,6 +23,7 @@ from typing import Final, TypeVar
 
 import aiofiles
 
+from raftkafka.adapters.device_sync import sync_fully
 from raftkafka.adapters.forks import forget_in_child
 from raftkafka.adapters.open_files import NO_DESCRIPTOR, REMEDY, OpenFiles, SpareDescriptor
 from raftkafka.adapters.sync_threads import SyncThreads, ThreadWork, sync_files
@@ -43,6 +44,7 @@ SPARE: Final = 8
 
 _FULL: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
 _FILE_FLAGS: Final = os.O_RDWR | os.O_APPEND | os.O_NOFOLLOW | os.O_CLOEXEC
+_HOLD_FLAGS: Final = getattr(os, "O_PATH", os.O_RDONLY) | os.O_NOFOLLOW | os.O_CLOEXEC
 _NO_NOWAIT: Final = frozenset({errno.EOPNOTSUPP, errno.EINVAL, errno.ENOSYS})
 _KNOWS_NOWAIT: Final = hasattr(os, "RWF_NOWAIT")
 _FALLOC_FL_KEEP_SIZE: Final = 1
@@ -374,7 +376,7 @@ class OsDisk:
                 os.unlink(path)
                 return
             # An open descriptor keeps the blocks when the name goes; the thread that closes it frees them.
-            fd = os.open(path, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC)
+            fd = os.open(path, _HOLD_FLAGS)
             try:
                 os.unlink(path)
             finally:
@@ -405,6 +407,8 @@ class OsDisk:
             return os.stat(path, follow_symlinks=False).st_mtime_ns // 1_000_000
 
     def drop_cached(self, path: str) -> None:
+        if not hasattr(os, "posix_fadvise"):
+            return
         with contextlib.suppress(OSError):
             fd = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC)
             try:
@@ -434,7 +438,7 @@ class OsDisk:
             with os.fdopen(self.spare.for_a_moment(lambda: _open_anew(new, 0)), "wb") as file:
                 file.write(data)
                 file.flush()
-                os.fsync(file.fileno())
+                sync_fully(file.fileno())
             os.rename(new, path)
         self.sync_dir(os.path.dirname(path))
 
@@ -445,7 +449,7 @@ class OsDisk:
             async with aiofiles.open(new, "wb", opener=self._open_anew, executor=self._pool) as file:
                 await file.write(data)
                 await file.flush()
-                await loop.run_in_executor(self._pool, os.fsync, file.fileno())
+                await loop.run_in_executor(self._pool, sync_fully, file.fileno())
             await loop.run_in_executor(self._pool, self._rename_durably, new, path)
 
     def _open_anew(self, path: str, flags: int) -> int:
@@ -536,7 +540,8 @@ class OsDisk:
             wanted[directory] = None
             while directory in self._unsynced_directories:
                 directory = os.path.dirname(directory)
-                wanted[directory] = None
+                # The first directory that already existed may be a link, as /tmp is on macOS.
+                wanted[self.real_path(directory)] = None
         return list(wanted)
 
     async def _run(self, call: Callable[[], _T]) -> _T:
@@ -585,6 +590,6 @@ def _held(files: Sequence[OsFile]) -> list[tuple[int, OsFile]]:
 def _sync_directory(path: str) -> None:
     fd = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC)
     try:
-        os.fsync(fd)
+        sync_fully(fd)
     finally:
         os.close(fd)

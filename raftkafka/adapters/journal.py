@@ -24,7 +24,7 @@ from raftkafka.model.ids import TopicIdPartition
 JOURNAL_SOCKET: Final = "/run/systemd/journal/socket"
 IDENTIFIER: Final = "raftkafka"
 WAIT_MAX_S: Final = 0.05
-_SEALS: Final = fcntl.F_SEAL_SEAL | fcntl.F_SEAL_SHRINK | fcntl.F_SEAL_GROW | fcntl.F_SEAL_WRITE
+_HAS_SEALED_FILES: Final = hasattr(os, "memfd_create") and hasattr(fcntl, "F_ADD_SEALS")
 _EXTRAS: Final = {"topic": "RAFTKAFKA_TOPIC", "partition": "RAFTKAFKA_PARTITION", "group": "RAFTKAFKA_GROUP"}
 
 
@@ -48,7 +48,7 @@ class JournalHandler(logging.Handler):
         self.node_id: int | None = None
         self._path = path
         self._fallback = fallback
-        self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC)
+        self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, struct.pack("ll", 0, int(WAIT_MAX_S * 1e6)))
         self._left_out = 0
 
@@ -85,7 +85,7 @@ class JournalHandler(logging.Handler):
         try:
             self._socket.sendto(datagram, self._flags, self._path)
         except OSError as error:
-            if isinstance(error, BlockingIOError) or error.errno not in {errno.EMSGSIZE, errno.ENOBUFS}:
+            if error.errno not in {errno.EMSGSIZE, errno.ENOBUFS} or not _HAS_SEALED_FILES:
                 raise
             self._send_as_file(datagram)
 
@@ -95,7 +95,8 @@ class JournalHandler(logging.Handler):
             left = memoryview(datagram)
             while left:
                 left = left[os.write(file, left) :]
-            fcntl.fcntl(file, fcntl.F_ADD_SEALS, _SEALS)
+            seals = fcntl.F_SEAL_SEAL | fcntl.F_SEAL_SHRINK | fcntl.F_SEAL_GROW | fcntl.F_SEAL_WRITE
+            fcntl.fcntl(file, fcntl.F_ADD_SEALS, seals)
             rights = [(socket.SOL_SOCKET, socket.SCM_RIGHTS, struct.pack("i", file))]
             self._socket.sendmsg([], rights, self._flags, self._path)
         finally:

@@ -23,7 +23,8 @@ class ServiceManager:
     def __init__(self, address: str, *, watchdog_s: float | None) -> None:
         self.watchdog_s = watchdog_s
         self._address = _socket_address(address)
-        self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK)
+        self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+        self._socket.setblocking(False)
         self._unsent: dict[str, str] = {}
 
     @classmethod

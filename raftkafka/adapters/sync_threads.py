@@ -17,6 +17,7 @@ from queue import SimpleQueue
 from threading import Thread
 from typing import Any, Final, Protocol, cast
 
+from raftkafka.adapters.device_sync import sync_content
 from raftkafka.adapters.forks import forget_in_child
 from raftkafka.model.errors import SyncFailedError
 from raftkafka.model.interpreter import require_suitable
@@ -187,7 +188,7 @@ def sync_files(descriptors: Descriptors) -> None:
     """
     for descriptor, file in descriptors:
         try:
-            os.fdatasync(descriptor)
+            sync_content(descriptor)
             removed = os.fstat(descriptor).st_nlink == 0
         except OSError as error:
             raise _failed(file, os.strerror(error.errno or 0)) from error

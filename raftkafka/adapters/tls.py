@@ -76,7 +76,7 @@ class ListenerTls:
         self._server = server_context(settings)
         self._client: ssl.SSLContext | None = None
         self._expires_at = _expiry(settings)
-        self.context = server_context(settings)
+        self.context = self._server
         # Called with every handshake, also without a server name.
         self.context.sni_callback = self._choose
 

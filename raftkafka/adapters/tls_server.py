@@ -94,7 +94,6 @@ class TlsServer:
                 self._refused(address, f"{self._addresses[address]} TLS handshakes are under way from there")
                 continue
             connection.setblocking(False)
-            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             self._addresses[address] += 1
             task = self._loop.create_task(self._shake_hands(connection, address))
             self._handshakes.add(task)
@@ -106,6 +105,8 @@ class TlsServer:
 
     async def _shake_hands(self, connection: socket.socket, address: str) -> None:
         try:
+            # On macOS this fails if the client has already reset the connection.
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             if (delay_s := self._delay_s(address)) > 0:
                 await asyncio.sleep(delay_s)
             await self._loop.connect_accepted_socket(

@@ -24,12 +24,13 @@ def raise_limit() -> int:
     """Raise the soft limit to the hard one, as far as it is allowed; the limit in force."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     wanted = DESCRIPTORS_MAX if hard == resource.RLIM_INFINITY else min(hard, DESCRIPTORS_MAX)
-    if soft != resource.RLIM_INFINITY and soft < wanted:
+    while soft != resource.RLIM_INFINITY and soft < wanted:
         try:
             resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
         except (OSError, ValueError):
-            return soft
-        return wanted
+            wanted //= 2  # macOS reports no hard limit, but refuses values above kern.maxfilesperproc
+        else:
+            return wanted
     return DESCRIPTORS_MAX if soft == resource.RLIM_INFINITY else soft
 
 

@@ -88,6 +88,9 @@ def main(arguments: Sequence[str], *, proc: Path = _PROC, kill: Callable[[int, i
 
 def running_brokers(proc: Path = _PROC) -> Iterator[RunningBroker]:
     """The brokers in this process's pid namespace: those in containers are stopped from within."""
+    if not os.path.isdir(proc):
+        yield from _brokers_without_proc()
+        return
     here = _namespace(_PROC / "self")
     for entry in sorted(proc.iterdir()):
         if not entry.name.isdecimal():
@@ -102,9 +105,22 @@ def running_brokers(proc: Path = _PROC) -> Iterator[RunningBroker]:
             continue  # it has ended since
 
 
+def _brokers_without_proc() -> Iterator[RunningBroker]:
+    import psutil  # a dependency on every system except Linux
+
+    for process in psutil.process_iter():
+        try:
+            if (started := started_with(process.cmdline())) is not None:
+                path, overrides = started
+                yield RunningBroker(pid=process.pid, properties=Path(process.cwd(), path), overrides=overrides)
+        except psutil.Error:
+            continue  # the process has exited, or belongs to another user
+
+
 def started_with(words: Sequence[str]) -> tuple[str, Mapping[str, str]] | None:
     """The properties file and the overrides of a broker's command line; None for every other process."""
-    if not words or not os.path.basename(words[0]).startswith("python"):
+    # Framework builds for macOS run as "Python".
+    if not words or not os.path.basename(words[0]).lower().startswith("python"):
         return None
     left = list(reversed(words[1:]))
     while left and left[-1].startswith("-") and left[-1] not in ("-m", "-c"):
