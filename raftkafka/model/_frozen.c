@@ -16,8 +16,8 @@
 #include <stddef.h>
 #include <structmember.h>
 
-#if PY_VERSION_HEX < 0x030B0000 || PY_VERSION_HEX >= 0x030E0000 || defined(PYPY_VERSION) || defined(Py_GIL_DISABLED)
-#error "frozen values are made in Python here: this is for CPython 3.11 to 3.13 with its lock"
+#if PY_VERSION_HEX < 0x030B0000 || PY_VERSION_HEX >= 0x03100000 || defined(PYPY_VERSION) || defined(Py_GIL_DISABLED)
+#error "this optional module needs CPython 3.11 to 3.15 with the GIL"
 #endif
 
 /* ---- Where the fields of a class lie ---- */
@@ -119,6 +119,10 @@ static PyObject *make_plainly(PyTypeObject *type, const Layout *layout, PyObject
     if (given > layout->positional)
         return NULL;
     PyObject *self = type->tp_alloc(type, layout->items);
+#if PY_VERSION_HEX >= 0x030E0000
+    if (self != NULL && layout->items > 0)
+        ((PyTupleObject *)self)->ob_hash = -1; /* not computed yet; tp_alloc leaves 0, which is a valid hash */
+#endif
     if (self != NULL && !fill(self, layout, arguments, given, names))
         Py_CLEAR(self);
     return self;

@@ -16,10 +16,10 @@ from raftkafka.model import frozen, interpreter
 from raftkafka.record import compiled as codec
 
 ROOT = Path(__file__).parents[3]
-THIS = sys.version_info
+SUITS = interpreter.suits_compiled()
 
 UNSUITABLE = {
-    "3.14": lambda patch: patch.setattr(sys, "version_info", (3, 14, 0, "final", 0)),
+    "3.16": lambda patch: patch.setattr(sys, "version_info", (3, 16, 0, "final", 0)),
     "3.10": lambda patch: patch.setattr(sys, "version_info", (3, 10, 0, "final", 0)),
     "a free-threaded build": lambda patch: patch.setattr(sys, "abiflags", "t"),
     "without its lock": lambda patch: patch.setattr(sys, "_is_gil_enabled", lambda: False, raising=False),
@@ -34,13 +34,21 @@ def built(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return found
 
 
-@pytest.mark.parametrize("minor", [11, 12, 13])
+@pytest.mark.parametrize("minor", [11, 12, 13, 14, 15])
 def test_the_versions_that_are_supported_have_all(monkeypatch: pytest.MonkeyPatch, minor: int) -> None:
     monkeypatch.setattr(sys, "version_info", (3, minor, 0, "final", 0))
+    monkeypatch.setattr(sys, "abiflags", "")
+    monkeypatch.setattr(sys, "_is_gil_enabled", lambda: True, raising=False)
     assert built(monkeypatch) == [
         "raftkafka.record._codec",
         "raftkafka.client.producer._fast",
         "raftkafka.adapters._syncs",
+        "raftkafka.model._frozen",
+    ]
+    monkeypatch.setattr(sys, "platform", "darwin")
+    assert built(monkeypatch) == [
+        "raftkafka.record._codec",
+        "raftkafka.client.producer._fast",
         "raftkafka.model._frozen",
     ]
 
@@ -60,4 +68,4 @@ def test_others_build_none_and_use_none(monkeypatch: pytest.MonkeyPatch, why: st
             assert spec.loader is not None
             spec.loader.exec_module(module)
             assert module.IS_COMPILED is False
-    assert interpreter.suits_compiled() is (sys.implementation.name == "cpython" and THIS < (3, 14))
+    assert interpreter.suits_compiled() is SUITS
