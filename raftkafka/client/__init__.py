@@ -1,6 +1,6 @@
 """Layer 3: the asyncio client - connection, routing, producer, consumer, admin.
 
-The names below load when they are first used: a node needs the connection alone, and a command only its own part.
+Names are imported on first use, because a node needs only the connection and each command needs only part of the client.
 """
 
 from __future__ import annotations
@@ -11,6 +11,16 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
     from raftkafka.client.admin.configs import ConfigResource
+    from raftkafka.client.admin.offset_resets import (
+        OffsetReset,
+        ShiftBy,
+        ToCurrent,
+        ToEarliest,
+        ToLatest,
+        ToOffset,
+        ToOffsets,
+        ToTimestamp,
+    )
     from raftkafka.client.admin.transaction_types import AbortTransactionSpec
     from raftkafka.client.consumer.consumer import Consumer
     from raftkafka.client.consumer.group.errors import (
@@ -28,10 +38,13 @@ if TYPE_CHECKING:
     )
     from raftkafka.client.producer.producer import Producer
     from raftkafka.client.types import (
+        AuthenticationFailedError,
         BatchMetadata,
         BufferFullError,
         ConsumerRecord,
         NothingToReadError,
+        NotReachableError,
+        NotRunningError,
         OffsetAndMetadata,
         OffsetAndTimestamp,
         RecordMetadata,
@@ -40,15 +53,32 @@ if TYPE_CHECKING:
     from raftkafka.model.api.configs import AlterableConfig, AlterOperation, ResourceType
     from raftkafka.model.api.elections import ElectionType
     from raftkafka.model.api.partitions import NewPartitions
+    from raftkafka.model.api.quotas import QuotaAlteration, QuotaEntityPart, QuotaFilter, QuotaMatch, QuotaOperation
+    from raftkafka.model.api.scram import ScramDeletion, ScramUpsertion
     from raftkafka.model.api.topics import NewTopic
-    from raftkafka.model.errors import ApiError
+    from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
+    from raftkafka.model.rights import (
+        AclBinding,
+        AclFilter,
+        AclOperation,
+        AclPermission,
+        AclResourceType,
+        PatternType,
+        ScramMechanism,
+    )
 
 _HOMES = {
     "AbortTransactionSpec": "raftkafka.client.admin.transaction_types",
+    "AclBinding": "raftkafka.model.rights",
+    "AclFilter": "raftkafka.model.rights",
+    "AclOperation": "raftkafka.model.rights",
+    "AclPermission": "raftkafka.model.rights",
+    "AclResourceType": "raftkafka.model.rights",
     "Admin": "raftkafka.client.admin.admin",
     "AlterOperation": "raftkafka.model.api.configs",
     "AlterableConfig": "raftkafka.model.api.configs",
     "ApiError": "raftkafka.model.errors",
+    "AuthenticationFailedError": "raftkafka.client.types",
     "BatchMetadata": "raftkafka.client.types",
     "BufferFullError": "raftkafka.client.types",
     "CommitFailedError": "raftkafka.client.consumer.group.errors",
@@ -58,18 +88,39 @@ _HOMES = {
     "ConsumerRebalanceListener": "raftkafka.client.consumer.group.listener",
     "ConsumerRecord": "raftkafka.client.types",
     "ElectionType": "raftkafka.model.api.elections",
+    "ErrorCode": "raftkafka.model.errors",
     "FatalProducerError": "raftkafka.client.producer.errors",
     "FencedInstanceIdError": "raftkafka.client.consumer.group.errors",
     "NewPartitions": "raftkafka.model.api.partitions",
     "NewTopic": "raftkafka.model.api.topics",
+    "NotReachableError": "raftkafka.client.types",
+    "NotRunningError": "raftkafka.client.types",
     "NothingToReadError": "raftkafka.client.types",
     "OffsetAndMetadata": "raftkafka.client.types",
     "OffsetAndTimestamp": "raftkafka.client.types",
+    "OffsetReset": "raftkafka.client.admin.offset_resets",
+    "PatternType": "raftkafka.model.rights",
     "Producer": "raftkafka.client.producer.producer",
     "ProducerFencedError": "raftkafka.client.producer.errors",
+    "QuotaAlteration": "raftkafka.model.api.quotas",
+    "QuotaEntityPart": "raftkafka.model.api.quotas",
+    "QuotaFilter": "raftkafka.model.api.quotas",
+    "QuotaMatch": "raftkafka.model.api.quotas",
+    "QuotaOperation": "raftkafka.model.api.quotas",
+    "RaftKafkaError": "raftkafka.model.errors",
     "RebalanceInProgressError": "raftkafka.client.consumer.group.errors",
     "RecordMetadata": "raftkafka.client.types",
     "ResourceType": "raftkafka.model.api.configs",
+    "ScramDeletion": "raftkafka.model.api.scram",
+    "ScramMechanism": "raftkafka.model.rights",
+    "ScramUpsertion": "raftkafka.model.api.scram",
+    "ShiftBy": "raftkafka.client.admin.offset_resets",
+    "ToCurrent": "raftkafka.client.admin.offset_resets",
+    "ToEarliest": "raftkafka.client.admin.offset_resets",
+    "ToLatest": "raftkafka.client.admin.offset_resets",
+    "ToOffset": "raftkafka.client.admin.offset_resets",
+    "ToOffsets": "raftkafka.client.admin.offset_resets",
+    "ToTimestamp": "raftkafka.client.admin.offset_resets",
     "TopicPartition": "raftkafka.client.types",
     "TransactionAbortedError": "raftkafka.client.producer.errors",
     "TransactionStateError": "raftkafka.client.producer.errors",
@@ -77,10 +128,16 @@ _HOMES = {
 
 __all__ = [
     "AbortTransactionSpec",
+    "AclBinding",
+    "AclFilter",
+    "AclOperation",
+    "AclPermission",
+    "AclResourceType",
     "Admin",
     "AlterOperation",
     "AlterableConfig",
     "ApiError",
+    "AuthenticationFailedError",
     "BatchMetadata",
     "BufferFullError",
     "CommitFailedError",
@@ -90,18 +147,39 @@ __all__ = [
     "ConsumerRebalanceListener",
     "ConsumerRecord",
     "ElectionType",
+    "ErrorCode",
     "FatalProducerError",
     "FencedInstanceIdError",
     "NewPartitions",
     "NewTopic",
+    "NotReachableError",
+    "NotRunningError",
     "NothingToReadError",
     "OffsetAndMetadata",
     "OffsetAndTimestamp",
+    "OffsetReset",
+    "PatternType",
     "Producer",
     "ProducerFencedError",
+    "QuotaAlteration",
+    "QuotaEntityPart",
+    "QuotaFilter",
+    "QuotaMatch",
+    "QuotaOperation",
+    "RaftKafkaError",
     "RebalanceInProgressError",
     "RecordMetadata",
     "ResourceType",
+    "ScramDeletion",
+    "ScramMechanism",
+    "ScramUpsertion",
+    "ShiftBy",
+    "ToCurrent",
+    "ToEarliest",
+    "ToLatest",
+    "ToOffset",
+    "ToOffsets",
+    "ToTimestamp",
     "TopicPartition",
     "TransactionAbortedError",
     "TransactionStateError",
