@@ -1,4 +1,4 @@
-"""The simulator finds deliberate bugs. Here those that need few seeds; the table of all is in docs/verification.md."""
+"""The simulator finds deliberate bugs. These need few seeds. `make sim-bugs` searches for all of them."""
 
 from __future__ import annotations
 

@@ -26,11 +26,11 @@ def test_every_row_is_there_in_order() -> None:
 
 
 @pytest.mark.parametrize("row", ROWS)
-def test_a_row_names_tests_that_exist_or_says_what_it_waits_for(row: str) -> None:
+def test_a_row_names_tests_that_exist_or_says_why_it_has_none(row: str) -> None:
     _, shown = ROWS[row]
     named = re.findall(r"`(tests/[^`]+\.py)::(test_\w+)`", shown)
     assert shown.count("::") == len(named), f"{row}: a test is not written as `path::function`"
-    assert named or shown.startswith(("waits for ", "nothing to show")), row
+    assert named or shown.startswith(("not implemented", "benchmark only", "no test needed")), row
     for path, function in named:
         module = ast.parse((ROOT / path).read_text(encoding="utf-8"))
         functions = {each.name for each in module.body if isinstance(each, ast.FunctionDef | ast.AsyncFunctionDef)}

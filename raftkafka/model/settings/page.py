@@ -1,6 +1,6 @@
-"""The text of `docs/configuration.md`, from the table of keys and the defaults in `values`.
+"""Generates `docs/configuration.md` from the table of keys and the defaults in `values`.
 
-Layer 0. A test keeps the committed page current; to write it anew: `python -m raftkafka.model.settings.page`.
+Layer 0. A test keeps the committed page current. To regenerate it: `python -m raftkafka.model.settings.page`.
 """
 
 from __future__ import annotations
@@ -9,126 +9,98 @@ from enum import Enum
 from typing import Final
 
 from raftkafka.model.settings.dynamic import CLUSTER_WIDE, DYNAMIC
-from raftkafka.model.settings.kafka_keys import EXPLAINED, UNUSED, ZOOKEEPER_NOTE
+from raftkafka.model.settings.kafka_keys import EXPLAINED, UNUSED
 from raftkafka.model.settings.keys import HOUR_MS, KEYS, MINUTE_MS, Key
 from raftkafka.model.settings.values import Settings
 
 _PREAMBLE: Final = """\
 # Configuration
 
-A node reads one `server.properties`: `rk broker server.properties`. Keys and meanings are Kafka's; those marked *ours* do not
-exist in Kafka, those marked *dynamic* may also change while nodes run, for one broker or for all (`rk config`). These values override
-the file. `rk broker --check server.properties` lists everything that is wrong or ignored, and starts nothing; `rk lint` does the same for
-the files of a cluster, and repairs them. Without any file, `rk up` runs one node on loopback.
+Start a node with `rk broker server.properties`. Add `--check` to validate the file without starting, or use [`rk lint`](cli.md#check-settings-files) for a
+whole cluster. [Sizing and tuning](sizing.md) and [durability](durability.md) help you choose values.
 
-Rules of the file: Java properties (`#` and `!` start comments, `=`, `:` or a blank separates, `\\` continues a line, `\\u00e9` is a
-character); blanks around values and after commas do not count; `true` and `false` in any case; the last of repeated keys counts. Where
-several keys set one thing, the finer unit goes first: `log.retention.ms` over `.minutes` over `.hours`.
+The file uses Java properties syntax, in UTF-8, ISO 8859-1 or UTF-16. Spaces around values are ignored, and booleans are case-insensitive. If a key is repeated,
+the last value wins. A finer unit overrides a coarser one, so `log.retention.ms` overrides `log.retention.hours`.
 
-The file may be in UTF-8, in ISO 8859-1 as Java reads it, or in UTF-16, with or without a byte-order mark, with line ends of any system.
-
-A message names the file and the line:
-
-```
-server.properties:12: unknown key 'log.retention.hour'; did you mean 'log.retention.hours'?
-```
-
-An unknown key is an error (Kafka only warns): a typing error must not leave a default in force.
-
-This page is generated from `raftkafka/model/settings/keys.py`; a test keeps it current. To write it anew:
-`python -m raftkafka.model.settings.page > docs/configuration.md`.
+This page is generated: `python -m raftkafka.model.settings.page > docs/configuration.md`.
 
 ## Keys
+
+Keys marked *ours* do not exist in Kafka. `rk config` can override keys marked *dynamic* while the cluster runs.
 
 | key | default | | meaning |
 |---|---|---|---|
 """
 
-_DURABILITY: Final = """
-## What an acknowledgement has survived
+_LISTENERS: Final = """
+## Listeners and roles
 
-`log.flush.policy` says when a produce request with `acks=all` is answered. In each case the record is in the logs of all in-sync
-replicas, at least `min.insync.replicas` of them.
+As in Kafka, `listeners=PLAINTEXT://:9092` binds every interface. If other hosts can reach them, client listeners must [require a login](security.md) and the
+controller listener must use TLS. On a trusted network, `allow.insecure.listeners=true` lifts both requirements. Nodes always authenticate each other with the
+shared secret in `cluster.secret.file`, which must have at least 16 bytes.
 
-| policy | answered when | a process crashes | the power of one machine fails | the power of all fails at once |
-|---|---|---|---|---|
-| `group` (default) | synced to disk on those replicas; one sync serves all batches that wait | kept | kept | kept |
-| `os` (Kafka's default) | in the page caches of those machines | kept | kept by the others | may be lost |
-| `interval` | as `os`, and synced every `log.flush.interval.ms` | kept | kept by the others | the last interval may be lost |
-
-Cell by cell, with every `acks` and the test behind each: [durability.md](durability.md). With one replica there are no others: `os` and `interval` may then lose records with the power of one machine.
-
-## Listeners beyond this machine
-
-A listener that other hosts can reach has to authenticate its clients, and the controller's has to encrypt; other listeners are refused
-unless `allow.insecure.listeners=true` says that the network is trusted. [security.md](security.md) shows how to secure a cluster. Nodes always
-prove to each other that they know the cluster secret (`cluster.secret.file`, at least 16 bytes, the same on every node).
-
-`listeners=PLAINTEXT://:9092` binds every interface, as in Kafka.
+`controller.listener.names` selects the controller listener from `listeners`. Clients never receive its address. `process.roles` is `broker,controller` for a
+voter and `broker` for any other node. Every node is a broker and needs a client listener.
 
 """
 
 _SECURITY: Final = """\
 ## TLS and logins
 
-`listener.security.protocol.map` gives each listener its protocol: `PLAINTEXT`, `SSL`, `SASL_PLAINTEXT` or `SASL_SSL`. A listener that is called like a
-protocol speaks it without an entry. Each key below may stand behind `listener.name.NAME.` and holds for that listener alone then.
+`listener.security.protocol.map` assigns each listener a protocol: `PLAINTEXT`, `SSL`, `SASL_PLAINTEXT` or `SASL_SSL`. A listener named after its protocol needs
+no entry. Prefix a key below with `listener.name.NAME.` to apply it to one listener.
 
 | key | default | meaning |
 |---|---|---|
-| `ssl.keystore.location`, `ssl.truststore.location` | | files in PEM, PKCS #12 or JKS: the certificate with its key, and the authorities that are trusted |
-| `ssl.keystore.password`, `ssl.key.password`, `ssl.truststore.password` | | their passwords |
-| `ssl.keystore.certificate.chain`, `ssl.keystore.key`, `ssl.truststore.certificates` | | the same as PEM text in place of files |
-| `ssl.client.auth` | `none` | `required` or `requested`: whether clients show a certificate |
-| `ssl.principal.mapping.rules` | `DEFAULT` | from the name in a client's certificate to a user |
-| `ssl.enabled.protocols` | `TLSv1.2,TLSv1.3` | |
-| `ssl.cipher.suites` | those of OpenSSL | names as OpenSSL has them |
-| `ssl.endpoint.identification.algorithm` | `https` | empty: nodes accept certificates for other hosts |
-| `sasl.enabled.mechanisms` | `SCRAM-SHA-256,SCRAM-SHA-512`, with TLS also `PLAIN` | and `OAUTHBEARER` |
-| `listener.name.NAME.plain.sasl.jaas.config` | | users of `PLAIN` in the file: `PlainLoginModule required user_alice="password";` |
-| `sasl.oauthbearer.jwks.endpoint.url` | | the keys of the issuer of tokens: `https://...`, or `file:` and a path |
-| `sasl.oauthbearer.jwks.endpoint.refresh.ms` | `3600000` | how long they count |
-| `sasl.oauthbearer.expected.audience`, `sasl.oauthbearer.expected.issuer` | | what a token has to say; empty: anything |
-| `sasl.oauthbearer.clock.skew.seconds` | `30` | difference between the clocks of issuer and broker |
-| `sasl.oauthbearer.scope.claim.name`, `sasl.oauthbearer.sub.claim.name` | `scope`, `sub` | the claims with the scopes and the user |
+| `ssl.keystore.location` | | file with the node's certificate and key |
+| `ssl.truststore.location` | | file with the trusted certificate authorities |
+| `ssl.keystore.password`, `ssl.key.password`, `ssl.truststore.password` | | passwords for the stores and the key |
+| `ssl.keystore.certificate.chain`, `ssl.keystore.key`, `ssl.truststore.certificates` | | PEM text to use instead of files |
+| `ssl.client.auth` | `none` | whether client certificates are `required` or `requested` |
+| `ssl.principal.mapping.rules` | `DEFAULT` | rules that map certificate names to users |
+| `ssl.enabled.protocols` | `TLSv1.2,TLSv1.3` | allowed TLS versions |
+| `ssl.cipher.suites` | OpenSSL's defaults | allowed ciphers, by OpenSSL name |
+| `ssl.endpoint.identification.algorithm` | `https` | host name verification between nodes (empty disables it) |
+| `sasl.enabled.mechanisms` | `SCRAM-SHA-256,SCRAM-SHA-512`, plus `PLAIN` with TLS | allowed mechanisms, which may include `OAUTHBEARER` |
+| `listener.name.NAME.plain.sasl.jaas.config` | | additional `PLAIN` users: `PlainLoginModule required user_alice="password";` |
+| `sasl.oauthbearer.jwks.endpoint.url` | | `https:` or `file:` URL of the token issuer's keys |
+| `sasl.oauthbearer.jwks.endpoint.refresh.ms` | `3600000` | how long the issuer's keys are cached |
+| `sasl.oauthbearer.expected.audience`, `sasl.oauthbearer.expected.issuer` | | required claim values (empty accepts any) |
+| `sasl.oauthbearer.clock.skew.seconds` | `30` | allowed clock difference between issuer and broker |
+| `sasl.oauthbearer.scope.claim.name`, `sasl.oauthbearer.sub.claim.name` | `scope`, `sub` | claims that hold the scopes and the user |
 
 """
 
 _REFUSALS: Final = """
-What Kafka accepts is refused only where a node would be less safe, or would do something else than the file says:
+Unlike Kafka, a node rejects these settings:
 
-| setting | why |
+| setting | reason |
 |---|---|
-| unknown keys | a typing error must not leave a default in force |
-| `listeners` that other hosts can reach | see above |
-| `sasl.enabled.mechanisms=PLAIN` on a listener without TLS | passwords would be readable on the way |
-| `sasl.enabled.mechanisms=GSSAPI` | Kerberos is not supported |
-| `controller.quorum.bootstrap.servers` with other nodes, without `controller.quorum.voters` | the ids of the voters have to be known |
-| several nodes without `cluster.secret.file` | nodes prove to each other that they know the secret |
-| `broker.id=-1` | ids are not generated |
-| `message.max.bytes` above `socket.request.max.bytes`, `replica.fetch.wait.max.ms` above `replica.lag.time.max.ms` | producers or followers would fail |
+| unknown keys | A typo would silently leave the default in effect. |
+| unsecured `listeners` that other hosts can reach | Anyone could connect. |
+| `sasl.enabled.mechanisms=PLAIN` without TLS | Passwords would travel in clear text. |
+| `sasl.enabled.mechanisms=GSSAPI` | Kerberos is not supported. |
+| `controller.quorum.bootstrap.servers` with other nodes, but no `controller.quorum.voters` | The node needs the voters' ids. |
+| several nodes without `cluster.secret.file` | Nodes must authenticate each other. |
+| `broker.id=-1` | Ids are not generated. |
+| `message.max.bytes` above `socket.request.max.bytes` | Producers would fail. |
+| `replica.fetch.wait.max.ms` above `replica.lag.time.max.ms` | Followers would fall out of sync. |
 """
 
-_ROLES: Final = """
-## Listeners and roles as in KRaft
+_TOPICS_AND_ERRORS: Final = """
+## Topic configs
 
-`listeners` may name the controller's listener beside those of clients; `controller.listener.names` says which one it is. Clients are not
-told its address, also where `advertised.listeners` has it. `inter.broker.listener.name` chooses the listener that brokers use among themselves.
-`process.roles` is `broker,controller` for a voter, and `broker` for a node that is none of `controller.quorum.voters`. A node with the role
-`controller` is a broker as well, so it needs a listener for clients.
+Topics accept Kafka's configs, except `remote.storage.enable=true`. Some are accepted but ignored: `remote.storage.enable=false`,
+`message.downconversion.enable`, `message.format.version`, and compression levels such as `compression.zstd.level`.
 
-## Configs of topics
+## Startup errors
 
-Topics take Kafka's configs in any spelling of Kafka's (`True`, blanks around a value or after a comma). Configs of other versions are accepted
-if they ask for nothing that is missing here, and are not stored: `remote.storage.enable=false`, `message.downconversion.enable`,
-`message.format.version`, `compression.zstd.level` and its relatives (codecs pack at their default level). `remote.storage.enable=true` is refused.
+`rk broker` reports all errors in the file at once, with line numbers. With `--check`, it exits with 1 on any error. Otherwise, it uses these codes:
 
-## When a node does not start
-
-All errors of the file are reported at once. The exit code of `rk broker` is 78 if only an edit of the settings helps, so that systemd does not
-start the node again: errors of the file, a log directory of another broker or cluster, a `metadata.log.dir` without the Raft files that are
-elsewhere, a port that the user may not bind. It is 1 if another try may succeed: a port, a directory or a broker id in use, an address that
-another broker advertises, a missing disk, an address that this host does not have yet. `rk broker --check` and `rk lint` end with 1 for every error.
+| exit code | meaning | causes |
+|---|---|---|
+| 78 | The settings must change, so systemd does not restart the node. | invalid file, another broker's log directory, wrong `metadata.log.dir`, no permission to bind a port |
+| 1 | A retry may succeed. | missing disk, address not yet assigned, or a port, directory, id or advertised address in use |
 """
 
 
@@ -139,15 +111,15 @@ def page() -> str:
         (
             _PREAMBLE,
             *rows,
-            _DURABILITY,
+            _LISTENERS,
             _SECURITY,
-            "## Files of Apache Kafka\n\n",
-            "A `server.properties` of Kafka 2.4 to 4.4 starts a node. Its other keys are accepted, and a note says why each of them changes ",
-            f"nothing: {len(UNUSED)} keys such as `num.recovery.threads.per.data.dir`, those of ZooKeeper ({ZOOKEEPER_NOTE}), and these:\n\n",
-            "| key | what happens |\n|---|---|\n",
+            "## Files from Apache Kafka\n\n",
+            f"A node accepts a `server.properties` from Kafka 2.4 to 4.4. It ignores the ZooKeeper connection keys and {len(UNUSED)} others,\n",
+            "such as `num.recovery.threads.per.data.dir`, and reports them in a note. These keys need an explanation:\n\n",
+            "| key | note |\n|---|---|\n",
             *explained,
             _REFUSALS,
-            _ROLES,
+            _TOPICS_AND_ERRORS,
         )
     )
 

@@ -1,6 +1,6 @@
-"""The list of APIs in docs/protocol.md, from the classes of their messages.
+"""Generates the list of APIs in docs/protocol.md from the message classes.
 
-Layer 2. A test keeps the committed page current; to renew it: `python -m raftkafka.wire.native.page docs/protocol.md`.
+Layer 2. A test keeps the committed page current. To regenerate it: `python -m raftkafka.wire.native.page docs/protocol.md`.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ BEGIN: Final = "<!-- From here on the page is generated: python -m raftkafka.wir
 
 
 def renewed(page: str) -> str:
-    """The page with the present APIs below the line BEGIN."""
+    """Return the page with the current APIs below the BEGIN line."""
     written, begin, _ = page.partition(BEGIN)
     assert begin, "the page lacks the line above its generated part"
     return f"{written}{begin}{''.join(_entry(key, request) for key, request in requests().items())}"
@@ -32,13 +32,13 @@ def _entry(key: int, request: type[Request]) -> str:
     classes: dict[type, None] = {}
     for message in (request, response_of(request)):
         _collect(message, classes)
-    ours = ", ours" if key >= FIRST_OF_OURS else ""
+    ours = ", raftkafka only" if key >= FIRST_OF_OURS else ""
     lines = [f"### {request.__name__} ({key}{ours})", *[line for each in classes for line in _lines(each)]]
     return "\n" + "\n".join([lines[0], "", *lines[1:]]) + "\n"
 
 
 def _collect(of: type, found: dict[type, None]) -> None:
-    """The class, then those that its fields are made of."""
+    """Add the class to `found`, followed by the classes of its fields."""
     if of not in found:
         found[of] = None
         for hint in native_fields(of).values():
@@ -49,7 +49,7 @@ def _collect(of: type, found: dict[type, None]) -> None:
 def _classes_in(hint: Any) -> Iterator[type]:
     parts = get_args(hint)
     if any(isinstance(part, Range | Length) for part in parts):
-        return  # a number or bytes in place of the value
+        return  # the value is encoded as a number or as bytes
     if dataclasses.is_dataclass(hint):
         assert isinstance(hint, type)
         yield hint
@@ -61,7 +61,7 @@ def _lines(of: type) -> Iterator[str]:
     fields = [f"`{name}` {_kind(hint)}" for name, hint in native_fields(of).items()]
     yield f"- `{of.__name__}` = [{', '.join(fields)}]"
     said = inspect.getdoc(of)
-    if said and not said.startswith(f"{of.__name__}("):  # what `dataclass` says where the class says nothing
+    if said and not said.startswith(f"{of.__name__}("):  # skip the docstring that `dataclass` generates
         for paragraph in said.split("\n\n"):
             yield from textwrap.wrap(
                 " ".join(paragraph.split()), _LINE_MAX, initial_indent="  ", subsequent_indent="  "

@@ -1,0 +1,25 @@
+"""DescribeConfigs reports each number in the unit of its key, so the answer can be pasted into a `server.properties`."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from raftkafka.broker.config_view import ConfigView
+from raftkafka.metadata.image import Image
+from raftkafka.model.settings.keys import BY_NAME
+from raftkafka.model.settings.values import Settings
+
+
+@pytest.mark.parametrize("minutes", [10_080, 90])
+def test_described_numbers_parse_back_to_the_settings(minutes):
+    settings = Settings(groups=replace(Settings().groups, offsets_retention_ms=minutes * 60_000))
+    described = {each.name: each for each in ConfigView(settings=settings, image=Image.empty()).of_broker()}
+    retention = described["offsets.retention.minutes"]
+    assert (retention.value, retention.synonyms[-1].value) == (str(minutes), "10080")
+    for name, config in described.items():
+        key = BY_NAME[name]
+        value = getattr(getattr(settings, key.section) if key.section else settings, key.field)
+        if isinstance(value, int):
+            assert key.parse(config.value) == value, name

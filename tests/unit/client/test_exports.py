@@ -1,0 +1,52 @@
+"""A program that uses the client needs no import from any other module of raftkafka."""
+
+from __future__ import annotations
+
+import inspect
+import re
+from dataclasses import is_dataclass
+from enum import Enum
+from pathlib import Path
+from types import SimpleNamespace
+from typing import get_args, get_type_hints
+
+import pytest
+
+from raftkafka import client
+
+PAGE = Path(__file__).parents[3] / "docs" / "client.md"
+
+
+def classes_in(hint: object) -> set[type]:
+    """The dataclasses and enumerations that a caller needs to build a value of this type."""
+    if is_dataclass(hint):
+        return {hint}.union(*map(classes_in, get_type_hints(hint).values()))
+    if isinstance(hint, type) and issubclass(hint, Enum):
+        return {hint}
+    return {each for part in get_args(hint) for each in classes_in(part)}
+
+
+def test_every_class_in_the_arguments_of_admin_is_exported():
+    exported = {name: getattr(client, name) for name in client.__all__}
+    needed = set()
+    for name, method in inspect.getmembers(client.Admin, inspect.isfunction):
+        if not name.startswith("_"):
+            arguments = SimpleNamespace(__annotations__={**method.__annotations__, "return": None})
+            needed.update(*map(classes_in, get_type_hints(arguments, exported | method.__globals__).values()))
+    assert {client.QuotaEntityPart, client.ShiftBy} <= needed
+    assert not needed - set(exported.values())
+
+
+def test_the_page_explains_exactly_the_exported_exceptions():
+    explained = set(re.findall(r"`(\w+Error)`", PAGE.read_text(encoding="utf-8"))) - {"TypeError", "ValueError"}
+    assert explained == {name for name in client.__all__ if name.endswith("Error")}
+
+
+@pytest.mark.parametrize("name", ["Producer", "Consumer", "Admin"])
+def test_the_page_lists_every_setting_with_its_default(name):
+    rows = dict(re.findall(r"^\| `(\w+)` \| ([^|]*)\|", PAGE.read_text(encoding="utf-8"), re.MULTILINE))
+    for parameter in inspect.signature(getattr(client, name)).parameters.values():
+        if parameter.name not in {"connect", "random", "clock", "options"}:  # the first three are for the simulator
+            assert parameter.name in rows
+            if isinstance(parameter.default, int):
+                assert f"`{parameter.default}`" in rows[parameter.name], parameter.name
