@@ -17,7 +17,7 @@ from raftkafka.wire.node_auth import Acting
 _CONNECT_TIMEOUT_S: Final = 5.0
 
 
-def as_node(server_properties: str) -> tuple[str, Connect]:
+def as_node(server_properties: str, *, client_id: str = "rk-admin") -> tuple[str, Connect]:
     """Where the node of these settings listens, and how to connect there. Raises ConfigurationError."""
     settings = load_settings(server_properties)
     if not settings.cluster_secret:
@@ -40,7 +40,7 @@ def as_node(server_properties: str) -> tuple[str, Connect]:
         return await Connection.open(
             host,
             port,
-            client_id="rk-admin",
+            client_id=client_id,
             connect_timeout_s=_CONNECT_TIMEOUT_S,
             node_auth=NodeCredentials(
                 node_id=settings.node_id, secret=settings.cluster_secret, acting=Acting(user=user, host="127.0.0.1")

@@ -80,6 +80,8 @@ async def _until_asked_to_end(main: Coroutine[Any, Any, Result], *, until_reader
 
 def reader_has_left() -> bool:
     """Whether stdout is a pipe or socket whose reader has closed it."""
+    if not hasattr(select, "poll"):
+        return False  # some builds for macOS; the next write detects the closed pipe
     poll = select.poll()
     poll.register(STDOUT, 0)
     return any(events & (select.POLLERR | select.POLLHUP) for _, events in poll.poll(0))

@@ -1,18 +1,25 @@
-"""TLS contexts from Kafka's settings: for connections to a listener, and what they have in common with those of listeners. Layer 3.
+"""Builds client TLS contexts from Kafka's settings; listeners reuse the common parts. Layer 3.
 
-Python's ssl reads certificates and keys from files alone: keys are handed over in memory that only this process can open, and never
-written to a disk.
+Python's ssl reads keys only from files. An unencrypted key never reaches a disk: on Linux the file is in memory, and
+elsewhere the key is encrypted with a one-time password.
 """
 
 from __future__ import annotations
 
 import os
+import secrets
 import ssl
+import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
-from cryptography.hazmat.primitives.serialization import Encoding
+from cryptography.hazmat.primitives.serialization import (
+    BestAvailableEncryption,
+    Encoding,
+    PrivateFormat,
+    load_pem_private_key,
+)
 
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings.tls import StoreSettings, TlsSettings
@@ -22,7 +29,10 @@ _VERSIONS: Final = {"TLSv1.2": ssl.TLSVersion.TLSv1_2, "TLSv1.3": ssl.TLSVersion
 
 
 def client_context(settings: TlsSettings) -> ssl.SSLContext:
-    """For connections to a listener; without a truststore those of the system are trusted. Raises ConfigurationError: names the store and what is wrong with it."""
+    """Build a client context. Without a truststore, it trusts the system's CAs.
+
+    Raises ConfigurationError, which names the faulty store and the problem.
+    """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     restrict(context, settings)
     context.check_hostname = settings.checks_host
@@ -39,13 +49,13 @@ def restrict(context: ssl.SSLContext, settings: TlsSettings) -> None:
     unknown = [each for each in settings.protocols if each not in _VERSIONS]
     if unknown or not settings.protocols:
         raise ConfigurationError(
-            f"ssl.enabled.protocols: {', '.join(unknown) or 'empty'}; there are {', '.join(_VERSIONS)}"
+            f"ssl.enabled.protocols: {', '.join(unknown) or 'empty'}; supported are {', '.join(_VERSIONS)}"
         )
     versions = [_VERSIONS[each] for each in settings.protocols]
     context.minimum_version, context.maximum_version = min(versions), max(versions)
     if ssl.OPENSSL_VERSION_INFO < (3, 5):
-        # X25519, their first choice, takes the event loop four times as long. Later versions choose exchanges that withstand quantum
-        # computers, which this must not take away.
+        # These versions prefer X25519, which costs the event loop four times as much. Later versions prefer
+        # post-quantum key exchanges, which must stay enabled.
         context.set_ecdh_curve("prime256v1")
     if settings.ciphers:
         try:
@@ -73,9 +83,9 @@ def present(context: ssl.SSLContext, settings: TlsSettings) -> None:
     if store.key is None or not store.certificates:
         missing = "private key" if store.key is None else "certificate"
         raise ConfigurationError(f"ssl.keystore: {settings.keystore.location or 'the PEM text'} has no {missing}")
-    with _in_memory(store.key + store.chain) as path:
+    with _key_file(store.key, store.chain) as (path, password):
         try:
-            context.load_cert_chain(path)
+            context.load_cert_chain(path, password=password)
         except ssl.SSLError as error:
             raise ConfigurationError(f"ssl.keystore: the key does not fit the certificate ({error.reason})") from error
 
@@ -88,11 +98,17 @@ def trust(context: ssl.SSLContext, given: StoreSettings) -> None:
 
 
 @contextmanager
-def _in_memory(content: bytes) -> Iterator[str]:
-    """A path that leads to `content`, for as long as this lasts."""
-    descriptor = os.memfd_create("raftkafka-key", os.MFD_CLOEXEC)
-    try:
-        os.write(descriptor, content)
-        yield f"/proc/self/fd/{descriptor}"
-    finally:
-        os.close(descriptor)
+def _key_file(key: bytes, chain: bytes) -> Iterator[tuple[str, bytes | None]]:
+    """Yield the path of a temporary PEM file with the key and its chain, and the password of the key."""
+    if hasattr(os, "memfd_create"):
+        with open(os.memfd_create("raftkafka-key", os.MFD_CLOEXEC), "wb") as memory:
+            memory.write(key + chain)
+            memory.flush()
+            yield f"/proc/self/fd/{memory.fileno()}", None
+        return
+    password = secrets.token_hex(32).encode()
+    encryption = BestAvailableEncryption(password)
+    with tempfile.NamedTemporaryFile(prefix="raftkafka-key-") as file:
+        file.write(load_pem_private_key(key, None).private_bytes(Encoding.PEM, PrivateFormat.PKCS8, encryption) + chain)
+        file.flush()
+        yield file.name, password
