@@ -6,10 +6,14 @@ Layer 0.
 from __future__ import annotations
 
 import re
+import sys
 from typing import Final
 
 NAME_MAX_CHARS: Final = 249
 _LEGAL: Final = re.compile(r"[A-Za-z0-9._-]{1,249}")
+
+IGNORES_CASE: Final = sys.platform == "darwin"
+"""The default file system of macOS ignores case, so `Orders` and `orders` would share their directories."""
 
 OFFSETS_TOPIC: Final = "__consumer_offsets"
 """Groups and their offsets. Its partitions' leaders are the coordinators."""
@@ -37,4 +41,4 @@ def why_illegal(name: str) -> str | None:
 
 def collision_key(name: str) -> str:
     """Names that differ only in `.` and `_` would share a metric name; Kafka refuses the second one."""
-    return name.replace(".", "_")
+    return (name.lower() if IGNORES_CASE else name).replace(".", "_")

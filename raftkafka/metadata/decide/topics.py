@@ -153,9 +153,11 @@ class _Creation:
             raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, f"Topic '{name}' already exists.")
         other = self.taken.get(collision_key(name))
         if other is not None:
+            same_case = name.replace(".", "_") == other.replace(".", "_")
+            why = "'.' and '_' are the same in metric names" if same_case else "file names ignore case on macOS"
             raise ApiError(
                 ErrorCode.INVALID_TOPIC_EXCEPTION,
-                f"Topic '{name}' collides with existing topic: {other} ('.' and '_' are the same in metric names)",
+                f"Topic '{name}' collides with existing topic: {other} ({why})",
             )
 
     def _check_room(self, partitions: int, replication_factor: int) -> None:
