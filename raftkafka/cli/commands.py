@@ -28,6 +28,7 @@ COMMANDS: Final = (
     "reassign",
     "cluster",
     "restore",
+    "capture",
     "bench",
     "demo",
     "completion",

@@ -13,7 +13,7 @@ EXAMPLES: Final[Mapping[str, Sequence[str]]] = {
         "rk produce orders --file orders.txt",
         "rk consume orders --from-beginning",
     ),
-    "rk up": ("rk up", "rk up --nodes 3", "rk up --nodes 3 --secure"),
+    "rk up": ("rk up", "rk up --nodes 3", "rk up --nodes 3 --secure", "rk up --load incident.rkcap"),
     "rk broker": ("rk broker server.properties", "rk broker --check server.properties"),
     "rk topic alter": ("rk topic alter orders --partitions 6",),
     "rk topic create": (
@@ -86,6 +86,10 @@ EXAMPLES: Final[Mapping[str, Sequence[str]]] = {
     "rk restore follow": ("rk restore follow server.properties",),
     "rk restore join": ("rk restore join server-2.properties --cluster-id 6a4f0c1be0d14f5c9f3a6a0a5b1f7d2e",),
     "rk restore show": ("rk restore show server-1.properties server-2.properties server-3.properties",),
+    "rk capture": (
+        "rk capture --topic orders --last 1000 --group billing incident.rkcap",
+        "rk capture --topic orders:3 --from 4700 --to 4800 --mask none incident.rkcap",
+    ),
     "rk bench consumer": ("rk bench consumer orders --records 1000000",),
     "rk bench latency": ("rk bench latency orders --rate 1000 --records 60000",),
     "rk bench producer": ("rk bench producer orders --records 1000000 --record-size 100",),

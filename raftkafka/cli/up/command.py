@@ -16,6 +16,7 @@ import click
 from raftkafka.cli.output import line, say
 
 if TYPE_CHECKING:
+    from raftkafka.capture.contents import Capture
     from raftkafka.cli.up.layout import NodePlace
     from raftkafka.cli.up.status import StatusLine
     from raftkafka.cli.up.supervisor import Supervisor
@@ -42,11 +43,13 @@ _PORT: Final = click.IntRange(1, 65_000)
 @click.option("--port", metavar="N", type=_PORT, default=9092, show_default=True, help="Port of the first node.")
 @click.option("--http-port", metavar="N", type=_PORT, default=9644, show_default=True, help="The same for /metrics.")
 @click.option("--secure", is_flag=True, help="With TLS, logins and rights; the directory stays so.")
-def up(nodes: int | None, data_dir: Path, port: int, http_port: int, secure: bool) -> int:
+@click.option("--load", metavar="FILE", type=click.Path(readable=False), help="Serve a file written by rk capture.")
+def up(nodes: int | None, data_dir: Path, port: int, http_port: int, secure: bool, load: str | None = None) -> int:
     """Run a cluster on loopback until Ctrl-C, a process per node.
 
     A node that exits is started again. With more --nodes than before, the cluster grows and keeps its topics.
     """
+    from raftkafka.capture.file import read_capture
     from raftkafka.cli.up import secure as security
     from raftkafka.cli.up.existing import cluster_directory, nodes_in, voters_in
     from raftkafka.cli.up.layout import consecutive_ports, plan, port_in_use, prepare
@@ -55,6 +58,7 @@ def up(nodes: int | None, data_dir: Path, port: int, http_port: int, secure: boo
     from raftkafka.cli.up.supervisor import Supervisor
     from raftkafka.model.errors import StartupError
 
+    capture = None if load is None else read_capture(load)
     data_dir = data_dir.absolute()
     nodes = nodes or nodes_in(data_dir) or 1
     directory = cluster_directory(data_dir, nodes)
@@ -85,6 +89,8 @@ def up(nodes: int | None, data_dir: Path, port: int, http_port: int, secure: boo
             if len(voters) < nodes:
                 _grow(places, there, security.client_options(directory) if secure else {})
                 prepare(directory, places, more=more)
+            if capture is not None:
+                _load(capture, directory, places, security.client_options(directory) if secure else {})
             _print_addresses(places)
             if secure:
                 security.print_settings(directory, places)
@@ -107,6 +113,13 @@ def _grow(places: Sequence[NodePlace], before: int, options: dict[str, Any]) -> 
         f"the cluster has grown from {before} to {len(places)} nodes"
         + (f"; {copied} partitions are being copied to the new ones" if copied else "")
     )
+
+
+def _load(capture: Capture, directory: Path, places: Sequence[NodePlace], options: dict[str, Any]) -> None:
+    from raftkafka.cli.session import run
+    from raftkafka.cli.up.loading import load_once
+
+    run(load_once(capture, directory, places, options))
 
 
 def _supervise(supervisor: Supervisor, status: StatusLine) -> None:

@@ -29,6 +29,8 @@ class Form:
     version: int
     flexible: bool
     errors: tuple[tuple[int, int], ...] = ()
+    as_dicts: bool = False
+    """Read structures as dicts. Clients need this: our response classes have fields that Kafka does not send."""
 
 
 @frozen
@@ -136,7 +138,7 @@ class Structure:
             each.name: each.default for each in self.fields if each.tag is not None or not each.is_in(form.version)
         }
         reader_class = type(_reader(form))
-        make = self._maker()
+        make = dict if form.as_dicts else self._maker()
 
         def read(given: Reader) -> Any:
             values = dict(absent)

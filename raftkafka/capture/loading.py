@@ -1,0 +1,150 @@
+"""Loads a capture into a running cluster on this machine, for `rk up --load` and for tests.
+
+Layer 5. A producer cannot choose offsets or append times. So the loader stages segment files in the log directories and then creates
+the topics, whose logs start from those files (docs/adr/0032). Invariant: an existing topic is never touched.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+from collections.abc import Mapping, Sequence
+from itertools import takewhile
+from pathlib import Path
+from typing import Final, Unpack
+
+from raftkafka.capture.contents import Capture, CapturedTopic, CaptureError
+from raftkafka.capture.frames import BATCHES, read_frames
+from raftkafka.capture.staging import StagedLog
+from raftkafka.client.admin.admin import Admin
+from raftkafka.client.connection.security import SecurityOptions
+from raftkafka.client.types import OffsetAndMetadata, TopicPartition
+from raftkafka.metadata.topic_configs import why_invalid
+from raftkafka.model.api.offsets import LATEST
+from raftkafka.model.api.topics import NewTopic
+from raftkafka.model.errors import ApiError, CorruptionError
+from raftkafka.model.ids import NodeId, PartitionIndex
+from raftkafka.model.settings.values import INT64_MAX
+from raftkafka.storage.directory import STAGED_DIRECTORY
+
+CLIENT_ID: Final = "raftkafka-testing"
+REPLICAS: Final = 3
+TIMEOUT_S: Final = 300
+_POLL_S: Final = 0.005
+_UNFINISHED: Final = f"{STAGED_DIRECTORY}.tmp"
+_NOT_LOADED: Final = frozenset(
+    {
+        "follower.replication.throttled.replicas",
+        "leader.replication.throttled.replicas",
+        "max.compaction.lag.ms",
+        "min.insync.replicas",
+    }
+)
+"""These describe the brokers of the source cluster, or would force a compaction."""
+
+
+async def load(
+    capture: Capture, bootstrap: str, log_dirs: Mapping[int, Path], **security: Unpack[SecurityOptions]
+) -> None:
+    """Create the topics with their records and commit the group offsets. Returns when consumers can read every record.
+
+    `log_dirs` maps the id of each node to its only log directory. All nodes must be ready.
+
+    Raises:
+        CaptureError: a topic exists already, the file has changed, or the disk or the cluster refused.
+    """
+    try:
+        async with Admin(bootstrap, client_id=CLIENT_ID, **security) as admin:
+            if existing := await admin.known_topics(capture.topics):
+                raise CaptureError(f"cannot load {capture.path}: topic {existing[0].name!r} already exists")
+            await _create_topics(admin, capture, log_dirs)
+            await _commit(admin, capture)
+    except TimeoutError:
+        raise CaptureError(f"cannot load {capture.path}: the logs were not ready within {TIMEOUT_S} s") from None
+    except (ApiError, CorruptionError, OSError) as error:
+        raise CaptureError(f"cannot load {capture.path}: {error}") from error
+
+
+def loaded_configs(topic: CapturedTopic) -> dict[str, str]:
+    """The captured configs that apply here. Retention and compaction are off: they would soon remove old records."""
+    configs = {
+        key: value for key, value in topic.configs.items() if key not in _NOT_LOADED and why_invalid(key, value) is None
+    }
+    configs |= {"retention.ms": "-1", "retention.bytes": "-1"}
+    if "compact" in configs.setdefault("cleanup.policy", "delete"):
+        configs["min.compaction.lag.ms"] = str(INT64_MAX)
+    return configs
+
+
+async def _create_topics(admin: Admin, capture: Capture, log_dirs: Mapping[int, Path]) -> None:
+    _remove_staged(log_dirs)
+    try:
+        await _stage(capture, log_dirs)
+        await admin.create_topics([_new_topic(each, sorted(log_dirs)) for each in capture.topics.values()])
+        async with asyncio.timeout(TIMEOUT_S):
+            while _is_staged(log_dirs) or not await _is_readable(admin, capture):  # noqa: ASYNC110 - other processes
+                await asyncio.sleep(_POLL_S)
+    finally:
+        _remove_staged(log_dirs)
+
+
+def _replicas(partition: int, nodes: Sequence[int]) -> tuple[NodeId, ...]:
+    return tuple([NodeId(nodes[(partition + step) % len(nodes)]) for step in range(min(REPLICAS, len(nodes)))])
+
+
+def _new_topic(topic: CapturedTopic, nodes: Sequence[int]) -> NewTopic:
+    return NewTopic(
+        name=topic.name,
+        assignments=tuple([(PartitionIndex(index), _replicas(index, nodes)) for index in range(topic.partitions)]),
+        configs=tuple(loaded_configs(topic).items()),
+    )
+
+
+async def _stage(capture: Capture, log_dirs: Mapping[int, Path]) -> None:
+    for directory in log_dirs.values():
+        (directory / _UNFINISHED).mkdir()
+    frames = read_frames(capture.path)
+    next(frames)  # the header
+    producers: dict[int, int] = {}
+    for each in capture.partitions:
+        name, nodes = f"{each.topic}-{each.partition}", _replicas(each.partition, sorted(log_dirs))
+        log = StagedLog(each, [log_dirs[node] / _UNFINISHED / name for node in nodes], producers)
+        for frame in takewhile(lambda frame: frame.kind == BATCHES, frames):
+            log.add(frame.payload)
+            await asyncio.sleep(0)  # the nodes may run on this event loop
+        log.finish()
+    if [frame.checksum for frame in frames] != [capture.checksum]:
+        raise CaptureError(f"{capture.path} changed while it was being loaded")
+    for directory in log_dirs.values():
+        (directory / _UNFINISHED).rename(directory / STAGED_DIRECTORY)
+
+
+def _is_staged(log_dirs: Mapping[int, Path]) -> bool:
+    """True until every replica has taken its files."""
+    return any(any((directory / STAGED_DIRECTORY).iterdir()) for directory in log_dirs.values())
+
+
+def _remove_staged(log_dirs: Mapping[int, Path]) -> None:
+    for directory in log_dirs.values():
+        for name in (_UNFINISHED, STAGED_DIRECTORY):
+            shutil.rmtree(directory / name, ignore_errors=True)
+
+
+async def _is_readable(admin: Admin, capture: Capture) -> bool:
+    ends = {TopicPartition(each.topic, each.partition): each.end_offset for each in capture.partitions}
+    try:
+        found = await admin.list_offsets(dict.fromkeys(ends, LATEST))
+    except ApiError as error:
+        if error.code.retriable:
+            return False
+        raise
+    return all(found[partition].offset >= end for partition, end in ends.items())
+
+
+async def _commit(admin: Admin, capture: Capture) -> None:
+    groups: dict[str, dict[TopicPartition, OffsetAndMetadata]] = {}
+    for each in capture.offsets:
+        partition = TopicPartition(each.topic, each.partition)
+        groups.setdefault(each.group, {})[partition] = OffsetAndMetadata(each.offset, each.metadata)
+    for group, offsets in groups.items():
+        await admin.alter_consumer_group_offsets(group, offsets)

@@ -1,0 +1,154 @@
+"""The client's side of the APIs that read a cluster: encodes requests and decodes responses, both as dicts.
+
+Layer 2, sans-IO. It uses the broker's layouts, in non-flexible versions that Kafka 2.4 to 4.4 all serve. No API that changes a
+cluster is listed, and Metadata starts at version 4, the first that can turn off automatic topic creation.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import cache
+from typing import Any, Final, NamedTuple
+
+from raftkafka.model.errors import ProtocolError
+from raftkafka.model.kafka_types import Reader, Writer
+from raftkafka.wire.kafka import apis
+from raftkafka.wire.kafka.layout import (
+    BYTES,
+    ERROR,
+    INT8,
+    INT16,
+    INT32,
+    INT64,
+    STRING,
+    Field,
+    Form,
+    Read,
+    Structure,
+    Write,
+    array,
+)
+
+Message = dict[str, Any]
+
+
+class ClientApi(NamedTuple):
+    """An API with the versions, `low` to `high`, that the client can use."""
+
+    name: str
+    key: int
+    low: int
+    high: int
+    request: Structure
+    response: Structure
+
+
+def _served(name: str, key: int, low: int, high: int) -> ClientApi:
+    api = apis.APIS[key]
+    assert not api.is_flexible(high)
+    return ClientApi(name, key, low, high, api.request, api.response)
+
+
+def _array(name: str, *fields: Field, **options: int) -> Field:
+    return Field(name, array(Structure(dict, *fields).kind), **options)
+
+
+LIST_OFFSETS: Final = _served("ListOffsets", 2, 2, 5)
+METADATA: Final = _served("Metadata", 3, 4, 8)
+OFFSET_FETCH: Final = _served("OffsetFetch", 9, 2, 5)
+FIND_COORDINATOR: Final = _served("FindCoordinator", 10, 0, 2)
+SASL_HANDSHAKE: Final = _served("SaslHandshake", 17, 1, 1)
+DESCRIBE_CONFIGS: Final = _served("DescribeConfigs", 32, 1, 3)
+SASL_AUTHENTICATE: Final = _served("SaslAuthenticate", 36, 0, 1)
+
+# The broker has no layouts for these two: its codecs for them are written by hand.
+API_VERSIONS: Final = ClientApi(
+    "ApiVersions",
+    apis.API_VERSIONS,
+    low=0,
+    high=0,
+    request=Structure(dict),
+    response=Structure(
+        dict, Field("error_code", ERROR), _array("apis", Field("key", INT16), Field("low", INT16), Field("high", INT16))
+    ),
+)
+FETCH: Final = ClientApi(
+    "Fetch",
+    apis.FETCH,
+    low=4,
+    high=10,  # from version 11 on, a leader may redirect the client to a follower
+    request=Structure(
+        dict,
+        Field("replica_id", INT32, default=-1),
+        Field("max_wait_ms", INT32),
+        Field("min_bytes", INT32),
+        Field("max_bytes", INT32),
+        Field("isolation_level", INT8),
+        Field("session_id", INT32, since=7),
+        Field("session_epoch", INT32, since=7, default=-1),
+        _array(
+            "topics",
+            Field("name", STRING),
+            _array(
+                "partitions",
+                Field("partition", INT32),
+                Field("current_leader_epoch", INT32, since=9, default=-1),
+                Field("fetch_offset", INT64),
+                Field("log_start_offset", INT64, since=5, default=-1),
+                Field("max_bytes", INT32),
+            ),
+        ),
+        _array("forgotten", Field("name", STRING), Field("partitions", array(INT32)), since=7),
+    ),
+    response=Structure(
+        dict,
+        Field("throttle_time_ms", INT32),
+        Field("error_code", ERROR, since=7),
+        Field("session_id", INT32, since=7),
+        _array(
+            "topics",
+            Field("name", STRING),
+            _array(
+                "partitions",
+                Field("partition", INT32),
+                Field("error_code", ERROR),
+                Field("high_watermark", INT64),
+                Field("last_stable_offset", INT64),
+                Field("log_start_offset", INT64, since=5),
+                _array("aborted", Field("producer_id", INT64), Field("first_offset", INT64), nullable=0),
+                Field("records", BYTES, nullable=0),
+            ),
+        ),
+    ),
+)
+
+
+@cache
+def _codec(api: ClientApi, version: int) -> tuple[Write, Read]:
+    form = Form(version=version, flexible=False, as_dicts=True)
+    return api.request.writer(form), api.response.reader(form)
+
+
+def encode_request(
+    api: ClientApi, version: int, fields: Mapping[str, Any], *, correlation_id: int, client_id: str
+) -> bytes:
+    """The frame of a request, with its length. Missing fields get their defaults."""
+    out = Writer()
+    out.int16(api.key)
+    out.int16(version)
+    out.int32(correlation_id)
+    out.string(client_id)
+    write, _ = _codec(api, version)
+    write(out, dict(fields))
+    body = out.done()
+    return len(body).to_bytes(4, "big") + body
+
+
+def decode_response(api: ClientApi, version: int, frame: bytes, *, correlation_id: int) -> Message:
+    """Decode a frame without its length. Raises ProtocolError."""
+    given = Reader(frame, version)
+    if given.int32() != correlation_id:
+        raise ProtocolError(f"the response to {api.name} has the wrong correlation id")
+    _, read = _codec(api, version)
+    response: Message = read(given)
+    return response
