@@ -1,8 +1,8 @@
-# Prometheus for a cluster of three nodes on this machine. Copy it, name your nodes, and check it:
+# Prometheus for a cluster of three nodes on this machine. Copy it, list your nodes, and check it:
 #   promtool check config prometheus.yml
 #
-# A node's http.listener is on loopback unless it says otherwise: run a Prometheus agent beside each node, or give the nodes
-# an http.listener that Prometheus reaches.
+# A node's http.listener uses loopback by default. Run a Prometheus agent beside each node, or give the nodes
+# an http.listener that Prometheus can reach.
 
 global:
   scrape_interval: 15s
@@ -19,12 +19,12 @@ rule_files:
 #         - targets: ["127.0.0.1:9093"]
 
 scrape_configs:
-  # The rules go by the job's name, and put together what has the same `cluster`.
+  # The rules depend on this job name and group nodes by the `cluster` label.
   - job_name: raftkafka
     static_configs:
       - targets: ["127.0.0.1:9644", "127.0.0.1:9645", "127.0.0.1:9646"]
         labels:
           cluster: main
-    # More nodes without a restart: any file in targets/ of the form of targets/README.md.
+    # To add nodes without a restart, see targets/README.md.
     file_sd_configs:
       - files: ["targets/*.yml"]

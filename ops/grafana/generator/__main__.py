@@ -1,6 +1,6 @@
 """Writes the dashboards: `python -m ops.grafana.generator` in the root of the repository.
 
-`--runbooks URL` makes the panels lead to your copy of ops/runbooks, `--to DIRECTORY` leaves the committed files alone.
+`--runbooks URL` links the panels to your copy of ops/runbooks. `--to DIRECTORY` writes the files elsewhere.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ DASHBOARDS: Final[tuple[Dashboard, ...]] = (
 )
 DIRECTORY: Final = Path(__file__).parents[1] / "dashboards"
 RUNBOOKS: Final = "ops/runbooks"
-"""A path in this repository, as in the alerts: nobody but you knows where your copy is served."""
+"""The default link target is a path in this repository, as in the alerts."""
 
 
 def files(runbooks: str = RUNBOOKS) -> dict[str, str]:
@@ -40,7 +40,7 @@ def files(runbooks: str = RUNBOOKS) -> dict[str, str]:
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m ops.grafana.generator", description=__doc__)
     parser.add_argument("--runbooks", default=RUNBOOKS, help="address of the folder with the runbooks")
-    parser.add_argument("--to", type=Path, default=DIRECTORY, help="where the files go")
+    parser.add_argument("--to", type=Path, default=DIRECTORY, help="output directory")
     options = parser.parse_args()
     options.to.mkdir(parents=True, exist_ok=True)
     for name, text in files(options.runbooks).items():

@@ -1,4 +1,4 @@
-"""One broker: what it serves, what it waits for, and what its machine has left."""
+"""The dashboard of one broker: requests, replication and resources."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _STATE: Final = Row(
         stat(
             "Answers",
             'up{job="raftkafka", cluster="$cluster", instance="$node"}',
-            "0: its metrics cannot be read. The process has ended, hangs, or is not reached.",
+            "0 means that the node cannot be scraped. It is down, stuck or unreachable.",
             "node-down",
             unit="bool",
             steps=bad_below(1),
@@ -30,15 +30,15 @@ _STATE: Final = Row(
         stat(
             "Started",
             'process_start_time_seconds{job="raftkafka", cluster="$cluster", instance="$node"} * 1000',
-            "Again and again a few minutes ago: something ends it. The journal says what.",
+            "If the start time is always recent, the node keeps restarting. Check the journal.",
             "node-down",
             unit="dateTimeFromNow",
         ),
         stat(
             "Fenced",
             'raftkafka_broker_fenced{cluster="$cluster", instance="$node"}',
-            "True: the controller does not let it lead. Right after a start that is as it should be; "
-            "later its heartbeats do not arrive.",
+            "A fenced broker cannot lead. This is normal right after a start. Later it means that heartbeats are not "
+            "arriving.",
             "node-down",
             unit="bool",
             steps=bad_from(1),
@@ -46,19 +46,19 @@ _STATE: Final = Row(
         stat(
             "Replicas",
             'raftkafka_partitions{cluster="$cluster", instance="$node"}',
-            "On this node. Thousands cost memory and make its restart slower.",
+            "Partitions on this node. Thousands of them use more memory and slow down restarts.",
             "under-replicated",
         ),
         stat(
             "Leaders",
             'raftkafka_leader_partitions{cluster="$cluster", instance="$node"}',
-            "Partitions that it leads. 0 on an active broker: leaders have not come back, `rk cluster elect-leaders`.",
+            "Partitions that this broker leads. If an active broker leads none, run `rk cluster elect-leaders`.",
             "under-replicated",
         ),
         stat(
             "Offline replicas",
             'raftkafka_offline_replicas{cluster="$cluster", instance="$node"}',
-            "Replicas that a failure took out of service. More than 0: a log directory is offline, or damage was found.",
+            "Replicas that are damaged or in an offline log directory.",
             "log-directory-offline",
             steps=bad_from(1),
         ),
@@ -74,28 +74,29 @@ _REQUESTS: Final = Row(
                 "{{api}}": "sum by (api) (rate(raftkafka_request_duration_seconds_count"
                 '{cluster="$cluster", instance="$node"}[$__rate_interval]))',
             },
-            description="Many requests and few records: clients do not batch (linger_ms). Metadata all the time: clients keep reconnecting.",
+            description="Many requests for few records suggest poor batching (linger_ms). Frequent Metadata requests "
+            "suggest reconnects.",
             runbook="event-loop-stalls",
         ),
         Panel(
-            title="Duration of requests: slowest hundredth",
+            title="Request duration, p99",
             unit="s",
             queries={
                 "{{api}}": "histogram_quantile(0.99, sum by (api, le) (rate(raftkafka_request_duration_seconds_bucket"
                 '{cluster="$cluster", instance="$node"}[$__rate_interval])))',
             },
-            description="Fetch waits for records on purpose (fetch.max.wait.ms), JoinGroup for the other members. Produce waits for syncs and "
-            "followers: when it rises alone, look at those.",
+            description="Fetch and JoinGroup wait by design. If only Produce rises, check syncs and followers.",
             runbook="slow-sync",
         ),
         Panel(
-            title="Duration of requests: median",
+            title="Request duration, median",
             unit="s",
             queries={
                 "{{api}}": "histogram_quantile(0.5, sum by (api, le) (rate(raftkafka_request_duration_seconds_bucket"
                 '{cluster="$cluster", instance="$node"}[$__rate_interval])))',
             },
-            description="Rises with the slowest hundredth: the node is loaded. Stays low while that rises: single stalls, of a disk or the loop.",
+            description="If the median rises with p99, the node is overloaded. If only p99 rises, look for disk or "
+            "event loop stalls.",
             runbook="event-loop-stalls",
         ),
         Panel(
@@ -107,17 +108,19 @@ _REQUESTS: Final = Row(
                 "out, to consumers and followers": "sum(rate(raftkafka_partition_bytes_out_total"
                 '{cluster="$cluster", instance="$node"}[$__rate_interval]))',
             },
-            description="Where it leads. One broker far above the others: leaders of busy topics are crowded on it, move some.",
+            description="Traffic of the partitions that this broker leads. If it far exceeds that of other brokers, "
+            "move some leaders.",
             runbook="under-replicated",
         ),
         Panel(
-            title="Answers with an error",
+            title="Error responses",
             unit="reqps",
             queries={
                 "{{api}} {{error}}": "sum by (api, error) (rate(raftkafka_request_errors_total"
                 '{cluster="$cluster", instance="$node"}[$__rate_interval])) > 0',
             },
-            description="NOT_LEADER_OR_FOLLOWER after a fail-over ends by itself. KAFKA_STORAGE_ERROR: a disk failed or is full.",
+            description="NOT_LEADER_OR_FOLLOWER is normal just after a failover. KAFKA_STORAGE_ERROR means a failed "
+            "or full disk.",
             runbook="log-directory-offline",
             no_data="no errors",
         ),
@@ -127,7 +130,7 @@ _REQUESTS: Final = Row(
             queries={
                 "{{api}}": 'rate(raftkafka_kafka_requests_total{cluster="$cluster", instance="$node"}[$__rate_interval])',
             },
-            description="By Kafka's protocol. Many METADATA requests: clients reconnect, or look for a topic that does not exist.",
+            description="Many METADATA requests suggest that clients keep reconnecting or ask for a missing topic.",
             runbook="event-loop-stalls",
             no_data="no Kafka clients",
         ),
@@ -137,7 +140,8 @@ _REQUESTS: Final = Row(
             queries={
                 "waiting": 'raftkafka_waiting_requests{cluster="$cluster", instance="$node"}',
             },
-            description="For replicas or for new records: consumers without work make up most. Rises with Produce's duration: followers lag.",
+            description="Most waiting requests come from idle consumers. If Produce duration also rises, followers "
+            "are lagging.",
             runbook="under-replicated",
         ),
         Panel(
@@ -147,7 +151,7 @@ _REQUESTS: Final = Row(
                 "{{listener}}": 'raftkafka_connections{cluster="$cluster", instance="$node"}',
                 "{{listener}}, of Kafka clients": 'raftkafka_kafka_connections{cluster="$cluster", instance="$node"}',
             },
-            description="Open ones. Rises without end: a client does not close what it opens.",
+            description="Steady growth suggests that a client leaks connections.",
             runbook="event-loop-stalls",
         ),
         Panel(
@@ -156,17 +160,18 @@ _REQUESTS: Final = Row(
             queries={
                 "{{listener}}": 'rate(raftkafka_connections_opened_total{cluster="$cluster", instance="$node"}[$__rate_interval])',
             },
-            description="High while few are open: clients connect for every record, or are turned away. Find them by address in the log.",
+            description="A high rate with few open connections means that clients keep reconnecting or are refused. "
+            "The log has their addresses.",
             runbook="event-loop-stalls",
         ),
         Panel(
-            title="Closed for bytes that are no request",
+            title="Connections closed for invalid requests",
             unit="cps",
             queries={
                 "{{listener}}": 'rate(raftkafka_malformed_frames_total{cluster="$cluster", instance="$node"}[$__rate_interval])',
             },
-            description="Something speaks another protocol: a port scan, a health check by TCP, a TLS client. "
-            "The log names the address.",
+            description="The usual causes are port scans, TCP health checks and TLS clients on a plaintext port. The "
+            "log has the address.",
             runbook="node-down",
             no_data="none",
         ),
@@ -186,8 +191,7 @@ _REQUESTS: Final = Row(
             queries={
                 "{{quota}}": 'rate(raftkafka_quota_throttle_seconds_total{cluster="$cluster", instance="$node"}[$__rate_interval])',
             },
-            description="Seconds a second in which connections were not listened to. As meant, where you set quotas; "
-            "`rk config describe` shows them.",
+            description="Throttled time per second. `rk config describe` shows the quotas.",
             runbook="consumer-lag-growing",
             no_data="nothing throttled",
         ),
@@ -197,29 +201,29 @@ _REQUESTS: Final = Row(
             queries={
                 "{{quota}}": 'rate(raftkafka_quota_throttles_total{cluster="$cluster", instance="$node"}[$__rate_interval])',
             },
-            description="A consumer that falls behind although it is quick: its quota is too small.",
+            description="If a fast consumer falls behind, its quota may be too small.",
             runbook="consumer-lag-growing",
             no_data="none",
         ),
         Panel(
-            title="ISR of what it leads",
+            title="ISR changes as leader",
             unit="cps",
             queries={
                 "replicas left": 'rate(raftkafka_isr_shrinks_total{cluster="$cluster", instance="$node"}[$__rate_interval])',
                 "replicas joined": 'rate(raftkafka_isr_expands_total{cluster="$cluster", instance="$node"}[$__rate_interval])',
             },
-            description="All the time: a follower is too slow for what this node is sent.",
+            description="Constant changes mean that a follower cannot keep up with this node.",
             runbook="under-replicated",
         ),
         Panel(
-            title="Partitions it leads that are short of replicas",
+            title="Partitions with missing replicas",
             unit="short",
             queries={
                 "under-replicated": 'raftkafka_under_replicated_partitions{cluster="$cluster", instance="$node"}',
                 "refuse acks=all": 'raftkafka_under_min_isr_partitions{cluster="$cluster", instance="$node"}',
-                "replicas here whose partition nobody leads": 'raftkafka_partitions_without_leader{cluster="$cluster", instance="$node"}',
+                "local replicas without a leader": 'raftkafka_partitions_without_leader{cluster="$cluster", instance="$node"}',
             },
-            description="More than 0: `rk why partition` says which broker is missing, and since when.",
+            description="`rk why partition` shows which broker is missing and since when.",
             runbook="under-min-isr",
             steps=bad_from(1),
         ),
@@ -228,7 +232,7 @@ _REQUESTS: Final = Row(
 DASHBOARD: Final = Dashboard(
     uid="raftkafka-broker",
     title="raftkafka / Broker",
-    description="One broker: what it serves, what it waits for, and what its machine has left.",
+    description="The requests, replication and resources of one broker.",
     variables=(CLUSTER, Variable(name="node", label="instance", metric="raftkafka_node_info")),
     rows=(_STATE, _REQUESTS, MACHINE, ZOOKEEPER),
 )

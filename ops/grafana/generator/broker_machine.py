@@ -1,4 +1,4 @@
-"""What the machine of a broker has left, and its ZooKeeper port: the second half of the broker's dashboard."""
+"""The second half of the broker dashboard: machine resources and the ZooKeeper port."""
 
 from __future__ import annotations
 
@@ -7,16 +7,17 @@ from typing import Final
 from ops.grafana.generator.model import Panel, Row, bad_below, bad_from, stat
 
 MACHINE: Final = Row(
-    title="What it has to live on",
+    title="Resources",
     panels=(
         Panel(
-            title="Syncs to disk: slowest hundredth",
+            title="Disk sync time, p99",
             unit="s",
             queries={
                 "partition logs": 'raftkafka:log_sync_seconds:p99_5m{cluster="$cluster", instance="$node"}',
                 "Raft's journal": 'raftkafka:raft_sync_seconds:p99_5m{cluster="$cluster", instance="$node"}',
             },
-            description="Both high: the disk. Logs alone: what is produced is too much for it. Above a quarter of a second an alert fires.",
+            description="If both are high, the disk is slow. If only log syncs are high, the write load is too heavy."
+            " An alert fires above 250 ms.",
             runbook="slow-sync",
             steps=bad_from(0.25),
         ),
@@ -27,27 +28,28 @@ MACHINE: Final = Row(
                 "syncs": 'rate(raftkafka_log_sync_seconds_count{cluster="$cluster", instance="$node"}[$__rate_interval])',
                 "files": 'rate(raftkafka_log_synced_files_total{cluster="$cluster", instance="$node"}[$__rate_interval])',
             },
-            description="One sync serves all batches that wait. Many files for each: the load is spread over many partitions, "
-            "which costs the disk more than few.",
+            description="One sync covers all waiting batches. Writing to many partitions means more files per sync "
+            "and more disk work.",
             runbook="slow-sync",
         ),
         Panel(
-            title="Event loop: slowest hundredth of steps",
+            title="Event loop delay, p99",
             unit="s",
             queries={
                 "delay": 'raftkafka:event_loop_delay_seconds:p99_5m{cluster="$cluster", instance="$node"}',
             },
-            description="Everything of the node waits as long. High: a whole core is used, or the machine swaps or gives none.",
+            description="This delay affects every request. High values mean a saturated core, swapping or CPU "
+            "starvation.",
             runbook="event-loop-stalls",
             steps=bad_from(0.25),
         ),
         Panel(
-            title="Steps of more than 250 ms, in five minutes",
+            title="Stalls over 250 ms in five minutes",
             unit="short",
             queries={
                 "stalls": 'raftkafka:event_loop_stalls:increase5m{cluster="$cluster", instance="$node"}',
             },
-            description="More than five and an alert fires: half a second more of silence, and the others elect another controller.",
+            description="An alert fires above five. Stalls can trigger a controller election.",
             runbook="event-loop-stalls",
             steps=bad_from(5),
         ),
@@ -58,8 +60,7 @@ MACHINE: Final = Row(
                 "of one core": "rate(process_cpu_seconds_total"
                 '{job="raftkafka", cluster="$cluster", instance="$node"}[$__rate_interval])',
             },
-            description="A node uses one core, and some more for syncs and compression. Near 1 all the time: move leaders away, "
-            "or run more nodes.",
+            description="A node mostly uses one core. If usage stays near 1, move leaders away or add nodes.",
             runbook="event-loop-stalls",
         ),
         Panel(
@@ -68,7 +69,7 @@ MACHINE: Final = Row(
             queries={
                 "resident": 'process_resident_memory_bytes{job="raftkafka", cluster="$cluster", instance="$node"}',
             },
-            description="Grows with partitions and connections, and stays where they do. Rises without end: a leak, report it.",
+            description="Memory grows with partitions and connections. Report any other steady growth as a leak.",
             runbook="event-loop-stalls",
         ),
         Panel(
@@ -78,18 +79,19 @@ MACHINE: Final = Row(
                 "open": 'process_open_fds{job="raftkafka", cluster="$cluster", instance="$node"}',
                 "limit": 'process_max_fds{job="raftkafka", cluster="$cluster", instance="$node"}',
             },
-            description="At the limit no connection is taken any more. Raise LimitNOFILE of the unit, or look for who opens them.",
+            description="At the limit, new connections fail. Raise LimitNOFILE in the unit or find the client that "
+            "opens them.",
             runbook="event-loop-stalls",
         ),
         Panel(
-            title="Log directories: left and used by logs",
+            title="Log directories: free and used space",
             unit="bytes",
             queries={
                 "{{directory}} left": 'raftkafka_log_directory_free_bytes{cluster="$cluster", instance="$node"}',
                 "{{directory}} logs": 'raftkafka_log_directory_size_bytes{cluster="$cluster", instance="$node"}',
                 "{{directory}} capacity": 'raftkafka_log_directory_capacity_bytes{cluster="$cluster", instance="$node"}',
             },
-            description="What is left falls while the logs do not grow: something else fills the disk.",
+            description="If free space falls while the logs do not grow, another program is filling the disk.",
             runbook="disk-filling",
         ),
         Panel(
@@ -98,7 +100,7 @@ MACHINE: Final = Row(
             queries={
                 "{{directory}}": 'raftkafka_log_directory_online{cluster="$cluster", instance="$node"}',
             },
-            description="False from the first failure until the node is started again: mend the disk first.",
+            description="A failed directory stays offline until the node restarts. Repair the disk first.",
             runbook="log-directory-offline",
             kind="bargauge",
             steps=bad_below(1),
@@ -112,28 +114,28 @@ MACHINE: Final = Row(
                 "dropped: {{reason}}": "rate(raftkafka_trace_spans_dropped_total"
                 '{cluster="$cluster", instance="$node"}[$__rate_interval])',
             },
-            description="Dropped by the collector: it is down, or refuses. Dropped by the queue: too much is sampled for it. "
-            "The node itself does not wait for either.",
+            description="Collector drops mean that the collector is down or refuses spans. Queue drops mean that the "
+            "sampling rate is too high. Neither delays the node.",
             runbook="README",
             no_data="no otel.traces.exporter",
         ),
         stat(
             "Partitions without series",
             'raftkafka_partitions_without_series{cluster="$cluster", instance="$node"}',
-            "Replicas beyond the first 2000: they work, and the panels by topic leave them out.",
+            "Replicas beyond the first 2000 work normally but are missing from the topic panels.",
             "README",
         ),
         stat(
             "Clock, less Prometheus'",
             'raftkafka:clock_offset:seconds{cluster="$cluster", instance="$node"}',
-            "Compare with the other nodes on the dashboard of the cluster. More than half a second apart: its NTP.",
+            "If this differs from other nodes by more than half a second, check NTP.",
             "clock-skew",
             unit="s",
         ),
         stat(
             "Version",
             'count by (version) (raftkafka_build_info{cluster="$cluster", instance="$node"})',
-            "During an upgrade nodes differ; afterwards none may.",
+            "All nodes should run the same version, except during an upgrade.",
             "upgrade-and-rollback",
             unit="none",
         ),
@@ -150,30 +152,31 @@ ZOOKEEPER: Final = Row(
                 "{{operation}}": "sum by (operation) (rate(raftkafka_zookeeper_request_duration_seconds_count"
                 '{cluster="$cluster", instance="$node"}[$__rate_interval]))',
             },
-            description="Tools that poll. Very many: set a watch instead, or a quota in the tool.",
+            description="A high rate usually comes from a tool that polls. Use a watch or limit the tool's rate.",
             runbook="event-loop-stalls",
             no_data=_NO_PORT,
         ),
         Panel(
-            title="Duration of requests: slowest hundredth",
+            title="Request duration, p99",
             unit="s",
             queries={
                 "{{operation}}": "histogram_quantile(0.99, sum by (operation, le) "
                 "(rate(raftkafka_zookeeper_request_duration_seconds_bucket"
                 '{cluster="$cluster", instance="$node"}[$__rate_interval])))',
             },
-            description="Writes go through Raft and wait for a majority's disks; reads do not. Writes rise: look at Raft's syncs.",
+            description="Only writes go through Raft. If they are slow, check the Raft sync time.",
             runbook="slow-sync",
             no_data=_NO_PORT,
         ),
         Panel(
-            title="Answers with an error",
+            title="Error responses",
             unit="reqps",
             queries={
                 "{{operation}} {{error}}": "sum by (operation, error) (rate(raftkafka_zookeeper_request_errors_total"
                 '{cluster="$cluster", instance="$node"}[$__rate_interval])) > 0',
             },
-            description="NONODE and NODEEXISTS are how tools look around. CONNECTIONLOSS and SESSIONEXPIRED: there was no majority for a while.",
+            description="NONODE and NODEEXISTS are normal. CONNECTIONLOSS and SESSIONEXPIRED suggest a temporary loss"
+            " of quorum.",
             runbook="no-quorum",
             no_data="no errors",
         ),
@@ -185,7 +188,7 @@ ZOOKEEPER: Final = Row(
                 "watches": 'raftkafka_zookeeper_watches{cluster="$cluster", instance="$node"}',
                 "waiting requests": 'raftkafka_zookeeper_outstanding_requests{cluster="$cluster", instance="$node"}',
             },
-            description="Sessions rise without end: a client does not close them, they last until their time-out.",
+            description="Steady growth suggests that a client leaves its sessions open until they time out.",
             runbook="no-quorum",
             no_data=_NO_PORT,
         ),
@@ -196,7 +199,7 @@ ZOOKEEPER: Final = Row(
                 "nodes": 'raftkafka_zookeeper_nodes{cluster="$cluster", instance="$node"}',
                 "ephemeral": 'raftkafka_zookeeper_ephemeral_nodes{cluster="$cluster", instance="$node"}',
             },
-            description="Grows without end: a tool creates and never deletes.",
+            description="Steady growth suggests that a tool never deletes its znodes.",
             runbook="no-quorum",
             no_data=_NO_PORT,
         ),
@@ -207,8 +210,8 @@ ZOOKEEPER: Final = Row(
                 "expired": 'rate(raftkafka_zookeeper_sessions_expired_total{cluster="$cluster", instance="$node"}'
                 "[$__rate_interval])",
             },
-            description="Counted by the controller: nobody was heard of in time. Clients that end without closing, or that stall; "
-            "many at once: this node or the network did.",
+            description="The controller expires the sessions of dead or stalled clients. Many at once suggest a node "
+            "or network stall.",
             runbook="event-loop-stalls",
         ),
         Panel(
@@ -217,7 +220,7 @@ ZOOKEEPER: Final = Row(
             queries={
                 "stored": 'raftkafka_zookeeper_tree_bytes{cluster="$cluster", instance="$node"}',
             },
-            description="At 64 MiB nothing more is stored. Delete what tools left behind.",
+            description="The tree is limited to 64 MiB. Delete unused znodes.",
             runbook="no-quorum",
             no_data=_NO_PORT,
             steps=bad_from(60 << 20),

@@ -1,4 +1,4 @@
-"""The first look: is the cluster whole, what goes through it, and which broker stands out."""
+"""The overview dashboard: cluster health, traffic and differences between brokers."""
 
 from __future__ import annotations
 
@@ -21,91 +21,89 @@ _HEALTH: Final = Row(
         stat(
             "Nodes down",
             'count(up{job="raftkafka", cluster="$cluster"} == 0) or vector(0)',
-            "Nodes whose metrics cannot be read. More than 0: start them again; with a majority of the voters gone, writes stop.",
+            "Restart nodes that cannot be scraped. Writes stop if a majority of the voters is down.",
             "node-down",
             steps=bad_from(1),
         ),
         stat(
             "Nodes that know the controller",
             'sum(raftkafka_raft_has_quorum{cluster="$cluster"})',
-            "Nodes that lead Raft with a majority behind them, or hear who does. 0: there is no controller, bring voters back. "
-            "Some but not all: those that do not are cut off from it.",
+            "At 0 there is no controller, so restart voters. Otherwise, any node not counted is cut off from the "
+            "controller.",
             "no-quorum",
             steps=bad_below(1),
         ),
         stat(
             "Partitions without a leader",
             'max(raftkafka_cluster_partitions_without_leader{cluster="$cluster"})',
-            "Nobody can write to or read from them. More than 0: `rk why partition` says which broker has to come back.",
+            "These partitions cannot be read or written. `rk why partition` shows which broker must return.",
             "partitions-without-leader",
             steps=bad_from(1),
         ),
         stat(
             "Partitions that refuse acks=all",
             'sum(raftkafka_under_min_isr_partitions{cluster="$cluster"})',
-            "Fewer replicas are in sync than min.insync.replicas. More than 0: find the broker that is missing in their ISR.",
+            "These partitions are below min.insync.replicas. Find the broker that is missing from their ISR.",
             "under-min-isr",
             steps=bad_from(1),
         ),
         stat(
             "Under-replicated partitions",
             'sum(raftkafka_under_replicated_partitions{cluster="$cluster"})',
-            "They miss replicas, and still take writes. It falls by itself after a broker has started; where it does not, "
-            "look which broker is in all of them.",
+            "The count falls after a broker restarts. If it does not, find the broker that is missing from every ISR.",
             "under-replicated",
             steps=warn_and_bad_from(1, 1000),
         ),
         stat(
             "Log directories offline",
             'sum(raftkafka_offline_log_directories{cluster="$cluster"})',
-            "A write or a sync failed there. More than 0: mend the disk, then start the node again; the sync is never retried.",
+            "A write or sync failed in these directories. Repair the disk and restart the node.",
             "log-directory-offline",
             steps=bad_from(1),
         ),
         stat(
             "Alerts firing",
             'count(ALERTS{alertname=~"RaftKafka.+", alertstate="firing", cluster="$cluster"}) or vector(0)',
-            "More than 0: each alert has a page of the same name.",
+            "Each firing alert has a runbook of the same name.",
             "README",
             steps=bad_from(1),
         ),
         stat(
             "Brokers fenced",
             'sum(raftkafka_cluster_brokers{cluster="$cluster", state="fenced"})',
-            "Registered brokers that the controller has not heard of in time, or that have just started. They lead nothing. "
-            "Stays above 0: such a broker is down, or does not reach the controller.",
+            "Fenced brokers lead no partitions. A broker that stays fenced is down or cannot reach the controller.",
             "node-down",
             steps=bad_from(1),
         ),
         stat(
             "Brokers active",
             'sum(raftkafka_cluster_brokers{cluster="$cluster", state="active"})',
-            "Fewer than you run: look at the fenced ones.",
+            "If the count is too low, check the fenced brokers.",
             "node-down",
         ),
         stat(
             "Topics",
             'max(raftkafka_cluster_topics{cluster="$cluster"})',
-            "Grows without end: some client creates topics (auto.create.topics.enable).",
+            "Steady growth suggests that a client creates topics (auto.create.topics.enable).",
             "README",
         ),
         stat(
             "Partitions",
             'max(raftkafka_cluster_partitions{cluster="$cluster"})',
-            "Of all topics. Thousands for each broker cost memory and make fail-over slower.",
+            "Thousands of partitions per broker use more memory and slow down failover.",
             "README",
         ),
         stat(
             "Records in per second",
             'sum(raftkafka:topic_records_in:rate5m{cluster="$cluster"})',
-            "Appended by leaders, all topics. 0 where there should be some: producers are refused or gone, look at the errors.",
+            "Records appended to all topics. If this drops to 0, check the producers and the error responses.",
             "under-min-isr",
             unit="cps",
         ),
     ),
 )
 _TRAFFIC: Final = Row(
-    title="What goes through it",
+    title="Traffic",
     panels=(
         Panel(
             title="Records in, by topic",
@@ -113,7 +111,7 @@ _TRAFFIC: Final = Row(
             queries={
                 "{{topic}}": 'topk(10, raftkafka:topic_records_in:rate5m{cluster="$cluster"})',
             },
-            description="The ten busiest topics. A topic that jumps: find its producer, bound it by a quota if it starves others.",
+            description="The ten busiest topics. If one starves the others, set a quota for its producer.",
             runbook="event-loop-stalls",
             stacked=True,
         ),
@@ -123,8 +121,8 @@ _TRAFFIC: Final = Row(
             queries={
                 "{{topic}}": 'topk(10, raftkafka:topic_bytes_in:rate5m{cluster="$cluster"})',
             },
-            description="As the producers sent them, compressed or not; every replica writes the same once more. "
-            "Compare with what the disks have left.",
+            description="Bytes as sent by producers. Every replica stores this amount, so compare it with the free "
+            "disk space.",
             runbook="disk-filling",
             stacked=True,
         ),
@@ -134,30 +132,30 @@ _TRAFFIC: Final = Row(
             queries={
                 "{{topic}}": 'topk(10, raftkafka:topic_bytes_out:rate5m{cluster="$cluster"})',
             },
-            description="To consumers and to followers. Much more than consumers times bytes in: somebody reads from the beginning, "
-            "or a broker catches up.",
+            description="Bytes sent to consumers and followers. A spike suggests that a consumer is rereading or a "
+            "broker is catching up.",
             runbook="consumer-lag-growing",
             stacked=True,
         ),
         Panel(
-            title="Slowest hundredth of requests",
+            title="Request duration, p99",
             unit="s",
             queries={
                 "{{api}}": 'raftkafka:request_duration_seconds:p99_5m{cluster="$cluster", api=~"PRODUCE|'
                 'METADATA|LIST_OFFSETS|OFFSET_COMMIT|FIND_COORDINATOR"}',
             },
-            description="One in a hundred takes longer. Fetch is left out, since it waits for records on purpose. "
-            "Produce rises alone: replicas or disks are slow. All rise: event loops are busy.",
+            description="Fetch is omitted because it waits by design. If only Produce rises, replicas or disks are "
+            "slow. If all rise, event loops are busy.",
             runbook="slow-sync",
         ),
         Panel(
-            title="Answers with an error",
+            title="Error responses",
             unit="reqps",
             queries={
                 "{{api}} {{error}}": 'sum by (api, error) (rate(raftkafka_request_errors_total{cluster="$cluster"}[$__rate_interval])) > 0',
             },
-            description="NOT_LEADER_OR_FOLLOWER for some seconds after a fail-over is how clients find the new leader. "
-            "NOT_ENOUGH_REPLICAS: acks=all is refused. Authorisation and unknown topics: a client is set up wrongly.",
+            description="NOT_LEADER_OR_FOLLOWER is normal just after a failover. NOT_ENOUGH_REPLICAS means that "
+            "acks=all is refused. Authorization and unknown-topic errors suggest a misconfigured client.",
             runbook="under-min-isr",
             no_data="no errors",
         ),
@@ -167,7 +165,8 @@ _TRAFFIC: Final = Row(
             queries={
                 "{{instance}}": 'sum by (instance) (raftkafka_connections{cluster="$cluster", listener!="ZOOKEEPER"})',
             },
-            description="Rises without end: a client does not close what it opens. All on one broker: clients know only that one.",
+            description="Steady growth suggests a connection leak. If one broker has all connections, clients may "
+            "know only its address.",
             runbook="event-loop-stalls",
         ),
     ),
@@ -181,8 +180,8 @@ _BROKERS: Final = Row(
             queries={
                 "{{instance}}": 'raftkafka_leader_partitions{cluster="$cluster"}',
             },
-            description="Partitions that each broker leads. Uneven: wait for auto.leader.rebalance.enable, or `rk cluster elect-leaders`. "
-            "Still uneven: replicas are placed unevenly, `rk reassign generate`.",
+            description="If leaders stay uneven, run `rk cluster elect-leaders`. If that does not help, use `rk "
+            "reassign generate`.",
             runbook="under-replicated",
         ),
         Panel(
@@ -191,7 +190,8 @@ _BROKERS: Final = Row(
             queries={
                 "{{instance}}": 'raftkafka_under_replicated_partitions{cluster="$cluster"}',
             },
-            description="On every leader but one: the one is missing as a follower. On a single leader: that one does not hear its followers.",
+            description="If all brokers but one report missing replicas, that broker is lagging. If only one does, "
+            "its followers cannot reach it.",
             runbook="under-replicated",
             steps=bad_from(1),
         ),
@@ -202,7 +202,8 @@ _BROKERS: Final = Row(
                 "left": 'sum(rate(raftkafka_isr_shrinks_total{cluster="$cluster"}[$__rate_interval]))',
                 "joined": 'sum(rate(raftkafka_isr_expands_total{cluster="$cluster"}[$__rate_interval]))',
             },
-            description="A wave after a restart is as it should be. All the time: a follower is too slow, look at its disk and its loop.",
+            description="Changes are normal after a restart. If they continue, check the follower's disk and event "
+            "loop.",
             runbook="under-replicated",
         ),
         Panel(
@@ -211,7 +212,7 @@ _BROKERS: Final = Row(
             queries={
                 "elections": 'sum(rate(raftkafka_leader_elections_total{cluster="$cluster"}[$__rate_interval]))',
             },
-            description="Brokers that stop, start or are fenced cause them. Without any of that: heartbeats do not arrive in time.",
+            description="Elections are normal when brokers stop or start. At other times they suggest late heartbeats.",
             runbook="event-loop-stalls",
         ),
         Panel(
@@ -220,8 +221,8 @@ _BROKERS: Final = Row(
             queries={
                 "partitions": 'max(raftkafka_cluster_partitions_off_preferred_leader{cluster="$cluster"})',
             },
-            description="Rises when a broker stops, falls within minutes after it is back. Stays up: `rk cluster elect-leaders`, "
-            "and `rk why partition` for one that does not go.",
+            description="This falls within minutes after a broker returns. If not, run `rk cluster elect-leaders` and"
+            " `rk why partition`.",
             runbook="under-replicated",
         ),
         Panel(
@@ -231,38 +232,39 @@ _BROKERS: Final = Row(
                 "{{instance}}": 'min by (instance) (raftkafka_log_directory_free_bytes{cluster="$cluster"} '
                 '/ raftkafka_log_directory_capacity_bytes{cluster="$cluster"})',
             },
-            description="The fullest file system with a log directory, by broker. Below 5 %: shorten retention, delete records or "
-            "move partitions before it is full; a full disk takes no records.",
+            description="Free space on each broker's fullest disk. Below 5%, shorten retention, delete records or "
+            "move partitions.",
             runbook="disk-filling",
             maximum=1,
         ),
         Panel(
-            title="Slowest hundredth of syncs",
+            title="Disk sync time, p99",
             unit="s",
             queries={
                 "{{instance}}": 'raftkafka:log_sync_seconds:p99_5m{cluster="$cluster"}',
             },
-            description="acks=all waits for them. One broker above the others: its disk. Above a quarter of a second an alert fires.",
+            description="Writes with acks=all wait for syncs. If one broker is slower, check its disk. An alert fires"
+            " above 250 ms.",
             runbook="slow-sync",
             steps=bad_from(0.25),
         ),
         Panel(
-            title="Slowest hundredth of steps on the event loop",
+            title="Event loop delay, p99",
             unit="s",
             queries={
                 "{{instance}}": 'raftkafka:event_loop_delay_seconds:p99_5m{cluster="$cluster"}',
             },
-            description="Everything of a node waits as long. High: it has more to do than a core can, or the machine gives it none.",
+            description="This delay affects every request. High values mean a saturated core or CPU starvation.",
             runbook="event-loop-stalls",
             steps=bad_from(0.25),
         ),
         Panel(
-            title="Clocks, less Prometheus' own",
+            title="Clock offset from Prometheus",
             unit="s",
             queries={
                 "{{instance}}": 'raftkafka:clock_offset:seconds{cluster="$cluster"}',
             },
-            description="Up to the time of a scrape is noise. One node apart from the others: its NTP.",
+            description="Offsets shorter than a scrape are noise. If one node differs from the others, check its NTP.",
             runbook="clock-skew",
             signed=True,
         ),
@@ -271,7 +273,7 @@ _BROKERS: Final = Row(
 DASHBOARD: Final = Dashboard(
     uid="raftkafka-cluster",
     title="raftkafka / Cluster",
-    description="Is the cluster whole, what goes through it, which broker stands out.",
+    description="Cluster health, traffic and differences between brokers.",
     variables=(CLUSTER,),
     rows=(_HEALTH, _TRAFFIC, _BROKERS),
 )

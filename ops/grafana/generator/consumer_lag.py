@@ -1,4 +1,4 @@
-"""Consumer groups: who is behind, since when, and whether it will catch up."""
+"""The dashboard of consumer groups: lag, progress and rebalances."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _LAG: Final = Row(
         stat(
             "Records behind",
             f"sum(raftkafka:group_topic_lag:records{{{_CHOSEN}}})",
-            "Of all groups chosen above. Much alone is no trouble; much and rising is.",
+            "Total lag of the selected groups. High lag is a problem only if it keeps growing.",
             "consumer-lag-growing",
             no_data=_NOBODY,
         ),
@@ -29,28 +29,27 @@ _LAG: Final = Row(
         stat(
             "Members",
             'sum(raftkafka_group_members{cluster="$cluster"})',
-            "Of all groups. Fewer than the consumers you run: some cannot join, look at their logs.",
+            "Members of all groups. If the count is too low, check the consumers' logs for join errors.",
             "consumer-lag-growing",
         ),
         stat(
             "Groups being loaded",
             'sum(raftkafka_group_partitions_loading{cluster="$cluster"})',
-            "Partitions of __consumer_offsets that a new coordinator reads. Stays above 0: that broker's disk, or very many commits.",
+            "Partitions of __consumer_offsets that are loading. A long load suggests a slow disk or very many commits.",
             "slow-sync",
             steps=bad_from(1),
         ),
         stat(
             "Offsets without series",
             'sum(raftkafka_group_offsets_without_series{cluster="$cluster"})',
-            "Committed offsets beyond the first 2000 of a coordinator, which this dashboard leaves out. "
-            "Delete groups that nobody uses.",
+            "The dashboard omits offsets beyond the first 2000 per coordinator. Delete unused groups.",
             "consumer-lag-growing",
             steps=bad_from(1),
         ),
         stat(
             "Commits per second",
             'sum(rate(raftkafka_offset_commits_total{cluster="$cluster"}[$__rate_interval]))',
-            "0 while consumers run: they do not commit, and would begin again where they last did.",
+            "If running consumers do not commit, they will reprocess records after a restart.",
             "consumer-lag-growing",
             unit="ops",
         ),
@@ -60,8 +59,8 @@ _LAG: Final = Row(
             queries={
                 "{{group}} {{topic}}": f"raftkafka:group_topic_lag:records{{{_CHOSEN}}}",
             },
-            description="Rises steadily: the group is too slow, or stands still. A saw: it commits now and then, which is fine. "
-            "Rises at once and falls: a burst.",
+            description="Steady growth means that the group is slow or stuck. A sawtooth from periodic commits is "
+            "normal, as are brief spikes.",
             runbook="consumer-lag-growing",
             width=12,
             height=9,
@@ -73,8 +72,8 @@ _LAG: Final = Row(
             queries={
                 "{{group}} {{topic}}-{{partition}}": f"topk(10, raftkafka:group_lag:records{{{_CHOSEN}}})",
             },
-            description="One partition alone: its consumer hangs on a record or has died, or its key is far busier than the others. "
-            "All: the group as a whole is too slow.",
+            description="If one partition lags, its consumer is stuck or it has a hot key. If all lag, the group is "
+            "too slow.",
             runbook="consumer-lag-growing",
             width=12,
             height=9,
@@ -86,15 +85,15 @@ _PACE: Final = Row(
     title="Will it catch up?",
     panels=(
         Panel(
-            title="Records a second: read, and written",
+            title="Records read and written per second",
             unit="cps",
             queries={
                 "{{group}} reads {{topic}}": "sum by (group, topic) (deriv(max by (group, topic, partition) "
                 f"(raftkafka_group_committed_offset{{{_CHOSEN}}})[10m:]))",
                 "written to {{topic}}": 'raftkafka:topic_records_in:rate5m{cluster="$cluster", topic=~"$topic"}',
             },
-            description="By the offsets committed within ten minutes. The group reads less than is written: more consumers, up to the number of "
-            "partitions, or faster ones. It reads nothing: it stands still, `rk why group` says since when and because of whom.",
+            description="The read rate comes from ten minutes of commits. If it is too low, add consumers, up to one "
+            "per partition. If it is 0, run `rk why group`.",
             runbook="consumer-lag-growing",
             signed=True,
             no_data=_NOBODY,
@@ -106,21 +105,21 @@ _PACE: Final = Row(
                 "{{group}} {{topic}}": f"raftkafka:group_topic_lag:records{{{_CHOSEN}}} "
                 f"/ (-deriv(raftkafka:group_topic_lag:records{{{_CHOSEN}}}[10m]) > 0)",
             },
-            description="At the pace of the last ten minutes; nothing is drawn for a group that falls behind or stands still. "
-            "Longer than the retention of the topic: records will be deleted unread.",
+            description="Estimated from the last ten minutes, for groups that are catching up. If it exceeds the "
+            "retention, records may be deleted unread.",
             runbook="consumer-lag-growing",
             no_data="nobody catches up",
         ),
         Panel(
-            title="Age of retention ahead of the group",
+            title="Distance from the log start",
             unit="short",
             queries={
                 "{{group}} {{topic}}": f"min by (group, topic) (max by (group, topic, partition) (raftkafka_group_committed_offset{{{_CHOSEN}}}) "
                 "- on (topic, partition) group_left () max by (topic, partition) "
                 '(raftkafka_partition_log_start_offset{cluster="$cluster", topic=~"$topic"}))',
             },
-            description="Records between the oldest that is kept and where the group stands, in its worst partition. Falls towards 0: "
-            "retention overtakes the group, make it longer now. Below 0: records were deleted unread.",
+            description="Records between the log start and the group's offset, in its worst partition. If this nears "
+            "0, increase retention. Below 0, records were deleted unread.",
             runbook="consumer-lag-growing",
             signed=True,
             no_data=_NOBODY,
@@ -128,7 +127,7 @@ _PACE: Final = Row(
     ),
 )
 _GROUPS: Final = Row(
-    title="How are the groups?",
+    title="Group state",
     panels=(
         Panel(
             title="Groups, by state",
@@ -136,8 +135,8 @@ _GROUPS: Final = Row(
             queries={
                 "{{state}}": 'sum by (state) (raftkafka_groups{cluster="$cluster"})',
             },
-            description="PREPARING_REBALANCE for long: a member does not come back from its records in time (max.poll.interval.ms). "
-            "EMPTY: nobody reads.",
+            description="A long PREPARING_REBALANCE means that a member is slow to poll (max.poll.interval.ms). EMPTY"
+            " groups have no members.",
             runbook="consumer-lag-growing",
             stacked=True,
             no_data="no groups",
@@ -148,8 +147,8 @@ _GROUPS: Final = Row(
             queries={
                 "generations": 'sum(rate(raftkafka_group_rebalances_total{cluster="$cluster"}[$__rate_interval]))',
             },
-            description="All the time: members come and go, or are thrown out for being slow; `rk why group` names them. "
-            "Static membership (group.instance.id) keeps restarts quiet.",
+            description="If rebalances are frequent, `rk why group` names the members that cause them. Set "
+            "group.instance.id to avoid rebalances on restart.",
             runbook="consumer-lag-growing",
         ),
         Panel(
@@ -158,7 +157,8 @@ _GROUPS: Final = Row(
             queries={
                 "{{instance}}": 'raftkafka_group_members{cluster="$cluster"}',
             },
-            description="All on one broker: the coordinators of the groups are the leaders of __consumer_offsets, `rk cluster elect-leaders`.",
+            description="The leaders of __consumer_offsets coordinate the groups. If one broker has them all, run `rk"
+            " cluster elect-leaders`.",
             runbook="under-replicated",
         ),
     ),
@@ -166,7 +166,7 @@ _GROUPS: Final = Row(
 DASHBOARD: Final = Dashboard(
     uid="raftkafka-consumer-lag",
     title="raftkafka / Consumer lag",
-    description="Consumer groups: who is behind, since when, and whether it will catch up.",
+    description="The lag, progress and rebalances of consumer groups.",
     variables=(
         CLUSTER,
         Variable(name="group", label="group", metric="raftkafka_group_committed_offset", several=True),

@@ -1,6 +1,6 @@
-"""What a dashboard is made of, without Grafana's words for it.
+"""The parts of a dashboard, independent of Grafana's JSON.
 
-Panels are laid out in the order in which they are listed, from left to right, a new line where the next one has no room.
+Panels are laid out in order from left to right, and wrap when a line is full.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ Kind = Literal["timeseries", "stat", "table", "bargauge"]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Step:
-    """From this value on, this colour."""
+    """The color for values at or above a threshold."""
 
     value: float | None
     colour: str
@@ -39,11 +39,10 @@ def warn_and_bad_from(warn: float, bad: float) -> tuple[Step, ...]:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Panel:
-    """`queries` are expressions by their legends, in which `{{instance}}` stands for the label, as in Grafana.
+    """`queries` maps legends to expressions. In a legend, `{{instance}}` stands for that label.
 
-    `description` says what is seen and what to do when it looks bad; `runbook` is the page that says more, without `.md`.
-
-    `no_data` is what no data means, where a healthy cluster has none; Grafana shows it instead of an empty panel.
+    `description` explains the values and how to respond. `runbook` is a page name without `.md`. `no_data` is the text
+    for a panel that is empty in a healthy cluster.
     """
 
     title: str
@@ -95,7 +94,7 @@ class Row:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Variable:
-    """What is chosen at the top: the values of `label` among the series of `metric`. Several, or all, where `several`."""
+    """A selector for the values of `label` in the series of `metric`. `several` allows multiple values."""
 
     name: str
     label: str
@@ -108,7 +107,7 @@ CLUSTER: Final = Variable(name="cluster", label="cluster", metric="raftkafka_bui
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Dashboard:
-    """`uid` is in the address of the dashboard, and so stays what it is."""
+    """`uid` is part of the dashboard's URL and must not change."""
 
     uid: str
     title: str

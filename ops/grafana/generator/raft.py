@@ -1,4 +1,4 @@
-"""Raft, which keeps the metadata: who leads, who follows how closely, and what a decision costs."""
+"""The Raft dashboard: the controller, follower progress and commit latency."""
 
 from __future__ import annotations
 
@@ -12,63 +12,65 @@ _LEADER: Final = Row(
         stat(
             "Controller",
             'max(raftkafka_raft_leader_id{cluster="$cluster"})',
-            "broker.id of the node that leads Raft. -1: nobody knows one, bring voters back until they are a majority.",
+            "The broker.id of the Raft leader. At -1 there is none, so restart voters until a majority is up.",
             "no-quorum",
             unit="none",
             steps=bad_below(0),
         ),
         stat(
-            "Nodes that know it",
+            "Nodes that know the controller",
             'sum(raftkafka_raft_has_quorum{cluster="$cluster"})',
-            "Fewer than the nodes that run: the others are cut off. 0: there is no majority.",
+            "Running nodes that are not counted are cut off. At 0 there is no quorum.",
             "no-quorum",
             steps=bad_below(1),
         ),
         stat(
             "Term",
             'max(raftkafka_raft_term{cluster="$cluster"})',
-            "Rises by one with every candidate. By hundreds: somebody asks for votes and does not get them.",
+            "Each election increments the term. Rapid growth means that elections keep failing.",
             "election-storm",
             unit="none",
         ),
         stat(
             "Leaders in ten minutes",
             'max(increase(raftkafka_raft_leader_changes_total{cluster="$cluster"}[10m]))',
-            "More than three: with every change decisions wait for a second. Look for a node that stalls, or a network that loses packets.",
+            "Each election delays metadata changes. Above three, look for a stalling node or packet loss.",
             "election-storm",
             steps=bad_from(3),
         ),
         stat(
             "Voters",
             'max(raftkafka_raft_voters{cluster="$cluster"})',
-            "3 survive the loss of one, 5 of two. An even number is for minutes, while voters are added or removed.",
+            "Three voters tolerate one failure, and five tolerate two. An even count should be temporary.",
             "grow-from-3-to-5-voters",
             unit="none",
         ),
         stat(
             "Observers",
             'max(raftkafka_raft_observers{cluster="$cluster"} and on (instance) raftkafka_raft_is_leader{cluster="$cluster"} == 1)',
-            "Nodes without a vote that are connected to the controller. Fewer than you run: they are down, or do not reach it.",
+            "Observers connected to the controller. Any others are down or cannot reach it.",
             "node-down",
             unit="none",
         ),
         Panel(
-            title="Who leads, as each node knows it",
+            title="Leader known to each node",
             unit="none",
             queries={
                 "{{instance}}": 'raftkafka_raft_leader_id{cluster="$cluster"}',
             },
-            description="One line where all agree. A node apart: it is cut off or has just started. -1: it knows nobody.",
+            description="All nodes should agree. A node that differs is cut off or has just started. -1 means no "
+            "known leader.",
             runbook="no-quorum",
             signed=True,
         ),
         Panel(
-            title="Who is the controller",
+            title="Controller over time",
             unit="bool",
             queries={
                 "{{instance}}": 'raftkafka_raft_is_leader{cluster="$cluster"}',
             },
-            description="Never two for longer than a scrape. Changes often: an election storm.",
+            description="Two controllers should never appear for more than one scrape. Frequent changes indicate an "
+            "election storm.",
             runbook="election-storm",
             stacked=True,
         ),
@@ -78,8 +80,8 @@ _LEADER: Final = Row(
             queries={
                 "{{instance}}": 'raftkafka_raft_leader_silence_seconds{cluster="$cluster"}',
             },
-            description="Since each node heard it last. A second and more: the others soon elect another. "
-            "One node: its link. All: the leader stalls.",
+            description="Time since each node heard from the leader. If one node is high, check its network. If all "
+            "are, the leader is stalling.",
             runbook="election-storm",
             steps=bad_from(1),
         ),
@@ -89,13 +91,13 @@ _LOG: Final = Row(
     title="Do they follow?",
     panels=(
         Panel(
-            title="Entries committed a second",
+            title="Entries committed per second",
             unit="cps",
             queries={
                 "entries": 'max(deriv(raftkafka_raft_commit_index{cluster="$cluster"}[10m]))',
             },
-            description="Decisions about topics, leaders, ISR, ZooKeeper nodes. A quiet cluster has few. Hundreds: replicas leave and "
-            "join the ISR all the time, or a tool writes to the ZooKeeper port.",
+            description="A quiet cluster commits few entries. Hundreds suggest flapping ISRs or heavy writes to the "
+            "ZooKeeper port.",
             runbook="under-replicated",
         ),
         Panel(
@@ -104,7 +106,7 @@ _LOG: Final = Row(
             queries={
                 "{{instance}}": 'raftkafka_raft_commit_index{cluster="$cluster"} - raftkafka_raft_applied_index{cluster="$cluster"}',
             },
-            description="Stays above 0: its event loop is too busy to follow the decisions.",
+            description="If this stays above 0, the node's event loop is too busy to apply metadata changes.",
             runbook="event-loop-stalls",
         ),
         Panel(
@@ -113,7 +115,7 @@ _LOG: Final = Row(
             queries={
                 "{{instance}}": 'raftkafka_raft_last_index{cluster="$cluster"} - raftkafka_raft_commit_index{cluster="$cluster"}',
             },
-            description="Stays above 0 on the leader: no majority answers, or their disks are slow.",
+            description="If this stays above 0 on the leader, most voters are unreachable or have slow disks.",
             runbook="no-quorum",
         ),
         Panel(
@@ -123,8 +125,8 @@ _LOG: Final = Row(
                 "node {{peer}}": 'max by (peer) (raftkafka_raft_peer_entries_behind{cluster="$cluster"} '
                 'and on (instance) raftkafka_raft_is_leader{cluster="$cluster"} == 1)',
             },
-            description="As the leader sees it. Falls after a start. Rises: that node is down, or its disk cannot keep up. "
-            "Before a voter is stopped on purpose, the others must be near 0.",
+            description="Growth means that the peer is down or its disk is slow. Stop a voter only when the others "
+            "are near 0.",
             runbook="node-down",
         ),
         Panel(
@@ -133,55 +135,58 @@ _LOG: Final = Row(
             queries={
                 "to node {{peer}}": 'sum by (peer) (raftkafka_raft_peer_connected{cluster="$cluster"})',
             },
-            description="How many nodes have a link to each. Fewer to one: it is down. Fewer to several: a network is cut.",
+            description="Connections to each node. One low value suggests that the node is down. Several suggest a "
+            "network partition.",
             runbook="node-down",
         ),
         Panel(
-            title="Nodes that hear of a majority",
+            title="Nodes with a quorum",
             unit="short",
             queries={
                 "{{instance}}": 'sum by (instance) (raftkafka_raft_has_quorum{cluster="$cluster"})',
             },
-            description="0 for one node: it is alone. 0 for all: there is no majority, and nothing can be decided.",
+            description="A single node at 0 is isolated. If all are at 0, there is no quorum.",
             runbook="no-quorum",
             stacked=True,
         ),
     ),
 )
 _COST: Final = Row(
-    title="What does a decision cost?",
+    title="Commit latency",
     panels=(
         Panel(
             title="From proposal to result",
             unit="s",
             queries={
-                "slowest hundredth": 'raftkafka:raft_commit_seconds:p99_5m{cluster="$cluster"}',
+                "p99": 'raftkafka:raft_commit_seconds:p99_5m{cluster="$cluster"}',
                 "median": "histogram_quantile(0.5, sum by (le) (rate(raftkafka_raft_commit_seconds_bucket"
                 '{cluster="$cluster"}[$__rate_interval])))',
             },
-            description="A fail-over waits this long once or twice. Some milliseconds plus one sync of a majority. More: the syncs beside it, "
-            "or the loops.",
+            description="A commit should take one sync plus a few milliseconds. A failover needs one or two commits. "
+            "If they are slow, check syncs and event loops.",
             runbook="slow-sync",
             no_data="nothing decided",
         ),
         Panel(
-            title="Syncs of the journal: slowest hundredth",
+            title="Journal sync time, p99",
             unit="s",
             queries={
                 "{{instance}}": 'raftkafka:raft_sync_seconds:p99_5m{cluster="$cluster"}',
             },
-            description="One slow voter of three does no harm, two do. `metadata.log.dir` puts the journal on a disk of its own.",
+            description="One slow voter out of three is harmless. Set `metadata.log.dir` to give the journal its own "
+            "disk.",
             runbook="slow-sync",
             steps=bad_from(0.25),
             no_data="nothing synced",
         ),
         Panel(
-            title="Event loop: slowest hundredth of steps",
+            title="Event loop delay, p99",
             unit="s",
             queries={
                 "{{instance}}": 'raftkafka:event_loop_delay_seconds:p99_5m{cluster="$cluster"}',
             },
-            description="Raft shares the loop with the data. A leader that stalls for a second loses its office.",
+            description="Raft shares the event loop with client traffic. A leader that stalls for a second is "
+            "replaced.",
             runbook="event-loop-stalls",
             steps=bad_from(0.25),
         ),
@@ -190,7 +195,7 @@ _COST: Final = Row(
 DASHBOARD: Final = Dashboard(
     uid="raftkafka-raft",
     title="raftkafka / Raft",
-    description="Raft, which keeps the metadata: who leads, who follows how closely, and what a decision costs.",
+    description="The controller, follower progress and commit latency.",
     variables=(CLUSTER,),
     rows=(_LEADER, _LOG, _COST),
 )

@@ -9,7 +9,7 @@ from typing import Any, Final
 from ops.grafana.generator.model import COLUMNS, Dashboard, Panel, Step, Variable
 
 SCHEMA_VERSION: Final = 39
-"""Of Grafana 10.4; later ones migrate it when they load it."""
+"""The schema of Grafana 10.4. Later versions migrate it on load."""
 TAG: Final = "raftkafka"
 _DATA_SOURCE: Final = {"type": "prometheus", "uid": "${datasource}"}
 _ALERTS: Final = 'ALERTS{alertname=~"RaftKafka.+", alertstate="firing", cluster="$cluster"}'
@@ -106,7 +106,7 @@ def _variable(variable: Variable) -> Json:
         "name": variable.name,
         "options": [],
         "query": {"qryType": 1, "query": query, "refId": "PrometheusVariableQueryEditor-VariableQuery"},
-        "refresh": 2,  # with the time range: what was deleted is gone, what is new is there
+        "refresh": 2,  # reload the values when the time range changes
         "regex": "",
         "skipUrlSync": False,
         "sort": 1,

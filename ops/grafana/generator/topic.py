@@ -1,4 +1,4 @@
-"""One topic: what goes in and out, what is kept, and whether its partitions are whole and even."""
+"""The dashboard of one topic: traffic, size and replication."""
 
 from __future__ import annotations
 
@@ -12,26 +12,28 @@ _STATE: Final = Row(
         stat(
             "Partitions",
             'count(count by (partition) (raftkafka_partition_is_leader{cluster="$cluster", topic="$topic"}))',
-            "As many consumers of a group can share the work. Fewer than the topic has: brokers that keep the others do not answer.",
+            "The partition count limits a group's active consumers. If it looks too low, some brokers cannot be "
+            "scraped.",
             "node-down",
         ),
         stat(
             "Replicas of a partition",
             'max(raftkafka_partition_replicas{cluster="$cluster", topic="$topic"})',
-            "1: every restart of its broker stops the topic, and a lost disk loses it. `rk reassign` adds replicas.",
+            "With one replica, a restart interrupts the topic and a disk failure loses it. `rk reassign` adds "
+            "replicas.",
             "partitions-without-leader",
         ),
         stat(
-            "Partitions without a leader that answers",
+            "Partitions without a reachable leader",
             'count(sum by (partition) (raftkafka_partition_is_leader{cluster="$cluster", topic="$topic"}) == 0) or vector(0)',
-            "Nobody can write to or read from them: `rk why partition` says which broker has to come back.",
+            "These partitions cannot be read or written. `rk why partition` shows which broker must return.",
             "partitions-without-leader",
             steps=bad_from(1),
         ),
         stat(
             "Under-replicated",
             'sum(raftkafka_partition_under_replicated{cluster="$cluster", topic="$topic"})',
-            "Partitions that miss replicas. Does not fall: look which broker is missing in their ISR.",
+            "If this does not fall, find the broker that is missing from the ISRs.",
             "under-replicated",
             steps=bad_from(1),
         ),
@@ -46,14 +48,14 @@ _STATE: Final = Row(
             "Records kept",
             'sum(max by (partition) (raftkafka_partition_high_watermark{cluster="$cluster", topic="$topic"}) '
             '- max by (partition) (raftkafka_partition_log_start_offset{cluster="$cluster", topic="$topic"}))',
-            "Offsets between the start and the high watermark; a compacted topic has fewer records. "
-            "More than you want: shorten its retention.",
+            "Offsets between the log start and the high watermark. A compacted topic has fewer records. Shorten "
+            "retention to keep less.",
             "disk-filling",
         ),
     ),
 )
 _TRAFFIC: Final = Row(
-    title="What goes in and out",
+    title="Traffic",
     panels=(
         Panel(
             title="Records in, by partition",
@@ -62,8 +64,8 @@ _TRAFFIC: Final = Row(
                 "{{partition}}": "sum by (partition) (rate(raftkafka_partition_records_in_total"
                 '{cluster="$cluster", topic="$topic"}[$__rate_interval]))',
             },
-            description="One partition far above the others: a key that very many records have, or a producer that names the partition. "
-            "All fall to 0: look at the producers, and whether acks=all is refused.",
+            description="One busy partition suggests a hot key or a producer with a fixed partition. If all drop to "
+            "0, check the producers and the ISR.",
             runbook="under-min-isr",
             stacked=True,
         ),
@@ -74,7 +76,7 @@ _TRAFFIC: Final = Row(
                 "{{partition}}": "sum by (partition) (rate(raftkafka_partition_bytes_in_total"
                 '{cluster="$cluster", topic="$topic"}[$__rate_interval]))',
             },
-            description="As sent. Rises while the records do not: they have become larger, or are no longer compressed.",
+            description="If bytes rise faster than records, the records are larger or no longer compressed.",
             runbook="disk-filling",
             stacked=True,
         ),
@@ -85,7 +87,8 @@ _TRAFFIC: Final = Row(
                 "{{partition}}": "sum by (partition) (rate(raftkafka_partition_bytes_out_total"
                 '{cluster="$cluster", topic="$topic"}[$__rate_interval]))',
             },
-            description="To consumers and followers. Nothing but replication: nobody reads the topic.",
+            description="Bytes sent to consumers and followers. A topic without consumers shows only replication "
+            "traffic.",
             runbook="consumer-lag-growing",
             stacked=True,
         ),
@@ -95,7 +98,7 @@ _TRAFFIC: Final = Row(
             queries={
                 "{{instance}}": 'sum by (instance) (raftkafka_partition_is_leader{cluster="$cluster", topic="$topic"})',
             },
-            description="Leaders by broker. Uneven: `rk cluster elect-leaders --topic`, then `rk reassign generate`.",
+            description="If leaders are uneven, try `rk cluster elect-leaders --topic`, then `rk reassign generate`.",
             runbook="under-replicated",
         ),
         Panel(
@@ -105,17 +108,17 @@ _TRAFFIC: Final = Row(
                 "{{partition}}": 'max by (partition) (raftkafka_partition_log_end_offset{cluster="$cluster", topic="$topic"} '
                 '- raftkafka_partition_high_watermark{cluster="$cluster", topic="$topic"})',
             },
-            description="Records written and not yet on enough replicas. Rises and stays: a follower in the ISR is slow.",
+            description="Records that are not yet committed. A lasting rise means that an in-sync follower is slow.",
             runbook="under-replicated",
         ),
         Panel(
-            title="In sync, the least of its partitions",
+            title="Smallest ISR",
             unit="short",
             queries={
                 "in sync": 'min(raftkafka_partition_isr_size{cluster="$cluster", topic="$topic"})',
                 "assigned": 'max(raftkafka_partition_replicas{cluster="$cluster", topic="$topic"})',
             },
-            description="Below what is assigned: a broker is missing or slow.",
+            description="A value below the replication factor means that a broker is down or slow.",
             runbook="under-replicated",
         ),
     ),
@@ -129,7 +132,8 @@ _KEPT: Final = Row(
             queries={
                 "{{partition}}": 'max by (partition) (raftkafka_partition_size_bytes{cluster="$cluster", topic="$topic"})',
             },
-            description="Of one replica. Rises beyond retention.bytes: only closed segments are deleted, and compaction has its own pace.",
+            description="The size of one replica. It can exceed retention.bytes, because only closed segments are "
+            "deleted or compacted.",
             runbook="disk-filling",
             stacked=True,
         ),
@@ -139,7 +143,7 @@ _KEPT: Final = Row(
             queries={
                 "{{instance}}": 'sum by (instance) (raftkafka_partition_size_bytes{cluster="$cluster", topic="$topic"})',
             },
-            description="All replicas. Uneven: `rk reassign generate --topic` spreads them.",
+            description="If the sizes are uneven, spread the replicas with `rk reassign generate --topic`.",
             runbook="disk-filling",
             stacked=True,
         ),
@@ -150,8 +154,8 @@ _KEPT: Final = Row(
                 "{{partition}}": "max by (partition) (deriv(raftkafka_partition_log_start_offset"
                 '{cluster="$cluster", topic="$topic"}[10m]))',
             },
-            description="How fast the start of the log moves. As fast as records come in: the topic has its full size. "
-            "0 while it grows: retention does not reach it yet.",
+            description="When this matches the write rate, the topic has stopped growing. It is 0 until the first "
+            "records expire.",
             runbook="disk-filling",
         ),
         Panel(
@@ -160,7 +164,8 @@ _KEPT: Final = Row(
             queries={
                 "{{group}}": 'raftkafka:group_topic_lag:records{cluster="$cluster", topic="$topic"}',
             },
-            description="Records between what a group has committed and the end. Rises all the time: the group is too slow or stands still.",
+            description="Records after each group's committed offset. Steady growth means that the group is slow or "
+            "stuck.",
             runbook="consumer-lag-growing",
             width=24,
             no_data="no group has committed here",
@@ -170,7 +175,7 @@ _KEPT: Final = Row(
 DASHBOARD: Final = Dashboard(
     uid="raftkafka-topic",
     title="raftkafka / Topic",
-    description="One topic: what goes in and out, what is kept, and whether its partitions are whole and even.",
+    description="The traffic, size and replication of one topic.",
     variables=(CLUSTER, Variable(name="topic", label="topic", metric="raftkafka_partition_is_leader")),
     rows=(_STATE, _TRAFFIC, _KEPT),
 )

@@ -1,4 +1,4 @@
-"""Transactions, for the dashboard of consumers: those with read_committed wait for the first one that is open."""
+"""Transaction panels for the consumer dashboard. An open transaction blocks read_committed consumers."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ TRANSACTIONS: Final = Row(
         stat(
             "Partitions with a hanging transaction",
             'sum(raftkafka_partitions_with_hanging_transaction{cluster="$cluster"})',
-            "Consumers with read_committed read nothing behind it, until `rk transaction abort` ends it.",
+            "Consumers with read_committed are blocked until you run `rk transaction abort`.",
             _RUNBOOK,
             steps=bad_from(1),
         ),
         stat(
             "Open transactions",
             'sum(raftkafka_open_transactions{cluster="$cluster"})',
-            "Of all producers. Rises without end: producers die in the middle, and their transactions wait for the time-out.",
+            "Steady growth suggests that producers die mid-transaction, leaving transactions to time out.",
             _RUNBOOK,
         ),
         Panel(
@@ -29,8 +29,8 @@ TRANSACTIONS: Final = Row(
             queries={
                 "{{instance}}": 'raftkafka_oldest_open_transaction_seconds{cluster="$cluster"}',
             },
-            description="By coordinator. Consumers with read_committed are at least so late in its partitions; `rk transaction list --open-for PT1M` "
-            "names it. A shorter transaction.timeout.ms of the producer limits it.",
+            description="This transaction delays read_committed consumers. Find it with `rk transaction list "
+            "--open-for PT1M`. The producer's transaction.timeout.ms limits the delay.",
             runbook=_RUNBOOK,
         ),
         Panel(
@@ -40,8 +40,8 @@ TRANSACTIONS: Final = Row(
                 "{{outcome}}": "sum by (outcome) (rate(raftkafka_transactions_ended_total"
                 '{cluster="$cluster"}[$__rate_interval]))',
             },
-            description="timed_out: a producer has died, or takes longer than its transaction.timeout.ms. aborted: the application gives up, "
-            "its log says why.",
+            description="timed_out means that a producer died or exceeded transaction.timeout.ms. For aborted "
+            "transactions, check the application's log.",
             runbook=_RUNBOOK,
             stacked=True,
         ),

@@ -1,6 +1,6 @@
-# What somebody should know of. `critical`: records cannot be written or read, or the next failure makes it so; get up.
-# `warning`: it will become that, or something is slower than it should be; look in working hours.
-# `runbook_url` is a path in this repository: put the address of your copy in front.
+# `critical`: reads or writes are failing, or will fail after one more fault. Respond immediately.
+# `warning`: the cluster is degraded or slow. Respond during working hours.
+# `runbook_url` is a path in this repository. Prefix it with the URL of your copy.
 
 groups:
   - name: raftkafka-alerts
@@ -12,7 +12,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          description: "Prometheus could not read the metrics of {{ $labels.instance }} for a minute: the node has ended, hangs, or cannot be reached."
+          description: "Prometheus could not read the metrics of {{ $labels.instance }} for a minute. The node is down, stuck or unreachable."
           runbook_url: ops/runbooks/node-down.md
 
       - alert: RaftKafkaNoQuorum
@@ -22,7 +22,7 @@ groups:
           severity: critical
         annotations:
           summary: "cluster {{ $labels.cluster }} has no controller"
-          description: "No node that answers knows a Raft leader: a majority of the voters is missing. Topics cannot be changed and leaders cannot be replaced; after the session time-out nothing is acknowledged with acks=all."
+          description: "The voters cannot form a majority. Topics cannot change and failed leaders are not replaced. Writes with acks=all stop after the session timeout."
           runbook_url: ops/runbooks/no-quorum.md
 
       - alert: RaftKafkaVoterWithoutVote
@@ -32,7 +32,7 @@ groups:
           severity: warning
         annotations:
           summary: "voter {{ $labels.voter }} of cluster {{ $labels.cluster }} has no vote"
-          description: "Node {{ $labels.voter }} is not connected to the controller, or runs with other Raft files than those that have its vote. The cluster survives one failure less."
+          description: "Node {{ $labels.voter }} is not connected to the controller or has lost its Raft files. The cluster tolerates one failure fewer."
           runbook_url: ops/runbooks/voter-without-vote.md
 
       - alert: RaftKafkaPartitionsWithoutLeader
@@ -42,7 +42,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $value }} partitions of cluster {{ $labels.cluster }} have no leader"
-          description: "Nobody can write to or read from {{ $value }} partitions: every replica that has all committed records is on a broker that is down."
+          description: "{{ $value }} partitions cannot be read or written. Every replica with all committed records is down or has lost its log."
           runbook_url: ops/runbooks/partitions-without-leader.md
 
       - alert: RaftKafkaUnderMinIsr
@@ -52,7 +52,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $value }} partitions of cluster {{ $labels.cluster }} refuse acks=all"
-          description: "{{ $value }} partitions have fewer replicas in sync than min.insync.replicas: producers with acks=all get NOT_ENOUGH_REPLICAS."
+          description: "{{ $value }} partitions have fewer in-sync replicas than min.insync.replicas. Producers with acks=all get NOT_ENOUGH_REPLICAS."
           runbook_url: ops/runbooks/under-min-isr.md
 
       - alert: RaftKafkaUnderReplicated
@@ -62,7 +62,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} partitions of cluster {{ $labels.cluster }} are missing replicas"
-          description: "{{ $value }} partitions have had fewer replicas in sync than assigned for five minutes. One more failure may stop writes."
+          description: "{{ $value }} partitions have had out-of-sync replicas for five minutes. One more failure may stop writes."
           runbook_url: ops/runbooks/under-replicated.md
 
       - alert: RaftKafkaLogDirectoryOffline
@@ -72,7 +72,7 @@ groups:
           severity: critical
         annotations:
           summary: "log directory {{ $labels.directory }} of {{ $labels.instance }} is offline"
-          description: "A write or a sync in {{ $labels.directory }} failed, or it cannot be found. Its replicas are out of service until the node is started again with a disk that works."
+          description: "A write or a sync in {{ $labels.directory }} failed, or the directory is missing. Its replicas stay offline until the node restarts with a working disk."
           runbook_url: ops/runbooks/log-directory-offline.md
 
       - alert: RaftKafkaDiskFilling
@@ -84,8 +84,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "the disk of {{ $labels.directory }} on {{ $labels.instance }} fills up"
-          description: "At the pace of the last hour {{ $labels.directory }} is full within four hours, or less than 5 % of it is left. On a full disk the node takes no records."
+          summary: "the disk of {{ $labels.directory }} on {{ $labels.instance }} is filling up"
+          description: "{{ $labels.directory }} has less than 5% free, or will be full within four hours at the current rate. A full disk accepts no records."
           runbook_url: ops/runbooks/disk-filling.md
 
       - alert: RaftKafkaConsumerLagGrowing
@@ -96,8 +96,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "group {{ $labels.group }} falls behind on {{ $labels.topic }}"
-          description: "Group {{ $labels.group }} is {{ $value }} records behind on topic {{ $labels.topic }}, and more with every minute of the last quarter of an hour."
+          summary: "group {{ $labels.group }} is falling behind on {{ $labels.topic }}"
+          description: "Group {{ $labels.group }} is {{ $value }} records behind on topic {{ $labels.topic }}. The lag has grown for 15 minutes."
           runbook_url: ops/runbooks/consumer-lag-growing.md
 
       - alert: RaftKafkaHangingTransaction
@@ -107,7 +107,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} partitions of cluster {{ $labels.cluster }} have a hanging transaction"
-          description: "In {{ $value }} partitions a transaction is open for longer than transaction.max.timeout.ms, so no coordinator ends it. Consumers with isolation.level=read_committed read nothing behind it."
+          description: "{{ $value }} partitions have a transaction that has been open for longer than transaction.max.timeout.ms. Consumers with isolation.level=read_committed cannot read past it."
           runbook_url: ops/runbooks/hanging-transaction.md
 
       - alert: RaftKafkaElectionStorm
@@ -117,7 +117,7 @@ groups:
           severity: warning
         annotations:
           summary: "the controller of cluster {{ $labels.cluster }} keeps changing"
-          description: "{{ $value | printf \"%.0f\" }} Raft leaders were elected within ten minutes. With every change, decisions wait for a second or so."
+          description: "{{ $value | printf \"%.0f\" }} Raft leaders were elected within ten minutes. Each election delays metadata changes by up to a second."
           runbook_url: ops/runbooks/election-storm.md
 
       - alert: RaftKafkaEventLoopStalls
@@ -127,7 +127,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} stalls"
-          description: "{{ $value | printf \"%.0f\" }} times in five minutes the event loop of {{ $labels.instance }} was late by more than 250 ms. A few hundred milliseconds of silence more, and the others elect another controller."
+          description: "The event loop of {{ $labels.instance }} had {{ $value | printf \"%.0f\" }} stalls of over 250 ms in five minutes. Stalls delay clients and can trigger a controller election."
           runbook_url: ops/runbooks/event-loop-stalls.md
 
       - alert: RaftKafkaSlowSync
@@ -139,7 +139,7 @@ groups:
           severity: warning
         annotations:
           summary: "the disk of {{ $labels.instance }} is slow at syncing"
-          description: "One in a hundred syncs of {{ $labels.instance }} takes {{ $value | humanizeDuration }} or more. acks=all and every decision of the controller wait for syncs."
+          description: "The p99 sync time of {{ $labels.instance }} is {{ $value | humanizeDuration }}. This delays metadata changes and writes with acks=all."
           runbook_url: ops/runbooks/slow-sync.md
 
       - alert: RaftKafkaClockSkew
@@ -153,7 +153,7 @@ groups:
           severity: warning
         annotations:
           summary: "the clock of {{ $labels.instance }} is off"
-          description: "The clock of {{ $labels.instance }} differs by {{ $value | humanizeDuration }} from that of the other nodes. Retention by time and the timestamps of records go by it."
+          description: "The clock of {{ $labels.instance }} differs by {{ $value | humanizeDuration }} from that of the other nodes. This affects retention and record timestamps."
           runbook_url: ops/runbooks/clock-skew.md
 
       - alert: RaftKafkaCertificateExpiring
@@ -162,6 +162,6 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "a certificate of {{ $labels.instance }} ends soon"
-          description: "The certificate of listener {{ $labels.listener }} on {{ $labels.instance }} ends in {{ $value | humanizeDuration }}. From then on no client and no other node connects there."
+          summary: "a certificate of {{ $labels.instance }} expires soon"
+          description: "The certificate of listener {{ $labels.listener }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}. After that, new connections from clients and nodes fail."
           runbook_url: ops/runbooks/certificate-expiring.md

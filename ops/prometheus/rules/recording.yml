@@ -1,10 +1,10 @@
-# What dashboards and alerts share, worked out once.
+# Expressions shared by dashboards and alerts.
 
 groups:
   - name: raftkafka-recording
     rules:
-      # Consumer lag. A coordinator knows it where it has a replica of the partition; elsewhere it is the committed offset less
-      # the highest watermark that any node shows. See docs/adr/0025-consumer-lag-as-metrics.md.
+      # A coordinator exports the lag if it has a replica of the partition. Otherwise, subtract the committed offset from
+      # the largest high watermark that any node reports. See docs/adr/0025-consumer-lag-as-metrics.md.
       - record: raftkafka:group_lag:records
         expr: |
           max by (cluster, group, topic, partition) (raftkafka_group_lag_records)
@@ -18,7 +18,7 @@ groups:
       - record: raftkafka:group_topic_lag:records
         expr: sum by (cluster, group, topic) (raftkafka:group_lag:records)
 
-      # How far each node's clock is off Prometheus' own, give or take the time of a scrape.
+      # The offset of each node's clock from Prometheus's clock, accurate to the duration of a scrape.
       - record: raftkafka:clock_offset:seconds
         expr: raftkafka_clock_seconds - timestamp(raftkafka_clock_seconds)
 
@@ -33,7 +33,7 @@ groups:
       - record: raftkafka:request_duration_seconds:p99_5m
         expr: histogram_quantile(0.99, sum by (cluster, api, le) (rate(raftkafka_request_duration_seconds_bucket[5m])))
 
-      # Steps of more than a quarter of a second on the event loop.
+      # Event loop stalls of more than 250 ms.
       - record: raftkafka:event_loop_stalls:increase5m
         expr: |
           increase(raftkafka_event_loop_delay_seconds_count[5m])

@@ -6,7 +6,7 @@ providers:
     folder: raftkafka
     type: file
     disableDeletion: false
-    # What is changed in the browser is gone after the next upgrade: change ops/grafana/generator, or save a copy.
+    # An upgrade would overwrite edits made in the browser. Edit ops/grafana/generator or save a copy.
     allowUiUpdates: false
     updateIntervalSeconds: 60
     options:

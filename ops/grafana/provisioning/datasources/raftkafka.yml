@@ -8,6 +8,6 @@ datasources:
     url: http://127.0.0.1:9090
     isDefault: false
     jsonData:
-      # As scrape_interval in ops/prometheus/prometheus.yml: the panels' $__rate_interval goes by it.
+      # Must match scrape_interval in ops/prometheus/prometheus.yml, because $__rate_interval depends on it.
       timeInterval: 15s
       httpMethod: POST
