@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs raftkafka for systemd: the program below /opt/raftkafka, units, the service user, directories, sample settings.
-# Run it again at any time, and to upgrade: settings, the secret and data are never overwritten. See README.md beside it.
+# Rerun it to upgrade. It never overwrites settings, the secret or data. See README.md.
 set -euo pipefail
 umask 022 # the service user reads what root writes here
 
@@ -11,9 +11,9 @@ usage() {
   cat <<END
 usage: install.sh [--from archive|checkout|registry] [--version X] [--python PATH] [--dry-run]
 
-  --from      where the program comes from: the wheels beside this script, the checkout around it, or pip's registry.
-              By default the first of these that is there.
-  --version   which version the registry is asked for
+  --from      install from the wheels beside this script, the enclosing checkout, or pip's registry
+              (default: the first that is available)
+  --version   the version to install from the registry
   --python    the interpreter to use: 3.11 or newer, with venv (default: the first that fits)
   --dry-run   only print what would be done
 END
@@ -42,7 +42,7 @@ for tool in systemctl systemd-sysusers systemd-tmpfiles sha256sum; do
   command -v "$tool" >/dev/null || fail "$tool is not installed: this is for machines with systemd"
 done
 
-# Where the program comes from, and a name for exactly this program: a version that runs is never changed under it.
+# Choose the source and a unique name for this build, so that the files of a running version never change.
 
 if [[ ! $from ]]; then
   if [[ -d $here/wheels ]]; then from=archive; elif [[ -f $here/../pyproject.toml ]]; then from=checkout; else from=registry; fi
@@ -56,7 +56,7 @@ case $from in
     id=$version-$(sha256sum "$here/SHA256SUMS" | cut -c1-8) ;;
   checkout)
     source=$(cd "$here/.." && pwd)
-    [[ -f $source/pyproject.toml && -f $source/raftkafka/__init__.py ]] || fail "--from checkout: $source is none"
+    [[ -f $source/pyproject.toml && -f $source/raftkafka/__init__.py ]] || fail "--from checkout: $source is not a raftkafka checkout"
     version=$(sed -n 's/^__version__ = "\(.*\)"$/\1/p' "$source/raftkafka/__init__.py")
     id=$version-$(cd "$source" && find pyproject.toml setup.py raftkafka -type f ! -name '*.so' ! -name '*.py[cod]' -print0 |
       sort -z | xargs -0 sha256sum | sha256sum | cut -c1-8) ;;
@@ -67,7 +67,7 @@ case $from in
   *) fail "--from: '$from' is none of archive, checkout, registry" ;;
 esac
 
-# The interpreter. Units run with ProtectHome=yes: what lies in a home directory (pyenv, uv) is not there for them.
+# The interpreter. Units run with ProtectHome=yes, so they cannot use one in a home directory (pyenv, uv).
 
 unfit() {
   command -v "$1" >/dev/null || { echo "$1 is not installed"; return; }
@@ -78,7 +78,7 @@ seen = [os.path.realpath(name), sys.base_prefix]
 if sys.version_info < (3, 11):
     print(f"{name} is Python {sys.version_info[0]}.{sys.version_info[1]}, 3.11 or newer is needed")
 elif any(each.startswith(("/home/", "/root/", "/run/user/", "/tmp/", "/var/tmp/")) for each in seen):
-    print(f"{name} lies in a directory that services do not see: {seen[0]}")
+    print(f"{name} is in a directory that services do not see: {seen[0]}")
 else:
     try:
         import ensurepip, venv
@@ -121,7 +121,7 @@ else
   esac || fail "pip could not install raftkafka $version, see above"
   run touch "$place/.complete"
 fi
-# One rename, so that there is a program at every moment. Nodes that run keep theirs until they are started again.
+# Switch the link atomically. Running nodes keep their version until they restart.
 run ln -sfn "versions/$id/bin" "$opt/bin.new"
 run mv -T "$opt/bin.new" "$opt/bin"
 run install -D -m 0644 "$here/README.md" "$opt/share/doc/README.md"
@@ -129,7 +129,7 @@ if [[ ! -e /usr/local/bin/rk || $(readlink /usr/local/bin/rk) == "$opt/bin/rk" ]
   run mkdir -p /usr/local/bin
   run ln -sfn "$opt/bin/rk" /usr/local/bin/rk
 else
-  say "/usr/local/bin/rk is something else and stays as it is"
+  say "/usr/local/bin/rk belongs to another installation and was not changed"
 fi
 
 # Units, user, directories
@@ -142,12 +142,12 @@ steps=$units/raftkafka@.service.d/10-restart-steps.conf
 if (($(systemctl --version | sed -n '1s/^systemd \([0-9]*\).*/\1/p') >= 254)); then
   run install -D -m 0644 "$here/restart-steps.conf" "$steps"
 else
-  run rm -f "$steps" # older ones know no growing delay
+  run rm -f "$steps" # older versions do not support restart backoff
 fi
 run systemd-sysusers raftkafka.conf
 run systemd-tmpfiles --create raftkafka.conf
 
-# Settings: only what is missing
+# Create the settings that are missing
 
 for number in 1 2 3; do
   sample=server-$number.properties
@@ -167,7 +167,7 @@ fi
 if [[ -d /run/systemd/system ]]; then
   run systemctl daemon-reload
 else
-  say "systemd does not run here: it reads the units at the next boot"
+  say "systemd is not running: it will load the units at the next boot"
 fi
 
 say "done. Settings: $etc/server-N.properties. The same $etc/cluster.secret has to be on every machine of the cluster."

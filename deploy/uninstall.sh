@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Removes what install.sh has brought. Data, settings, the secret and the service user stay, unless --purge is given.
+# Undoes install.sh. Data, settings, the secret and the service user stay, unless --purge is given.
 set -euo pipefail
 
 readonly opt=/opt/raftkafka units=/usr/local/lib/systemd/system
@@ -24,7 +24,7 @@ for link in /etc/systemd/system/raftkafka.target.wants/raftkafka@*.service; do
   [[ ! -L $link ]] || enabled+=("${link##*/}")
 done
 if [[ -e $units/raftkafka.target ]]; then
-  # A clean stop: leaderships move, logs are synced.
+  # Stop cleanly, so that nodes hand over leadership and sync their logs.
   [[ ! -d /run/systemd/system ]] || run systemctl stop raftkafka.target 'raftkafka@*.service'
   run systemctl disable --quiet "${enabled[@]}"
 fi

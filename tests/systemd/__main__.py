@@ -16,11 +16,11 @@ from tests.systemd.story import Story
 from tests.systemd.transcript import Transcript
 
 ROOT: Final = Path(__file__).parents[2]
-TITLE: Final = "A machine with systemd, from installing to uninstalling"
+TITLE: Final = "A systemd walkthrough"
 INTRODUCTION: Final = """
-Commands and what they printed, in one run of `make test-systemd TRANSCRIPT=docs/systemd.md`: a really booted systemd in a container, whose
-only network is its own loopback. Every step is asserted by the test that wrote this page (`tests/systemd/story.py`), the waiting in
-between is left out. What the units do, and why, is in [deploy/README.md](../deploy/README.md).
+This transcript follows three nodes from installation to removal, in a container that runs systemd without network access.
+`make test-systemd TRANSCRIPT=docs/systemd.md` checks every step and generates this page.
+[The deployment guide](../deploy/README.md) explains the units.
 """
 
 
@@ -37,11 +37,11 @@ def main() -> int:
     with tempfile.TemporaryDirectory() as scratch:
         archive = options.archive or make_archive(Path(scratch))
         transcript = Transcript(TITLE, INTRODUCTION)
-        transcript.say("## Build\n\nOn a machine with a compiler and a registry:")
+        transcript.say("## Build\n\nBuild the archive on a machine with a compiler and access to PyPI:")
         transcript.command("make dist", f"dist/{archive.name}")
         with Machine() as machine:
             version = machine.run("systemctl", "--version").stdout.splitlines()[0]
-            transcript.say(f"What follows happens on a machine with `{version}`.")
+            transcript.say(f"The target machine runs `{version}`.")
             Story(machine, archive, transcript).tell()
     took_s = time.monotonic() - began
     print(f"\nall as it should be, in {took_s:.0f} s", flush=True)

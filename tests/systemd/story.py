@@ -1,6 +1,6 @@
 """The life of three nodes on one machine with a real systemd, told by commands; every step is asserted.
 
-What is waited for has a deadline that only a hang can meet; nothing sleeps in hope.
+Every wait has a deadline that only a hang can exceed.
 """
 
 from __future__ import annotations
@@ -51,16 +51,16 @@ class Story:
     # The chapters
 
     def install(self) -> None:
-        self._page.say("## Install, without a network")
+        self._page.say("## Install offline")
         shutil.copy(self._archive, self._machine.path(f"/root/{self._archive.name}"))
-        links = self.run("ip -brief link")
+        links = self.quietly("ip -brief link")
         assert [line.split()[0] for line in links.splitlines()] == ["lo"], links
         directory = self._archive.name.removesuffix(".tar.gz")
         self.run(f"tar -xzf {self._archive.name}")
         self._directory = directory
         installed = self.run(f"{directory}/install.sh")
         assert "installing raftkafka" in installed
-        self._page.say("A second time it finds everything in its place, and leaves settings and secret as they are:")
+        self._page.say("Rerunning the installer keeps the settings and the secret:")
         self.run("echo '# mine' >> /etc/raftkafka/server-1.properties")
         before = self.quietly("sha256sum /etc/raftkafka/*")
         again = self.run(f"{directory}/install.sh | sed -n 1p")
@@ -71,9 +71,9 @@ class Story:
 
     def one_node(self) -> None:
         self._page.say(
-            "## The first of three\n\n"
-            "A node that waits for others is ready as soon as it listens: the command returns, nothing times out, and the status\n"
-            "says what is missing."
+            "## Start the first node\n\n"
+            "The command returns as soon as the node is listening, even without a quorum.\n"
+            "The status lists the missing voters."
         )
         self.run("systemctl start raftkafka@1")
         shown = self.run("systemctl show raftkafka@1 -p Type,ActiveState,StatusText,WatchdogUSec,NRestarts")
@@ -82,15 +82,15 @@ class Story:
 
     def all_nodes(self) -> None:
         self._page.say(
-            "## Three nodes through the target\n\n"
-            f"For this page, node 3 gets a shorter watchdog ({WATCHDOG_S} s in place of 30 s), as a drop-in."
+            "## Start all nodes\n\n"
+            f"For this example, a drop-in shortens the watchdog timeout of node 3 ({WATCHDOG_S} s instead of 30 s)."
         )
         self.run("mkdir /etc/systemd/system/raftkafka@3.service.d")
         drop_in = "/etc/systemd/system/raftkafka@3.service.d/watchdog.conf"
         self.run(f"printf '[Service]\\nWatchdogSec={WATCHDOG_S}\\n' > {drop_in}; systemctl daemon-reload")
         self.run(f"systemctl enable --quiet {ALL} raftkafka.target")
         self.run("systemctl start raftkafka.target")
-        active = self.run(f"systemctl is-active raftkafka.target {ALL}")
+        active = self.quietly(f"systemctl is-active raftkafka.target {ALL}")
         assert active.split() == ["active"] * 4
         self.wait_for_brokers()
         self.run("rk cluster status")
@@ -100,13 +100,13 @@ class Story:
         )
 
     def records(self) -> None:
-        self._page.say("## A topic and records")
+        self._page.say("## Produce and consume")
         self.run("rk topic create orders --partitions 3 --replication-factor 3 --config min.insync.replicas=2")
         self.produce(20_000)
         self.assert_equal()
 
     def kill(self) -> None:
-        self._page.say("## Kill\n\nNode 2 comes back by itself, and catches up with what was written meanwhile.")
+        self._page.say("## Kill a node\n\nsystemd restarts node 2, which then catches up.")
         before = self.restarts(2)
         self.run("systemctl kill -s KILL raftkafka@2")
         self.produce(20_000)
@@ -119,8 +119,8 @@ class Story:
     def watchdog(self) -> None:
         self._page.say(
             "## Watchdog\n\n"
-            "A process that is stopped gives no sign of life, as one whose event loop is stuck. systemd ends it and starts it again; the\n"
-            "node's last words say where it was."
+            "SIGSTOP simulates a stuck event loop. systemd aborts and restarts the node.\n"
+            "The journal contains its stack trace."
         )
         before, process = self.restarts(3), self.property(3, "MainPID")
         self.run("kill -STOP $(systemctl show raftkafka@3 -p MainPID --value)")
@@ -136,9 +136,7 @@ class Story:
         self.assert_equal()
 
     def bad_settings(self) -> None:
-        self._page.say(
-            "## Settings that cannot be used\n\nNo start mends them, so there is one only, and its reason is shown."
-        )
+        self._page.say("## Invalid settings\n\nThe node logs the error and exits. systemd does not restart it.")
         path = "/etc/raftkafka/server-3.properties"
         self.run(f"cp {path} /root/kept; echo 'log.retention.hours=soon' >> {path}")
         before = self.restarts(3)
@@ -156,8 +154,7 @@ class Story:
 
     def rolling_restart(self) -> None:
         self._page.say(
-            "## One node after the other, while records are written\n\n"
-            "Each stop moves leaderships first, so producers have nothing to wait for."
+            "## Rolling restart\n\nEach node hands over leadership before it stops, so the producer keeps running."
         )
         first, count = self._records + 1, 30_000
         self.run(f"seq -f 'record %08.0f' {first} {first + count - 1} > /root/more; cat /root/more >> /root/records")
@@ -173,7 +170,7 @@ class Story:
                 self.wait_in_sync()
                 for partition in led:
                     why = self.quietly(f"rk why partition orders-{partition}")
-                    assert f"broker {node} was asked to stop and gave its leaderships away" in why, why
+                    assert f"broker {node} began a controlled shutdown and handed over leadership" in why, why
             said, _ = producer.communicate(timeout=PATIENCE_S)
         finally:
             if producer.poll() is None:
@@ -182,11 +179,11 @@ class Story:
         assert producer.returncode == 0, said
         self._page.command("wait", said)
         why = self.run("rk why partition orders-0 | tail -n 4")
-        assert "was asked to stop and gave its leaderships away" in why
+        assert "began a controlled shutdown and handed over leadership" in why
         self.assert_equal()
 
     def journal(self) -> None:
-        self._page.say("## The journal, by field")
+        self._page.say("## Filter the journal")
         lines = self.run("journalctl -q --no-pager -o json RAFTKAFKA_NODE=2 | wc -l")
         assert int(lines) > 10
         entries = [json.loads(line) for line in self.quietly("journalctl -q -o json RAFTKAFKA_NODE=2").splitlines()]
@@ -205,9 +202,9 @@ class Story:
         assert entry["MESSAGE"].startswith("orders-0: ")
 
     def stop_all(self) -> None:
-        self._page.say("## Stop everything, start it again")
+        self._page.say("## Stop and restart the cluster")
         self.run("systemctl stop raftkafka.target")
-        self._page.say("That begins with all nodes and returns; this waits for them:")
+        self._page.say("That command returns immediately. The next one waits until the nodes have stopped:")
         self.run("systemctl stop 'raftkafka@*'")
         shown = self.run(f"systemctl show {ALL} -p ActiveState,Result,ExecMainStatus | grep . | sort | uniq -c")
         assert [line.split() for line in shown.splitlines()] == [
@@ -222,7 +219,7 @@ class Story:
         self.assert_equal()
 
     def reboot(self) -> None:
-        self._page.say("## Reboot\n\nThe nodes stop in order, and are there again without anybody doing anything.")
+        self._page.say("## Reboot\n\nThe nodes shut down cleanly and start automatically.")
         identity = self.quietly("cat /proc/sys/kernel/random/boot_id; journalctl --list-boots --no-pager | wc -l")
         self._page.command("systemctl reboot", "")
         self._machine.reboot()
@@ -233,21 +230,21 @@ class Story:
             "journalctl -q --no-pager -o cat -b -1 -u 'raftkafka@*' | grep -c 'Deactivated successfully'; true"
         )
         assert int(stopped) >= 3
-        active = self.run(f"systemctl is-active raftkafka.target {ALL}")
+        active = self.quietly(f"systemctl is-active raftkafka.target {ALL}")
         assert active.split() == ["active"] * 4
         self.wait_in_sync()
-        self.run("rk cluster status")
+        self.run("rk cluster status | sed -n 1,2p")
         self.assert_equal()
 
     def uninstall(self) -> None:
-        self._page.say("## Uninstall\n\nIt stops the nodes in order and leaves settings and data.")
+        self._page.say("## Uninstall\n\nThe script stops the nodes and keeps their settings and data.")
         self.run(f"{self._directory}/uninstall.sh")
         assert self.quietly("systemctl list-unit-files 'raftkafka*' --no-legend || true").strip() == ""
         kept = self.run("ls /etc/raftkafka /var/lib/raftkafka; test -e /opt/raftkafka || echo the program is gone")
         for name in ("cluster.secret", "server-1.properties", "node-1", "node-2", "node-3", "the program is gone"):
             assert name in kept
         assert self.quietly("rk", code=127)
-        self._page.say("Whoever installs it again finds every record:")
+        self._page.say("After a reinstall, all records are still there:")
         self.run(f"{self._directory}/install.sh | sed -n 1p; systemctl enable --quiet --now {ALL} raftkafka.target")
         self.wait_for_brokers()
         self.wait_in_sync()

@@ -1,4 +1,4 @@
-"""What was typed and what came back, as a page. What stands there has happened; nothing is written by hand but the words between."""
+"""Renders commands and their real output as a page, with explanations between them."""
 
 from __future__ import annotations
 
