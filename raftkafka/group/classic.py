@@ -1,8 +1,9 @@
-"""The membership of one classic group: who is in, in which generation, who waits for what.
+"""The membership of one classic group: its members, generation and pending requests.
 
-Layer 1, pure. Kafka's protocol (KIP-62, 134, 345, 394, 559, 800, 814) as a value machine: a request and the time go in, effects
-come out. Invariants: a generation has one leader and one assignment, and is Stable only once that is stored (I12). From the moment
-a generation is decided, nobody commits or hears heartbeats in an older one (I11). Every ticket is answered exactly once.
+Layer 1, pure. Kafka's protocol (KIP-62, 134, 345, 394, 559, 800, 814) as a state machine: a request and the time go in,
+effects come out. Invariants: a generation has one leader and one assignment, and is Stable only once that is stored
+(I12). Once a generation is decided, commits and heartbeats of older ones are rejected (I11). Every ticket is answered
+exactly once.
 """
 
 from __future__ import annotations
@@ -39,17 +40,17 @@ from raftkafka.model.errors import ErrorCode, ProtocolError
 from raftkafka.model.ids import NO_GENERATION, NO_MEMBER, NO_TIMESTAMP, GenerationId, MemberId, TimestampMs
 
 NEW_MEMBER_JOIN_TIMEOUT_S: Final = 300.0
-"""A new member that waits for its first generation may be gone, and have come again under another id (KAFKA-7610)."""
+"""A new member that waits for its first generation may have disconnected and rejoined under another id (KAFKA-7610)."""
 
 PENDING_MAX: Final = 10_000
-"""Members that were told their id and have not come back with it yet."""
+"""Maximum members that have received an id but not yet joined with it."""
 
 HISTORY_MAX: Final = 50
 REASON_MAX_CHARS: Final = 255
-"""Of what a client says."""
+"""Maximum length of a client-supplied reason."""
 
 EVENT_MAX_CHARS: Final = 1_024
-"""Of what the history says: thousands of members may go at once, and each has its name."""
+"""Maximum length of a history entry, which could otherwise name thousands of departing members."""
 
 _E: Final = ErrorCode
 _S: Final = GroupState
@@ -68,7 +69,7 @@ class ClassicMembership:
         self.members = Members()
         self.state_since_ms: TimestampMs = NO_TIMESTAMP
         self.subscribed_topics: frozenset[str] | None = None
-        """Of a consumer group in a decided generation; None where the members' metadata do not tell."""
+        """The topics that the current generation subscribes to; None if the members' metadata does not reveal them."""
         self.history: deque[GroupEvent] = deque(maxlen=HISTORY_MAX)
         self.rebalances = 0
         self._limits = limits
@@ -79,12 +80,12 @@ class ClassicMembership:
         self._newcomer = False
         self._stored_generation = NO_GENERATION
         self.due_s = NEVER
-        """No later than `next_deadline_s`, and known without a walk over the members; `expire` makes it exact."""
+        """A lower bound for `next_deadline_s` that needs no scan of the members. `expire` makes it exact."""
         self._out: list[Effect] = []
 
     @classmethod
     def restored(cls, limits: GroupLimits, stored: StoredGroup, now: Now) -> ClassicMembership:
-        """As the log has it: the members of the last assigned generation, each with a fresh session."""
+        """Restore a group from the log: the members of the last assigned generation, each with a fresh session."""
         self = cls(limits)
         self.generation = stored.generation
         self.protocol_type = stored.protocol_type or None
@@ -111,12 +112,12 @@ class ClassicMembership:
         self._note("loaded from the log by a new coordinator", now)
         return self
 
-    # What requests ask
+    # Requests
 
     def join(
         self, request: JoinGroup, ticket: Ticket, *, client: Client, new_member_id: MemberId, now: Now
     ) -> list[Effect]:
-        """`new_member_id`: what a member without an id becomes."""
+        """`new_member_id` is assigned to a member that has no id yet."""
         error = self._why_not_join(request)
         if error is not _E.NONE:
             if error is _E.GROUP_MAX_SIZE_REACHED:
@@ -197,11 +198,11 @@ class ClassicMembership:
     def may_commit(
         self, member_id: MemberId, group_instance_id: str | None, generation: GenerationId, *, now: Now
     ) -> ErrorCode:
-        """Whether offsets may be committed so; a member that commits is alive."""
+        """Whether this commit is allowed. A commit also renews the member's session."""
         if self.state is _S.DEAD:
             return _E.COORDINATOR_NOT_AVAILABLE
         if generation < 0 and self.state is _S.EMPTY:
-            return _E.NONE  # from outside, by an administrator or by somebody who assigns partitions himself
+            return _E.NONE  # an administrator, or a consumer with manual assignment
         if generation < 0 and member_id == NO_MEMBER and group_instance_id is None:
             return _E.UNKNOWN_MEMBER_ID
         error = self.why_not(member_id, group_instance_id)
@@ -210,7 +211,8 @@ class ClassicMembership:
         if generation != self.generation:
             return _E.ILLEGAL_GENERATION
         if self.state is _S.COMPLETING_REBALANCE:
-            # The decided generation owns nothing yet, and what the last one commits now could come after its successor reads.
+            # The new generation owns no partitions yet, and a commit for the old assignment could land after the new
+            # owner reads the offset.
             return _E.REBALANCE_IN_PROGRESS
         member = self.members.get(member_id)
         assert member is not None
@@ -218,7 +220,7 @@ class ClassicMembership:
         return _E.NONE
 
     def why_not(self, member_id: MemberId, group_instance_id: str | None) -> ErrorCode:
-        """Why this is no member: NONE where it is one."""
+        """NONE for a current member, otherwise the error to return."""
         if self.state is _S.DEAD:
             return _E.COORDINATOR_NOT_AVAILABLE
         if group_instance_id is not None:
@@ -229,7 +231,7 @@ class ClassicMembership:
                 return _E.FENCED_INSTANCE_ID
         return _E.NONE if member_id in self.members else _E.UNKNOWN_MEMBER_ID
 
-    # What time and the log bring
+    # Timeouts and log results
 
     @property
     def is_idle(self) -> bool:
@@ -238,7 +240,7 @@ class ClassicMembership:
 
     @property
     def next_deadline_s(self) -> float:
-        """When `expire` has something to do at the earliest, by the loop's clock; asks every member."""
+        """The earliest loop time at which `expire` has work. Scans all members."""
         return min(
             self._join_ends_s,
             self._sync_ends_s,
@@ -247,7 +249,7 @@ class ClassicMembership:
         )
 
     def expire(self, now: Now) -> list[Effect]:
-        """Do what is due: members and joins that were waited for in vain."""
+        """Handle expired sessions, and joins and syncs that have timed out."""
         for member_id in [each for each, deadline_s in self._pending.items() if deadline_s <= now.loop_s]:
             del self._pending[member_id]
         for member in self.members:
@@ -262,7 +264,7 @@ class ClassicMembership:
         return self._drained()
 
     def stored(self, purpose: Purpose, error: ErrorCode, *, now: Now) -> list[Effect]:
-        """A `Store` is committed, or not (it still may be: the next generation will say so)."""
+        """Handle the result of a `Store`. A failed one may still be committed; the next generation supersedes it."""
         if purpose.generation != self.generation:
             return []
         if isinstance(purpose, AssignmentOf) and self.state is _S.COMPLETING_REBALANCE:
@@ -276,14 +278,14 @@ class ClassicMembership:
         return self._drained()
 
     def abandon(self, error: ErrorCode) -> list[Effect]:
-        """This broker is the coordinator no more: answer all that wait."""
+        """Answer all pending requests, because this broker is no longer the coordinator."""
         for member in self.members:
             self._drop_join(member, error)
             self._drop_sync(member, error)
         return self._drained()
 
     def die(self) -> None:
-        """The group is being deleted: whoever comes now is asked to come again."""
+        """Mark the group as being deleted. New requests get a retriable error."""
         assert not self.members
         self.state = _S.DEAD
 
@@ -332,7 +334,7 @@ class ClassicMembership:
             return True
         member = self.members.get(member_id)
         if self.state is _S.PREPARING_REBALANCE:
-            # Who is back counts, not who was here: so a group shrinks to a limit that has been lowered.
+            # Count only members that have rejoined, so that the group shrinks to a lowered limit.
             if member is not None and member.join is not None:
                 return True
             return self.members.joining < self._limits.max_size
@@ -351,7 +353,8 @@ class ClassicMembership:
         assert member is not None
         same = member.protocols == request.protocols
         leads = member_id == self.leader
-        # Who missed the answer gets it again. A leader that asks in a stable group wants a rebalance: its topics may have changed.
+        # Resend the response to a member that missed it. A leader that rejoins a stable group triggers a rebalance,
+        # because its topics may have changed.
         repeated = same and (self.state is _S.COMPLETING_REBALANCE or (self.state is _S.STABLE and not leads))
         if repeated:
             self._heard(member, now)
@@ -397,7 +400,7 @@ class ClassicMembership:
     def _replace_static(
         self, request: JoinGroup, ticket: Ticket, client: Client, *, old: MemberId, new: MemberId, now: Now
     ) -> None:
-        """The same instance has started again: it takes over the place, and the old id is fenced (KIP-345)."""
+        """A static member has restarted: it replaces the old member, whose id is fenced (KIP-345)."""
         was = self.members.get(old)
         assert was is not None
         self._drop_join(was, _E.FENCED_INSTANCE_ID)
@@ -406,13 +409,13 @@ class ClassicMembership:
         member.client_id, member.client_host, member.software = client.client_id, client.client_host, client.software
         if self.leader == old:
             self.leader = new
-        # It has an id that it answers to: what it waits for ends with the rebalance, and its session counts from there.
+        # Not a new member: its join waits for the rebalance, and its session timeout starts after that.
         member.is_new = False
         self._heard(member, now)
         self._update(member, request, ticket)
         instance = request.group_instance_id
         if self.state is _S.STABLE and self.members.elect_protocol() == self.protocol:
-            # Nothing changes for anybody, but the log has to know the new id.
+            # The assignment is unchanged, but the new id must be stored.
             self._store(ReplacementOf(generation=self.generation, member_id=new))
         elif self.state in (_S.STABLE, _S.COMPLETING_REBALANCE):
             self._prepare_rebalance(f"static member {instance} is back as {new}: {_said(request.reason)}", now)
@@ -438,7 +441,7 @@ class ClassicMembership:
         self._sync_ends_s = NEVER
         longest_s = self._longest_rebalance_s()
         if self.state is _S.EMPTY:
-            # A group that starts is given time to become whole, so that it does not rebalance with every member.
+            # Give an empty group time to gather members, so that it does not rebalance for each one.
             delay_s = self._limits.initial_rebalance_delay_ms / 1000
             self._initial_delay_left_s = max(0.0, longest_s - delay_s)
             self._newcomer = False
@@ -473,7 +476,9 @@ class ClassicMembership:
         self._complete_join(now)
 
     def _complete_join(self, now: Now) -> None:
-        """Decide the next generation out of those who have joined; static members keep their place until their session ends."""
+        """Form the next generation from the members that have joined; static members keep their place until their
+        session ends.
+        """
         self._initial_delay_left_s = None
         late = [each for each in self.members if each.join is None and each.group_instance_id is None]
         for member in late:
@@ -482,7 +487,7 @@ class ClassicMembership:
         if self.members and not here:
             self._join_ends_s = now.loop_s + self._longest_rebalance_s()
             self._is_due(self._join_ends_s)
-            return  # static members only, none of them back: their sessions decide
+            return  # only absent static members remain: wait for their sessions
         self._join_ends_s = NEVER
         leader = None if self.leader is None else self.members.get(self.leader)
         if here and (leader is None or leader.join is None):
@@ -533,7 +538,7 @@ class ClassicMembership:
             self._drop_sync(member, error)
 
     def _sync_is_over(self, now: Now) -> None:
-        """Members that were told of the generation and never asked for their share are taken for gone."""
+        """Remove members that joined the generation but never requested their assignment."""
         self._sync_ends_s = NEVER
         silent = [each.member_id for each in self.members if each.must_sync]
         if not silent or self.state not in (_S.COMPLETING_REBALANCE, _S.STABLE):
@@ -542,7 +547,7 @@ class ClassicMembership:
             self._forget(member_id)
         self._prepare_rebalance(f"{', '.join(silent)} did not ask for their assignment in time", now)
 
-    # Members that go
+    # Member removal
 
     def _remove(self, member_id: MemberId, reason: str, now: Now) -> None:
         self._forget(member_id)
@@ -645,7 +650,7 @@ class ClassicMembership:
             for member in self.members:
                 topics.update(consumer_protocol.decode_subscription(member.metadata(self.protocol)).topics)
         except ProtocolError:
-            return  # some other protocol under the name of the consumers'
+            return  # another protocol that uses the consumer protocol's name
         self.subscribed_topics = frozenset(topics)
 
     def _drained(self) -> list[Effect]:

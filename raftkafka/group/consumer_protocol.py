@@ -1,8 +1,9 @@
-"""What consumers tell each other in a rebalance: Subscription (to the leader, in JoinGroup) and Assignment (back, in SyncGroup).
+"""The messages that consumers exchange in a rebalance: Subscription (to the leader, in JoinGroup) and Assignment (back,
+in SyncGroup).
 
 Layer 1, pure. The bytes are Kafka's ConsumerProtocol, versions 0 to 3 (ConsumerProtocolSubscription.json and
-ConsumerProtocolAssignment.json): 1 added the owned partitions (KIP-429), 2 the generation (KIP-792), 3 the rack (KIP-881). As
-in Kafka, a version above 3 is read as 3, and what follows is ignored.
+ConsumerProtocolAssignment.json): 1 added the owned partitions (KIP-429), 2 the generation (KIP-792), 3 the rack
+(KIP-881). As in Kafka, a version above 3 is read as 3, and trailing bytes are ignored.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ _TOPIC_MIN_BYTES: Final = 6
 
 @frozen
 class Subscription:
-    """`owned_partitions` and `generation_id`: what this member had, and since when; a newer claim beats an older one."""
+    """`owned_partitions` is the member's assignment in `generation_id`. A newer claim beats an older one."""
 
     topics: tuple[str, ...]
     user_data: bytes | None = None
@@ -62,9 +63,8 @@ def encode_subscription(value: Subscription, version: int = VERSION_MAX) -> byte
 
 
 def decode_subscription(raw: bytes) -> Subscription:
-    """
-    Raises:
-        ProtocolError: these are not the bytes of a subscription.
+    """Raises:
+    ProtocolError: the subscription is malformed.
     """
     reader = _open(raw)
     topics = tuple([reader.string() for _ in range(reader.count(2))])
@@ -91,9 +91,8 @@ def encode_assignment(value: Assignment, version: int = VERSION_MAX) -> bytes:
 
 
 def decode_assignment(raw: bytes) -> Assignment:
-    """
-    Raises:
-        ProtocolError: these are not the bytes of an assignment.
+    """Raises:
+    ProtocolError: the assignment is malformed.
     """
     reader = _open(raw)
     partitions = _read_partitions(reader)
@@ -114,7 +113,7 @@ def _open(raw: bytes) -> Reader:
 
 
 def _write_partitions(writer: Writer, partitions: Iterable[AssignedPartition]) -> None:
-    """Grouped by topic, in the order in which topics come first."""
+    """Grouped by topic, in order of first appearance."""
     grouped: dict[str, list[int]] = {}
     for topic, partition in partitions:
         grouped.setdefault(topic, []).append(partition)

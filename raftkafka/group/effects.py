@@ -1,7 +1,7 @@
-"""What the membership machine knows of the outside, and what it asks of it.
+"""The inputs and outputs of the membership state machine.
 
-Layer 1, pure. A step of the machine returns effects in order: answers to requests that have waited (or have just come), and
-values to be stored in the log. What depends on a stored value goes on in `Membership.stored`, once it is committed or refused.
+Layer 1, pure. Each step returns effects in order: responses to requests, and values to store in the log. Work that
+depends on a stored value continues in `ClassicMembership.stored` once the value is committed or refused.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import GenerationId, MemberId, TimestampMs
 
 Ticket = NewType("Ticket", int)
-"""Stands for one request whose answer is due."""
+"""Identifies a request that awaits its response."""
 
 
 class GroupState(Enum):
@@ -69,7 +69,7 @@ class Answer:
 
 @frozen
 class AssignmentOf:
-    """Stored: what the leader of this generation has assigned."""
+    """The stored record is the assignment of this generation."""
 
     generation: GenerationId
     assignments: dict[MemberId, bytes]
@@ -77,7 +77,7 @@ class AssignmentOf:
 
 @frozen
 class ReplacementOf:
-    """Stored: a static member that came back under a new id, while the group is stable (KIP-345)."""
+    """The stored record has the new id of a static member that rejoined a stable group (KIP-345)."""
 
     generation: GenerationId
     member_id: MemberId
@@ -85,7 +85,7 @@ class ReplacementOf:
 
 @frozen
 class EmptinessOf:
-    """Stored: the last member has gone."""
+    """The stored record marks the group as empty."""
 
     generation: GenerationId
 

@@ -1,6 +1,7 @@
 """One group: its membership and its offsets, and the decisions that concern both.
 
-Layer 1, pure. *Decide, commit, apply*: what changes offsets is returned as records, and seen once they are committed.
+Layer 1, pure. *Decide, commit, apply*: offset changes are returned as records, and become visible once they are
+committed.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ _E = ErrorCode
 
 @frozen
 class CommitDecision:
-    """What to append, and the answer once that is committed."""
+    """The records to append, and the response to send once they are committed."""
 
     records: tuple[OffsetRecord, ...]
     topics: tuple[OffsetCommitTopicResponse, ...]
@@ -53,7 +54,7 @@ class Group:
 
     @property
     def is_nothing(self) -> bool:
-        """True for a group of which nothing needs to be remembered: no members, none about to join, no offsets."""
+        """Whether the group has no state to keep: no members, pending members or offsets."""
         return self.membership.is_idle and not self.offsets
 
     # Offsets
@@ -62,7 +63,7 @@ class Group:
         self, request: OffsetCommit, *, metadata_max_bytes: int, now: Now, in_transaction: bool = False
     ) -> CommitDecision:
         error = _E.NONE
-        # A transactional producer of before KIP-447 does not tell for which member it commits.
+        # A transactional producer older than KIP-447 sends no member id.
         if (
             not in_transaction
             or request.generation_id >= 0
@@ -97,7 +98,7 @@ class Group:
         return CommitDecision(records=tuple(records), topics=tuple(topics))
 
     def fetch(self, wanted: OffsetFetchGroup, *, require_stable: bool = False) -> OffsetFetchGroupResponse:
-        """`require_stable`: no offset that an open transaction is about to replace (KIP-447)."""
+        """`require_stable` withholds offsets that an open transaction is about to replace (KIP-447)."""
         asked: dict[str, list[OffsetFetchPartitionResponse]] = {}
 
         def fetched(topic: str, partition: PartitionIndex) -> OffsetFetchPartitionResponse:
@@ -118,7 +119,7 @@ class Group:
         )
 
     def decide_delete_offsets(self, request: OffsetDelete) -> DeleteDecision:
-        """KIP-496: while there are members, only what they are not subscribed to."""
+        """KIP-496: while the group has members, only offsets of unsubscribed topics can be deleted."""
         membership = self.membership
         subscribed = NO_TOPICS
         if membership.state is GroupState.DEAD:
@@ -127,7 +128,7 @@ class Group:
             if membership.protocol_type != consumer_protocol.PROTOCOL_TYPE:
                 return DeleteDecision(error_code=_E.NON_EMPTY_GROUP)
             known = membership.subscribed_topics
-            # Where the subscriptions are not known (yet), every topic may be among them.
+            # If the subscriptions are unknown, treat every topic as subscribed.
             subscribed = frozenset(topic.name for topic in request.topics) if known is None else known
         records: list[OffsetRecord] = []
         topics: list[OffsetDeleteTopicResponse] = []
@@ -147,15 +148,15 @@ class Group:
         return DeleteDecision(records=tuple(records), topics=tuple(topics))
 
     def offsets_of_topics(self, gone: frozenset[str]) -> list[OffsetRecord]:
-        """Tombstones for the offsets of topics that are no more."""
+        """Tombstones for the offsets of deleted topics."""
         return self._tombstones([place for place in self.offsets.places if place[0] in gone])
 
     def decide_expiry(self, *, retention_ms: int, now: Now) -> tuple[GroupLogRecord, ...]:
-        """Tombstones for what nobody has used for so long, and for the group when nothing of it is left (KIP-211)."""
+        """Tombstones for offsets unused for `retention_ms`, and for the group if nothing remains (KIP-211)."""
         membership = self.membership
         over: list[Place] = []
         if membership.protocol_type is None:
-            # Offsets of somebody who assigns partitions himself: each lives from its own commit on.
+            # With manual assignment, each offset expires relative to its own commit time.
             over = self.offsets.expired(now_ms=now.wall_ms, retention_ms=retention_ms)
         elif membership.state is GroupState.EMPTY:
             over = self.offsets.expired(
@@ -185,7 +186,7 @@ class Group:
         return _E.NONE if state is GroupState.EMPTY else _E.NON_EMPTY_GROUP
 
     def deletion(self) -> tuple[GroupLogRecord, ...]:
-        """Tombstones for all of it, what is on its way into the log included."""
+        """Tombstones for the group and all its offsets, including those in flight."""
         return (*self._tombstones(list(self.offsets.places)), GroupRecord(group_id=self.group_id, value=None))
 
     def listed(self) -> ListedGroup:
@@ -197,7 +198,7 @@ class Group:
         )
 
     def described(self, *, include_history: bool) -> DescribedGroup:
-        """As Kafka, a group that rebalances shows its members without their metadata: there is no protocol to read them by."""
+        """As in Kafka, members of a rebalancing group are shown without metadata, because no protocol is selected."""
         membership = self.membership
         stable = membership.state is GroupState.STABLE
         protocol = (membership.protocol or "") if stable else ""

@@ -1,6 +1,6 @@
-"""A partition of `__consumer_offsets` read from its beginning: what is left of it are groups.
+"""Rebuilds groups by replaying a partition of `__consumer_offsets`.
 
-Layer 1, pure. Of every key the last record counts; a tombstone leaves nothing.
+Layer 1, pure. The last record of each key wins; a tombstone deletes the key.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from raftkafka.model.ids import GroupId
 
 
 class LoadedGroups:
-    """Fed with records in the order of the log. `unreadable` counts those that are none of ours, or damaged."""
+    """Fed with records in the order of the log. `unreadable` counts those that are unrecognized or damaged."""
 
     def __init__(self, limits: GroupLimits) -> None:
         self.unreadable = 0
@@ -26,7 +26,7 @@ class LoadedGroups:
         self._groups: dict[GroupId, Group] = {}
 
     def feed(self, key: bytes | None, value: bytes | None, producer_id: int = -1) -> None:
-        """`producer_id`: of the transaction that has the record, -1 for none."""
+        """`producer_id` identifies the record's transaction; -1 if it has none."""
         try:
             record = decode(key or b"", value)
         except ProtocolError:
@@ -49,7 +49,7 @@ class LoadedGroups:
             self._group(group_id).offsets.end_transaction(producer_id, commits=commits)
 
     def groups(self, now: Now) -> dict[GroupId, Group]:
-        """All that is there, members with fresh sessions."""
+        """All loaded groups, with fresh sessions for their members."""
         for group_id, stored in self._stored.items():
             self._group(group_id).membership = ClassicMembership.restored(self._limits, stored, now)
         found = {

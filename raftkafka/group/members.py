@@ -1,7 +1,7 @@
 """The members of one group, and how they vote for a protocol.
 
-Layer 1, pure. Invariant: `_votes` counts, for each protocol, the members that support it, and `_joining` those
-whose join waits, so that to ask whether all do costs no walk over the members: thousands may join one after the other.
+Layer 1, pure. Invariant: `_votes` counts, for each protocol, the members that support it, and `_joining` those with a
+pending join. Checks over all members therefore need no scan, which matters when thousands join in a row.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ NEVER: Final = float("inf")
 
 @dataclass(slots=True, kw_only=True)
 class Member:
-    """`join`, `sync`: its requests that wait. `deadline_s`: when it counts as gone unless heard of, by the loop's clock."""
+    """`join` and `sync` are its pending requests. `deadline_s` is the loop time at which its session expires."""
 
     member_id: MemberId
     group_instance_id: str | None
@@ -39,8 +39,9 @@ class Member:
 
     @property
     def expires_s(self) -> float:
-        """As `deadline_s`, but who waits for our answer cannot send heartbeats. A new member has no id yet to send them
-        with, and may have gone away and come again as another one."""
+        """Like `deadline_s`, but a member with a pending request cannot send heartbeats and does not expire. A new
+        member still does, because it may have disconnected and rejoined under another id.
+        """
         waits = self.join is not None or self.sync is not None
         return NEVER if waits and not self.is_new else self.deadline_s
 
@@ -61,7 +62,7 @@ class Member:
 
 
 class Members:
-    """In the order in which they came: one history is one outcome. `Member.join` changes through here alone."""
+    """The members in join order, which keeps outcomes deterministic. Only this class changes `Member.join`."""
 
     __slots__ = ("_joining", "_members", "_static", "_votes")
 
@@ -117,7 +118,7 @@ class Members:
         return ticket
 
     def rename(self, old: MemberId, new: MemberId) -> Member:
-        """A static member goes on under another id."""
+        """Give a static member a new id."""
         member = self._members.pop(old)
         member.member_id = new
         self._members[new] = member
@@ -139,11 +140,13 @@ class Members:
                 del self._votes[name]
 
     def support_all(self, protocols: tuple[JoinGroupProtocol, ...]) -> bool:
-        """True when one of these is known to every member."""
+        """Whether one of these protocols is supported by every member."""
         return any(self._votes.get(each.name) == len(self._members) for each in protocols)
 
     def elect_protocol(self) -> str:
-        """Each member votes for the first in its list that all know; the most votes win, of equals the first one voted for."""
+        """Each member votes for its first protocol that all support. The most votes win; a tie goes to the first one
+        voted for.
+        """
         candidates = {name for name, votes in self._votes.items() if votes == len(self._members)}
         ballot: dict[str, int] = {}
         for member in self._members.values():
@@ -152,7 +155,7 @@ class Members:
         return max(ballot, key=lambda name: ballot[name])
 
     def described(self, protocol: str) -> tuple[JoinGroupMember, ...]:
-        """What the leader is told of all members."""
+        """The member list for the group leader."""
         return tuple(
             [
                 JoinGroupMember(

@@ -1,8 +1,8 @@
 """The offsets that one group has committed.
 
-Layer 1, pure. State changes by `apply` alone, in the order of the log. Invariant (I11): a commit is seen by readers once it is
-committed in the log, and then by all of them; what is on its way there is neither shown nor forgotten by a deletion. Offsets of an open transaction
-are seen once it is committed (T8).
+Layer 1, pure. State changes by `apply` alone, in the order of the log. Invariant (I11): an offset becomes visible to
+all readers once it is committed in the log. Offsets in flight are not visible, but a deletion covers them. Offsets of
+an open transaction become visible once it is committed (T8).
 """
 
 from __future__ import annotations
@@ -41,12 +41,12 @@ class CommittedOffsets:
 
     @property
     def places(self) -> tuple[Place, ...]:
-        """Of every offset that is or is about to be."""
+        """The partitions of all offsets, including those in flight."""
         return tuple(sorted(self._offsets.keys() | self._on_their_way.keys() | self._undecided))
 
     @property
     def shown(self) -> tuple[Place, ...]:
-        """Of every offset that is committed, or in an open transaction."""
+        """The partitions with a committed offset or one in an open transaction."""
         return tuple(sorted(self._offsets.keys() | self._undecided))
 
     @property
@@ -58,7 +58,7 @@ class CommittedOffsets:
         return any((topic, partition) in held for held in self._in_transactions.values())
 
     def hold(self, producer_id: int, records: Iterable[OffsetRecord]) -> None:
-        """The log has them, in a transaction that is open."""
+        """Hold records that are in the log but belong to an open transaction."""
         held = self._in_transactions.setdefault(producer_id, {})
         self._held += 1
         held.update({(record.topic, record.partition): (self._held, record) for record in records})
@@ -70,12 +70,12 @@ class CommittedOffsets:
                 self._apply(record, number)
 
     def apply(self, record: OffsetRecord) -> None:
-        """The log has it, committed."""
+        """Apply a committed record."""
         self._apply(record, self._held)
 
     def _apply(self, record: OffsetRecord, number: int) -> None:
         place = (record.topic, record.partition)
-        # The newer record counts, not the transaction that ends later.
+        # The later record wins, even if the transaction of an earlier one ends after it.
         for held in self._in_transactions.values():
             if place in held and held[place][0] <= number:
                 del held[place]
@@ -85,13 +85,13 @@ class CommittedOffsets:
             self._offsets[place] = record.value
 
     def appended(self, records: Iterable[OffsetRecord]) -> None:
-        """In the log, not yet committed."""
+        """Track records that are appended but not yet committed."""
         for record in records:
             place = (record.topic, record.partition)
             self._on_their_way[place] = self._on_their_way.get(place, 0) + 1
 
     def settled(self, records: Iterable[OffsetRecord]) -> None:
-        """What was appended is committed or given up."""
+        """Stop tracking appended records, which are now committed or abandoned."""
         for record in records:
             place = (record.topic, record.partition)
             left = self._on_their_way.get(place, 0) - 1
@@ -103,9 +103,10 @@ class CommittedOffsets:
     def expired(
         self, *, now_ms: int, retention_ms: int, since_ms: int = NO_TIMESTAMP, spared: frozenset[str] = NO_TOPICS
     ) -> list[Place]:
-        """Those whose retention is over, counted from the commit, or from `since_ms` (when the group became empty).
+        """The offsets whose retention is over, counted from the commit, or from `since_ms` (when the group became
+        empty).
 
-        `spared` topics are subscribed to: their offsets stay (KIP-211). So do those with a commit on its way.
+        `spared` topics are subscribed to: their offsets stay (KIP-211). So do those with a commit in flight.
         """
         over: list[Place] = []
         for place, value in sorted(self._offsets.items()):

@@ -16,5 +16,5 @@ def partition_of(group_id: str, partitions: int) -> PartitionIndex:
         code = (31 * code + (units[at] << 8 | units[at + 1])) & 0xFFFF_FFFF
     if code >= 1 << 31:
         code -= 1 << 32
-    # Kafka's abs of the smallest int is 0, for want of a positive one.
+    # Kafka's abs maps the smallest int, which has no positive counterpart, to 0.
     return PartitionIndex((0 if code == -(1 << 31) else abs(code)) % partitions)

@@ -1,9 +1,9 @@
 """The records of `__consumer_offsets`: offsets and groups in Kafka's binary format, which tools read.
 
-Layer 1, pure. Keys and values are those that Kafka 3.9 writes (OffsetCommitKey 1, OffsetCommitValue 3, GroupMetadataKey 2,
-GroupMetadataValue 3, in group-coordinator/src/main/resources/common/message); older versions are read, too, and so is version 4 of
-both values, the first flexible one. Its tagged fields are passed over: the id of a topic, which is not told apart here. A record without a
-value is a tombstone. Keys of other kinds (those of KIP-848 begin at 3) are of no concern here.
+Layer 1, pure. Keys and values are those that Kafka 3.9 writes (OffsetCommitKey 1, OffsetCommitValue 3, GroupMetadataKey
+2, GroupMetadataValue 3, in group-coordinator/src/main/resources/common/message); older versions are read, too, and so
+is version 4 of both values, the first flexible one. Its tagged fields (the topic id) are skipped. A record without a
+value is a tombstone. Keys of other kinds (those of KIP-848 begin at 3) are ignored.
 """
 
 from __future__ import annotations
@@ -30,15 +30,17 @@ OFFSET_VALUE_VERSION: Final = 3
 GROUP_KEY_VERSION: Final = 2
 GROUP_VALUE_VERSION: Final = 3
 READ_VERSION_MAX: Final = 4
-"""Of either value."""
+"""Applies to both offset and group values."""
 FLEXIBLE_VERSION: Final = 4
 
-_MEMBER_MIN_BYTES: Final = 15  # of version 4; of version 0 18
+_MEMBER_MIN_BYTES: Final = 15  # in version 4; 18 in version 0
 
 
 @frozen
 class CommittedOffset:
-    """`commit_timestamp_ms` by the coordinator's clock. `expire_timestamp_ms`: only in records of Kafka before 2.1."""
+    """`commit_timestamp_ms` uses the coordinator's clock. `expire_timestamp_ms` appears only in records from Kafka
+    before 2.1.
+    """
 
     offset: Offset
     leader_epoch: LeaderEpoch = NO_EPOCH
@@ -200,7 +202,7 @@ def _decode_member(reader: Reader) -> StoredMember:
         group_instance_id=instance_id,
         client_id=client_id,
         client_host=client_host,
-        # Kafka before 0.10.1 knew one time-out only.
+        # Kafka before 0.10.1 had only one timeout.
         rebalance_timeout_ms=session_timeout_ms if rebalance_timeout_ms < 0 else rebalance_timeout_ms,
         session_timeout_ms=session_timeout_ms,
         subscription=reader.byte_string(),
@@ -213,5 +215,5 @@ def _decode_member(reader: Reader) -> StoredMember:
 def _reader(value: bytes) -> Reader:
     reader = Reader(value)
     if not 0 <= reader.version <= READ_VERSION_MAX:
-        raise ProtocolError(f"the value has version {reader.version}, known are 0 to {READ_VERSION_MAX}")
+        raise ProtocolError(f"the value has version {reader.version}, expected 0 to {READ_VERSION_MAX}")
     return FlexibleReader(value) if reader.version >= FLEXIBLE_VERSION else reader
