@@ -1,8 +1,8 @@
-"""Applying: the only place where the image changes.
+"""Applies commands. This is the only place where the image changes.
 
-Layer 1, pure. Total: whatever the command and the image, the outcome is an image and an error code, never an exception,
-because every node would be stuck for ever on an entry that raises (I16). Each command that breaks its guard changes nothing.
-The invariants named in `image` hold after every single command, so no commit in between can show a broken state.
+Layer 1, pure. `apply` is total: it always returns an image and an error code, because an entry that raises would block
+every node forever (I16). A command whose guard fails changes nothing. The invariants listed in `image` hold after every
+command, so no commit can expose a broken state.
 """
 
 from __future__ import annotations
@@ -74,8 +74,9 @@ PRODUCER_ID_MAX: Final = (1 << 63) - 1
 
 @frozen
 class Applied:
-    """`error` is the first refusal among the commands, `errors` has one code per command. `outcomes` are what
-    came of the operations of ZooKeeper's clients, one per ChangeZnodes, in order."""
+    """`error` is the first refusal among the commands, `errors` has one code per command. `outcomes` are the results of
+    ZooKeeper operations, one per ChangeZnodes, in order.
+    """
 
     image: Image
     error: ErrorCode
@@ -90,7 +91,7 @@ def apply(image: Image, index: RaftIndex, command: Command) -> Applied:
 
 
 def apply_all(image: Image, index: RaftIndex, commands: Iterable[Command]) -> Applied:
-    """Apply the commands of the entry at `index` in order; a refused one leaves the others as they are."""
+    """Apply the commands of the entry at `index` in order; a rejected one does not affect the others."""
     draft = Draft(image, index)
     errors = tuple([_applied(draft, index, command) for command in commands])
     after, changes = draft.freeze()
@@ -164,7 +165,7 @@ def _what_is_left(known: Broker | None, command: RegisterBroker) -> Callable[[To
     """The state of each log of a broker that has started again."""
     if known is None:
         return lambda _: Log.GONE
-    # A clean shutdown in another epoch than the last one: an old copy of a disk has been put back.
+    # A clean shutdown in an earlier epoch means that an old copy of the disk was restored.
     clean = command.previous_broker_epoch == known.epoch
     kept = clean or (command.previous_broker_epoch == NO_BROKER_EPOCH and command.logs_synced)
     there = Log.INTACT if kept else Log.DOUBTFUL
@@ -188,7 +189,7 @@ def _unfence(draft: Draft, _: RaftIndex, command: UnfenceBroker) -> ErrorCode:
     if broker is None or not broker.fenced:
         return error
     if broker.in_controlled_shutdown:
-        # Who is on its way out does not come back in the same incarnation.
+        # A broker that is shutting down cannot return in the same incarnation.
         return ErrorCode.INVALID_REQUEST
     draft.set_broker(replace(broker, fenced=False, unfenced=draft.stamp))
     for topic_id, topic in draft.topics.items():
@@ -239,7 +240,7 @@ def _create_topic(draft: Draft, _: RaftIndex, command: CreateTopic) -> ErrorCode
             configured=stamp,
         )
     )
-    # What a client has written there before the topic existed has been taken up by who created it, or is void.
+    # Configs written there before the topic existed were either adopted at its creation or are obsolete.
     draft.znodes.forget(f"/config/topics/{command.name}")
     return ErrorCode.NONE
 
@@ -264,7 +265,7 @@ def _change_partition(draft: Draft, _: RaftIndex, command: ChangePartition) -> E
         if error is not ErrorCode.NONE:
             return error
     leader = partition.leader if command.leader is None else command.leader
-    # A new leader comes from the ISR in force: membership that only this command gives is no proof of having the records.
+    # A new leader must be in the current ISR. Being added by this command does not prove that it has the records.
     if leader != partition.leader and not (leader in partition.isr and leader in draft.active):
         return ErrorCode.INELIGIBLE_REPLICA
     if leader != NO_NODE and leader not in isr:
@@ -312,7 +313,7 @@ def _allocate_producer_ids(draft: Draft, _: RaftIndex, command: AllocateProducer
     if command.count < 1 or command.start + command.count > PRODUCER_ID_MAX:
         return ErrorCode.INVALID_REQUEST
     if command.start != draft.next_producer_id:
-        # Given to another broker meanwhile: an id is given once.
+        # Another broker got this block meanwhile, and ids are never reused.
         return ErrorCode.INVALID_UPDATE_VERSION
     draft.next_producer_id = ProducerId(command.start + command.count)
     draft.set_broker(replace(broker, producer_id_block=command.start))
@@ -321,19 +322,19 @@ def _allocate_producer_ids(draft: Draft, _: RaftIndex, command: AllocateProducer
 
 
 def _why_not_isr(draft: Draft, partition: PartitionState, command: ChangePartition) -> ErrorCode:
-    """NONE for an ISR that differs from the one in force and may replace it."""
+    """NONE if the proposed ISR, which differs from the current one, may replace it."""
     members = command.isr or ()
     nodes = {member.node_id for member in members}
     if not members or len(nodes) != len(members) or not nodes <= set(partition.replicas):
         return ErrorCode.INVALID_REQUEST
     if partition.leader == NO_NODE and command.leader in (None, NO_NODE):
-        # Only a leader knows who is in sync.
+        # Only a leader knows which replicas are in sync.
         return ErrorCode.INELIGIBLE_REPLICA
     for member in members:
         broker = draft.brokers.get(member.node_id)
         if broker is None or not broker.active:
             return ErrorCode.INELIGIBLE_REPLICA
-        # A member that stays may be vouched for without its epoch: had it registered again, it would have left the ISR.
+        # An existing member needs no epoch: if it had registered again, it would have left the ISR.
         stays = member.broker_epoch == NO_BROKER_EPOCH and member.node_id in partition.isr
         if member.broker_epoch != broker.epoch and not stays:
             return ErrorCode.INELIGIBLE_REPLICA
@@ -350,7 +351,7 @@ def _broker(draft: Draft, node_id: NodeId, epoch: BrokerEpoch) -> tuple[Broker |
 
 
 def _withdraw(draft: Draft, node_id: NodeId, log_of: Callable[[TopicIdPartition], Log] | None = None) -> None:
-    """A broker that is not active any more leaves every ISR and every leadership: a scan, O(partitions)."""
+    """Remove an inactive broker from every ISR and leadership: a scan, O(partitions)."""
     for topic_id, topic in draft.topics.items():
         rules = Rules.of(topic.configs, draft.defaults)
         leaving = election.Leaving(node_id, rules, draft.active)

@@ -1,7 +1,7 @@
-"""Applying what says on which brokers the replicas of a partition lie, and who of them leads although nobody may.
+"""Applies replica assignments and unclean elections.
 
-Layer 1, pure, total. `put` is the one place where a changed partition enters a draft, so that a reassignment is completed by
-whichever change makes it complete: the ISR that its last member joins, a fenced broker, an election.
+Layer 1, pure, total. `put` is the one place where a changed partition enters a draft, so that a reassignment is
+completed by whichever change makes it complete: its last replica joining the ISR, a fenced broker, an election.
 """
 
 from __future__ import annotations
@@ -19,22 +19,22 @@ from raftkafka.model.ids import NO_NODE, NodeId, PartitionIndex, RaftIndex, Topi
 
 
 def put(draft: Draft, topic_id: TopicId, before: PartitionState, after: PartitionState) -> None:
-    """Replace `before` by `after` and what follows from it; nothing where they are the same object."""
+    """Replace `before` with `after` and apply the consequences. Does nothing if they are the same object."""
     if after is before:
         return
     after = reassignment.settled(before, after, draft.active)
     if is_worth_remembering(before, after):
-        # Nobody but this draft has the new value yet. To make another one takes as long as the election did, for each of the
-        # thousands of partitions that a dead broker has led.
+        # Only this draft holds the new value, so it can be mutated. A copy would cost as much as the election itself,
+        # for each of the thousands of partitions that a dead broker led.
         object.__setattr__(after, "history", _history(draft, before, after))
-    # Every step of a reassignment makes the list anew, even where it comes out the same.
+    # Every step of a reassignment creates a new tuple, even if it is equal.
     if after.replicas is not before.replicas:
         draft.reassigned(topic_id)
     draft.set_partition(topic_id, after)
 
 
 def _history(draft: Draft, before: PartitionState | None, after: PartitionState) -> tuple[Event, ...]:
-    # Of the thousands of partitions that one command concerns many become alike: they share the event.
+    # One command can leave thousands of partitions in the same state, so they share one event.
     alike = (after.leader, after.leader_epoch, after.isr)
     event = draft.events.get(alike)
     if event is None:
@@ -45,7 +45,7 @@ def _history(draft: Draft, before: PartitionState | None, after: PartitionState)
 
 
 def why_not_assigned(draft: Draft, replicas: tuple[NodeId, ...]) -> ErrorCode:
-    """NONE for replicas that a partition may have: some, distinct, on registered brokers."""
+    """NONE if the replicas are valid: at least one, all distinct, and on registered brokers."""
     if not replicas or len(set(replicas)) != len(replicas) or any(each not in draft.brokers for each in replicas):
         return ErrorCode.INVALID_REPLICA_ASSIGNMENT
     return ErrorCode.NONE
@@ -84,7 +84,7 @@ def reassign(draft: Draft, _: RaftIndex, command: ReassignPartition) -> ErrorCod
             return error
         after = reassignment.begun(partition, command.replicas)
     if after is not partition:
-        # Where that is allowed, a replica that was added may lead uncleanly.
+        # An added replica may become the leader if unclean elections are allowed.
         after = election.elected(after, rules, draft.active)
     put(draft, command.topic_id, partition, after)
     return ErrorCode.NONE

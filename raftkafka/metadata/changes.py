@@ -1,7 +1,7 @@
-"""What differs between two images: what the reconciler and the watches of a node have to look at.
+"""The differences between two images, for the reconciler and the watches of a node.
 
-Layer 1, pure. A change names what to look at, never how it looks now: the image alone says that, so that a reader which
-merges or misses steps still ends in the right state.
+Layer 1, pure. A change identifies an object but does not carry its state. Readers take that from the image, so they
+reach the right state even if they merge or miss steps.
 """
 
 from __future__ import annotations
@@ -19,12 +19,11 @@ from raftkafka.model.ids import NodeId, PartitionIndex, TopicId, TopicIdPartitio
 class Changes:
     """False when nothing differs.
 
-    `partitions` names every partition that appeared, went or differs, those of created and deleted topics included.
-    `brokers` names every broker that appeared, went or differs. `configs` names the topics whose configs differ, without
-    those that were created or deleted. `cluster` is True when cluster id, feature level or defaults differ,
-    `controller` when another one has taken office.
-    `znodes` is True when anything in the tree or its sessions differs. `znode_events` is what the watches of the tree have to hear, in
-    order: of one step, merged steps say only that they differ. `zk_sessions` are those that came, moved or went.
+    `partitions` and `brokers` list all that were added, removed or changed, including the partitions of created and
+    deleted topics. `configs` lists the topics with changed configs, excluding created and deleted ones. `cluster` is
+    True if the cluster id, feature level or defaults changed, `controller` if the controller changed, and `znodes` if
+    the tree or its sessions changed. `znode_events` has the watch events of one step, in order; merged steps have none.
+    `zk_sessions` lists the sessions that opened, moved or ended.
     """
 
     topics_created: AbstractSet[TopicId] = frozenset()
@@ -61,7 +60,7 @@ class Changes:
         )
 
     def merged(self, later: Changes) -> Changes:
-        """This step and then `later`, as one. A topic that came and went in between is named in both sets."""
+        """Combine this step and `later`. A topic that was both created and deleted is in both sets."""
         return Changes(
             topics_created=self.topics_created | later.topics_created,
             topics_deleted=self.topics_deleted | later.topics_deleted,
@@ -81,7 +80,7 @@ class Changes:
 
     @staticmethod
     def between(old: Image, new: Image) -> Changes:
-        """What differs, whatever way led from `old` to `new`: O(topics), plus the partitions of those that differ."""
+        """Compare any two images: O(topics), plus the partitions of the topics that differ."""
         partitions: set[TopicIdPartition] = set()
         for topic_id in old.topics.keys() | new.topics.keys():
             partitions |= _partitions_between(old.topics.get(topic_id), new.topics.get(topic_id))
@@ -114,7 +113,7 @@ class Changes:
 
 
 def _partitions_between(old: Topic | None, new: Topic | None) -> set[TopicIdPartition]:
-    # Images share what did not change, so identity answers for almost every topic.
+    # Images share unchanged objects, so an identity check settles almost every topic.
     if old is new:
         return set()
     topic = new if new is not None else old

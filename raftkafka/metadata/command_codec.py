@@ -55,10 +55,10 @@ from raftkafka.model.ids import TimestampMs
 from raftkafka.model.shape import BOOL, BYTES, INT64, Field, Shape, array, field_of, nullable
 
 ENTRY_BYTES_MAX: Final = 1 << 20
-"""What is proposed as one Raft entry at most, `ports.consensus.Consensus.propose`."""
+"""The maximum size of a Raft entry, see `ports.consensus.Consensus.propose`."""
 
 ENTRY_COMMANDS_MAX: Final = 2_000
-"""Commands in one Raft entry at most: keeps a step of apply short."""
+"""Maximum commands per Raft entry, which keeps each apply step short."""
 
 _DECODED_BYTES_MAX: Final = 16 << 20
 
@@ -73,10 +73,11 @@ def encode(commands: Iterable[Command]) -> bytes:
 
 
 def encode_entries(commands: Iterable[Command], *, time_ms: TimestampMs | None = None) -> Iterator[bytes]:
-    """The same in as many Raft entries as ENTRY_BYTES_MAX and ENTRY_COMMANDS_MAX ask for, in order, each with the time in front.
+    """Encode the commands in order, split into Raft entries by ENTRY_BYTES_MAX and ENTRY_COMMANDS_MAX. Each entry
+    starts with the time.
 
-    Each command by itself leaves the image sound, so it does not matter where a list is cut. No command that `decide` lets
-    pass is larger than an entry.
+    Each command leaves the image consistent, so the list may be split anywhere. `decide` never returns a command larger
+    than an entry.
     """
     front = [] if time_ms is None else [cbor.encode(_packed(NoteTime(time_ms=time_ms)))]
     empty = sum(map(len, front))
@@ -111,7 +112,7 @@ def decode(entry: bytes | memoryview) -> tuple[Command, ...]:
 
     Raises:
         UnknownCommandError: a newer version wrote it.
-        CorruptionError: not the bytes that any version writes.
+        CorruptionError: the entry is malformed.
     """
     try:
         items = cbor.decode(entry, size_max=_DECODED_BYTES_MAX)
@@ -123,7 +124,7 @@ def decode(entry: bytes | memoryview) -> tuple[Command, ...]:
 def _unpacked(item: Any) -> Command:
     number, version, *fields = item
     if type(number) is not int or type(version) is not int:
-        raise TypeError("the type and the version of a command are integers")
+        raise TypeError("the type and the version of a command must be integers")
     if number not in COMMANDS or version != VERSION:
         raise UnknownCommandError(
             f"metadata command type {number} version {version} is unknown here: upgrade this node"
@@ -133,12 +134,12 @@ def _unpacked(item: Any) -> Command:
 
 
 def _shape_of(command: type[Any], **by_hand: Field) -> Shape[Any]:
-    """Any number is read: a value out of its range would stop every node that replays the log."""
+    """A shape without range checks: rejecting a value would stop every node that replays the log."""
     return Shape(command, any_number=True, **by_hand)
 
 
 class _RegisterBroker:
-    """The feature levels stand at the end, one field each."""
+    """The feature levels come last, one field each."""
 
     of = RegisterBroker
     _shape: Final = _shape_of(RegisterBroker, directories=array(BYTES))
@@ -161,7 +162,7 @@ class _ChangeZnodes:
 
 
 class _ChangeKafkaNodes:
-    """The fields of its ChangeZnodes stand in front."""
+    """The fields of its ChangeZnodes come first."""
 
     of = ChangeKafkaNodes
 
@@ -193,7 +194,7 @@ def _flat_isr() -> Field:
 
 
 VERSION: Final = 1
-"""Of every command so far."""
+"""The version of every command so far."""
 
 COMMANDS: Final[Mapping[int, Any]] = {
     1: _shape_of(InitializeCluster),

@@ -1,11 +1,12 @@
-"""The facts that the controller makes the cluster agree on: what a Raft entry of the metadata log carries.
+"""The commands that the controller commits to the metadata log through Raft.
 
-Layer 1, pure. A command states what happened to one broker, topic or partition; what follows from it for others (a fenced
-broker leaves the ISRs it is in) is worked out by `apply`, the same on every node, so that no entry is large and no fact can
-be committed without its consequences. Every command carries the guard that makes a stale one an error result: the broker
-epoch, or the partition epoch, that was in force when it was decided.
+Layer 1, pure. A command states what happened to one broker, topic or partition. `apply` derives the consequences (a
+fenced broker leaves its ISRs) identically on every node, so entries stay small and no fact is committed without its
+consequences. Every command carries a guard, the broker epoch or partition epoch at the time of the decision, so that a
+stale command yields an error.
 
-Their bytes are in `command_codec`. A command that is newer than the first feature level names it in `since_level`: nodes below it do not know it.
+`command_codec` encodes them. A command added after the first feature level declares its level in `since_level`; nodes
+below that level do not know it.
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ from raftkafka.model.rights import AclBinding, ScramCredential
 
 @frozen
 class InitializeCluster:
-    """The first controller names the cluster. Refused when it has another name already."""
+    """The first controller sets the cluster id. Refused if the cluster already has a different one."""
 
     cluster_id: str
     feature_level: int
@@ -45,11 +46,12 @@ class InitializeCluster:
 
 @frozen
 class RegisterBroker:
-    """A broker has started: fenced, with the index of this entry as its broker epoch; at most one per node and entry.
+    """Registers a started broker as fenced, with this entry's index as its broker epoch. At most one per node and
+    entry.
 
-    `replaces` is the broker epoch of the registration that was in force when this was decided, -1 for none: refused as
-    DUPLICATE_BROKER_REGISTRATION when it is another one by now. The earlier incarnation is dead: it leaves the ISRs.
-    The last four say what its logs are still good for, as in `model.api.broker_lifecycle.BrokerRegistration`.
+    `replaces` is the broker epoch that was current at the decision, or -1. If it has changed since, the result is
+    DUPLICATE_BROKER_REGISTRATION. The earlier incarnation is dead and leaves the ISRs. The fields about the state of
+    its logs are those of `model.api.broker_lifecycle.BrokerRegistration`.
     """
 
     node_id: NodeId
@@ -62,14 +64,14 @@ class RegisterBroker:
     directories: tuple[DirectoryId, ...] = ()
     held: tuple[HeldLogs, ...] | None = None
     features: FeatureRange = SUPPORTED
-    """The feature levels that this start of it knows; refused unless the one in force is among them."""
+    """The feature levels that this incarnation supports. Refused unless they include the current level."""
 
 
 @frozen
 class FenceBroker:
-    """A broker is not to be reckoned with any more: it leads nothing and is in no ISR, though perhaps still eligible.
+    """Removes a broker from all leaderships and ISRs. Its replicas may remain eligible.
 
-    `silent`: its heartbeats stopped; else its connection was closed and it answered nobody.
+    `silent` means that its heartbeats stopped; otherwise its connection closed and it failed a probe.
     """
 
     node_id: NodeId
@@ -110,10 +112,10 @@ class DeleteTopic:
 
 @frozen
 class ChangePartition:
-    """Compare and set of one partition: refused unless `partition_epoch` is the one in force.
+    """Compare-and-set of one partition: refused unless `partition_epoch` is current.
 
     `isr` None keeps the ISR. A member with a broker epoch other than the registered one is refused (KIP-903). `leader`
-    None keeps the leader and its epoch; another one has to be a member of the ISR in force.
+    None keeps the leader and its epoch; a new leader must be in the current ISR.
     """
 
     topic_id: TopicId
@@ -125,7 +127,7 @@ class ChangePartition:
 
 @frozen
 class RecoverReplica:
-    """The log on `node_id`, the last that had all committed records, was lost and is there again: it may lead."""
+    """The log on `node_id`, the last that had all committed records, was lost and has returned: it may lead."""
 
     since_level: ClassVar[int] = 2
 
@@ -137,8 +139,9 @@ class RecoverReplica:
 
 @frozen
 class LoseReplica:
-    """The replica on `node_id` cannot be served, though its broker is well: it leaves the ISR. A damaged one is eligible no
-    more, unless it is the last one that is, and whatever it has reported so far counts no more."""
+    """The replica on `node_id` is offline although its broker is healthy, and leaves the ISR. A damaged replica also
+    loses its eligibility, unless it is the last eligible one, and its reported progress is discarded.
+    """
 
     node_id: NodeId
     epoch: BrokerEpoch
@@ -149,10 +152,10 @@ class LoseReplica:
 
 @frozen
 class SetDefaults:
-    """What holds for topics that do not say otherwise; a new controller makes the cluster agree on its own settings.
+    """Sets the topic defaults. Each new controller commits its own settings.
 
-    Part of the image, so that a partition is judged by the same rules whoever the controller is. Leaderless partitions that
-    may be led under the new rules are.
+    They are part of the image, so the rules for a partition do not depend on which node is the controller. Leaderless
+    partitions get a leader if the new rules allow one.
     """
 
     min_insync_replicas: int
@@ -161,7 +164,7 @@ class SetDefaults:
 
 @frozen
 class AlterTopicConfigs:
-    """These configs of a topic are set to a value, or taken away (None), all or none."""
+    """Atomically sets or removes (None) configs of a topic."""
 
     topic_id: TopicId
     configs: Mapping[str, str | None]
@@ -169,7 +172,9 @@ class AlterTopicConfigs:
 
 @frozen
 class AlterBrokerConfigs:
-    """The same for the dynamic configs of a registered broker; `image.ALL_BROKERS` for what holds where a broker has none."""
+    """Atomically sets or removes dynamic configs of a registered broker, or the cluster-wide defaults
+    (`image.ALL_BROKERS`).
+    """
 
     node_id: NodeId
     configs: Mapping[str, str | None]
@@ -177,7 +182,7 @@ class AlterBrokerConfigs:
 
 @frozen
 class AlterClientQuotas:
-    """These quotas of an entity (`image.QuotaEntity`) are set to a value, or taken away (None), all or none."""
+    """Atomically sets or removes (None) quotas of an entity (`image.QuotaEntity`)."""
 
     user: str | None
     client_id: str | None
@@ -200,7 +205,7 @@ class RemoveAcl:
 
 @frozen
 class SetScramCredential:
-    """A user's credential for one mechanism is set, or taken away (None). `mechanism` is a `ScramMechanism`."""
+    """A user's credential for one mechanism is set or removed (None). `mechanism` is a `ScramMechanism`."""
 
     since_level: ClassVar[int] = 3
 
@@ -211,7 +216,7 @@ class SetScramCredential:
 
 @frozen
 class SetIpRate:
-    """How many connections per second this address may make, None for no limit of its own; an empty one stands for all others."""
+    """Sets or removes (None) the limit on connections per second from an address. The empty address is the default."""
 
     since_level: ClassVar[int] = 3
 
@@ -221,7 +226,7 @@ class SetIpRate:
 
 @frozen
 class AllocateProducerIdBlock:
-    """The producer ids from `start` on, `count` of them, are this broker's (KIP-730). Refused unless `start` is the next."""
+    """Assigns `count` producer ids from `start` to this broker (KIP-730). Refused unless `start` is the next free id."""
 
     node_id: NodeId
     epoch: BrokerEpoch
@@ -231,8 +236,9 @@ class AllocateProducerIdBlock:
 
 @frozen
 class ReassignPartition:
-    """The partition is to have these replicas, the preferred leader first; None: those from before the reassignment that is in
-    progress. Refused unless `partition_epoch` is the one in force."""
+    """Sets the target replicas, preferred leader first; None cancels the reassignment in progress. Refused unless
+    `partition_epoch` is current.
+    """
 
     topic_id: TopicId
     partition: PartitionIndex
@@ -251,8 +257,9 @@ class AddPartitions:
 
 @frozen
 class ElectUncleanLeader:
-    """An operator would rather lose records than wait: whoever is there leads a partition that has no leader. Refused unless
-    `partition_epoch` is the one in force."""
+    """Elects an active replica for a leaderless partition at an operator's request, even if records are lost. Refused
+    unless `partition_epoch` is current.
+    """
 
     topic_id: TopicId
     partition: PartitionIndex
@@ -261,7 +268,7 @@ class ElectUncleanLeader:
 
 @frozen
 class SetFeatureLevel:
-    """From this command on all that the level allows may be used. Refused unless `replaces` is in force and all brokers know it."""
+    """Raises the feature level. Refused unless `replaces` is the current level and all brokers support the new one."""
 
     level: int
     replaces: int
@@ -269,8 +276,9 @@ class SetFeatureLevel:
 
 @frozen
 class TakeOffice:
-    """A node is the controller from here on; `epoch` is the Raft term in which it leads, or a later number where it takes office
-    again. Nothing depends on it: it is for those who look at /controller. Refused unless the epoch is a new one."""
+    """Records the new controller, only for readers of /controller. `epoch` is its Raft term, or a higher number if it
+    restarts within the term. Refused unless the epoch is new.
+    """
 
     node_id: NodeId
     epoch: Size
@@ -278,19 +286,21 @@ class TakeOffice:
 
 @frozen
 class LeaveOffice:
-    """A ZooKeeper client wants another controller, or this one to begin anew. Refused unless `epoch` is in force."""
+    """A ZooKeeper client has requested a controller election. Refused unless `epoch` is current."""
 
     epoch: Size
 
 
 @frozen
 class ChangeKafkaNodes:
-    """A ZooKeeper client's operation on Kafka's nodes, and what it means.
+    """A ZooKeeper operation on Kafka's znodes, with the metadata commands (effects) that it implies.
 
-    `stored`: the nodes are changed, and if they were, the effects follow, whatever comes of each. Else its nodes are rendered from the
-    image: the effects, one at most, are all that there is to do, and the client is answered by what comes of them. `refused`, unless
-    0, is the `ZkErrorCode` of an operation that means nothing, `refused_at` its place in a Multi. `rendered_at`, unless -1, is the
-    place in a Multi of the one operation that is about a rendered node: all others are carried out together with its effect, or none is.
+    If `stored` is set, the operation changes the tree and, on success, the effects follow regardless of their results.
+    Otherwise the znodes are rendered from the image: there is at most one effect, and the client gets its result.
+
+    A nonzero `refused` is the `ZkErrorCode` of an invalid operation, and `refused_at` its index in a Multi.
+    `rendered_at` is the index of a Multi's only operation on a rendered node, or -1; the other operations and its
+    effect are atomic.
     """
 
     change: ChangeZnodes
@@ -303,7 +313,7 @@ class ChangeKafkaNodes:
 
 @frozen
 class NoteTime:
-    """When this entry was proposed, in milliseconds since the epoch, UTC: for what is remembered of the commands behind it.
+    """When this entry was proposed, in milliseconds since the epoch, UTC. It dates the commands that follow.
 
     Wall clocks differ and go back; the time of the image does not.
     """
@@ -344,5 +354,5 @@ Command = (
 
 
 def level_of(command: Command | type[Command]) -> int:
-    """The feature level from which on a command may be used."""
+    """The lowest feature level that allows the command."""
     return getattr(command, "since_level", 1)

@@ -1,7 +1,7 @@
-"""Applying configs: of topics, of brokers, of all brokers; and what they mean for partitions.
+"""Applies topic, broker and cluster-wide configs, and their effects on partitions.
 
-Layer 1, pure. As `apply`, total: configs that a topic or broker may not have are refused, whoever decided them. When rules of
-eligibility change, every partition that goes by them is looked at in the same step (I4): `election.reviewed`.
+Layer 1, pure. Total, like `apply`: invalid configs are refused here too. When eligibility rules change,
+`election.reviewed` reevaluates all affected partitions in the same step (I4).
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _NONE: Final[Mapping[str, str]] = {}
 
 
 def altered(before: Mapping[str, str], changes: Mapping[str, str | None]) -> dict[str, str]:
-    """The configs after the changes; None takes one away."""
+    """The configs after the changes; None removes one."""
     after = dict(before)
     for name, value in changes.items():
         if value is None:
@@ -55,7 +55,7 @@ def why_not_for_broker(configs: Mapping[str, str], node_id: NodeId) -> str | Non
 
 
 def in_force(configured: Defaults, configs: Mapping[str, str]) -> Defaults:
-    """The rules for topics that do not say otherwise, by the controller's file and by the dynamic configs of all brokers."""
+    """The effective topic defaults: the controller's file, overridden by the cluster-wide dynamic configs."""
     least, unclean = configs.get(MIN_INSYNC_CONFIG), configs.get(UNCLEAN_CONFIG)
     return Defaults(
         min_insync_replicas=configured.min_insync_replicas if least is None else int(least),
@@ -88,7 +88,7 @@ def alter_broker(draft: Draft, _: RaftIndex, command: AlterBrokerConfigs) -> Err
         kafka_znodes.broker_configured(draft, node_id, after)
         _review_all(draft)
     elif draft.znodes.get(kafka_znodes.broker_configs_path(node_id)) is None:
-        # A tool that knows ZooKeeper creates the node first, and the configs in it afterwards.
+        # ZooKeeper tools create the node first and write the configs afterwards.
         kafka_znodes.broker_configured(draft, node_id, after)
     return ErrorCode.NONE
 
@@ -112,7 +112,7 @@ def _review_all(draft: Draft) -> None:
 
 
 def _review(draft: Draft, topic: Topic) -> None:
-    """The rules of this topic may have changed."""
+    """Reevaluate the partitions of a topic whose rules may have changed."""
     rules = Rules.of(topic.configs, draft.defaults)
     for partition in draft.partitions(topic.topic_id):
         assignments.put(draft, topic.topic_id, partition, election.reviewed(partition, rules, draft.active))

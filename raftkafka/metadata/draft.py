@@ -1,7 +1,7 @@
-"""An image in the making: what `apply` writes to while it works through the commands of one entry.
+"""The mutable image that `apply` writes to while it processes one entry.
 
-Layer 1, pure. Nothing of the base image is ever written to: brokers, topics and the partitions of a topic are copied when
-they are first changed, once per entry, so that thousands of changes cost what they touch and not what there is.
+Layer 1, pure. The base image is never modified. Brokers, topics and a topic's partitions are copied on first write,
+once per entry, so the cost depends on the changes and not on the size of the image.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from raftkafka.model.rights import AclBinding, CredentialKey, ScramCredential
 
 
 class Draft:
-    """One use: made from an image, written to, frozen."""
+    """Used once: created from an image, modified, then frozen."""
 
     def __init__(self, base: Image, index: RaftIndex) -> None:
         self.index = index
@@ -39,7 +39,7 @@ class Draft:
         self.time_ms = base.time_ms
         self.controller_epoch = base.controller_epoch
         self.command: Command | None = None
-        """The one that is being applied, and what it has made of partitions so far."""
+        """The command being applied."""
         self.events: dict[tuple[NodeId, LeaderEpoch, tuple[NodeId, ...]], Event] = {}
         self._room: int | None = None
         self._znodes: TreeDraft | None = None
@@ -80,33 +80,33 @@ class Draft:
         self._touched_brokers.add(broker.node_id)
 
     def begin(self, command: Command) -> None:
-        """This command is applied from now on."""
+        """Start applying this command."""
         self.command = command
         if self.events:
             self.events = {}
 
     @property
     def stamp(self) -> Stamp:
-        """Of what this entry changes."""
+        """The stamp for the changes of this entry."""
         return Stamp(self.index, self.time_ms)
 
     @property
     def events_max(self) -> int:
-        """How many events each partition may have; of the base image, so that it is looked at once."""
+        """The history length per partition, computed once from the base image."""
         if self._room is None:
             self._room = room_for(sum(len(topic.partitions) for topic in self._base.topics.values()))
         return self._room
 
     @property
     def znodes(self) -> TreeDraft:
-        """The tree of ZooKeeper's clients; made when it is first asked for, because few entries are about it."""
+        """The ZooKeeper tree. Created on first use, because few entries touch it."""
         if self._znodes is None:
             self._znodes = TreeDraft(self._base.znodes)
         return self._znodes
 
     @property
     def outcomes(self) -> tuple[Noted, ...]:
-        """Of the operations of ZooKeeper's clients, in order."""
+        """The results of the ZooKeeper operations, in order."""
         return () if self._znodes is None else tuple(self._znodes.outcomes)
 
     def set_partition(self, topic_id: TopicId, partition: PartitionState) -> None:
@@ -118,7 +118,7 @@ class Draft:
         self._touched.add(TopicIdPartition(topic_id, partition.index))
 
     def add_partitions(self, topic_id: TopicId, added: Sequence[PartitionState]) -> None:
-        """Append partitions, one at least, to those of an existing topic; their indexes go on where those end."""
+        """Append one or more partitions to an existing topic, continuing its indexes."""
         topics, _ = self._own_topics()
         topic = topics[topic_id]
         stamp = self.stamp
@@ -128,7 +128,7 @@ class Draft:
         self._touched.update(TopicIdPartition(topic_id, partition.index) for partition in added)
 
     def reassigned(self, topic_id: TopicId) -> None:
-        """The replicas of one of its partitions change, or what is to become of them."""
+        """Note that the current or target replicas of one of the topic's partitions changed."""
         self._reassigned.add(topic_id)
 
     def add_topic(self, topic: Topic) -> None:
@@ -148,7 +148,7 @@ class Draft:
         self._touch_all(topic)
 
     def configure_topic(self, topic_id: TopicId, configs: Mapping[str, str]) -> Topic:
-        """Replace the configs of an existing topic; the topic as it is then."""
+        """Replace the configs of an existing topic, and return the updated topic."""
         topics, _ = self._own_topics()
         topic = topics[topic_id] = replace(
             topics[topic_id], configs=MappingProxyType(dict(configs)), configured=self.stamp
@@ -157,14 +157,14 @@ class Draft:
         return topic
 
     def configure_broker(self, node_id: NodeId, configs: Mapping[str, str]) -> None:
-        """Replace the dynamic configs of a broker, or of all of them; none are not kept."""
+        """Replace the dynamic configs of a broker, or of all of them; an empty mapping removes the entry."""
         every = {each: known for each, known in self.broker_configs.items() if each != node_id}
         if configs:
             every[node_id] = MappingProxyType(dict(configs))
         self.broker_configs = MappingProxyType(every)
 
     def set_client_quotas(self, entity: QuotaEntity, quotas: Mapping[str, float]) -> None:
-        """Replace the quotas of an entity; none are not kept."""
+        """Replace the quotas of an entity; an empty mapping removes the entry."""
         every = {each: known for each, known in self.client_quotas.items() if each != entity}
         if quotas:
             every[entity] = MappingProxyType(dict(quotas))
@@ -180,14 +180,14 @@ class Draft:
             del self._acls[acl]
 
     def set_credential(self, key: CredentialKey, credential: ScramCredential | None) -> None:
-        """None takes it away."""
+        """Set the credential, or remove it with None."""
         every = {each: known for each, known in self.credentials.items() if each != key}
         if credential is not None:
             every[key] = credential
         self.credentials = MappingProxyType(every)
 
     def set_ip_rate(self, address: str, rate: float | None) -> None:
-        """None takes it away."""
+        """Set the rate, or remove it with None."""
         every = {each: known for each, known in self.ip_rates.items() if each != address}
         if rate is not None:
             every[address] = rate
@@ -225,14 +225,14 @@ class Draft:
         return self._image(self.topics if self._topics is None else MappingProxyType(self._topics), znodes), changes
 
     def look(self) -> Image:
-        """Everything as it is in the middle of an entry, but for the counts of rendered children."""
+        """The current state in the middle of an entry, except for the counts of rendered children."""
         topics: Mapping[TopicId, Topic] = self.topics
         if self._partitions:
             topics = {**topics, **{topic_id: self._as_changed(topic_id) for topic_id in self._partitions}}
         return self._image(topics, self.znodes.freeze())
 
     def _as_changed(self, topic_id: TopicId) -> Topic:
-        """A topic with what has become of its partitions."""
+        """The topic with its updated partitions."""
         topic = self.topics[topic_id]
         assigned = self.stamp if topic_id in self._reassigned else topic.assigned
         return replace(topic, partitions=tuple(self._partitions[topic_id]), assigned=assigned)
@@ -258,9 +258,9 @@ class Draft:
         )
 
     def _count_children(self) -> None:
-        """What is rendered from this image counts for the nodes above it, see `znodes.view`."""
+        """Count rendered nodes as children of their stored parents; see `znodes.view`."""
         if self._created or self._deleted:
-            # A topic that came and went within this entry was created all the same.
+            # A topic created and deleted within this entry still counts as a creation.
             for path in ("/brokers/topics", "/config/topics"):
                 self.znodes.count_children(path, self.index, created=len(self._created))
         if self._touched_brokers:

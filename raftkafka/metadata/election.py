@@ -1,11 +1,11 @@
-"""Who is eligible and who leads: the ISR in replica order, else the eligible leader replicas, else nobody.
+"""Leader election: from the ISR in replica order, otherwise from the eligible leader replicas.
 
-Layer 1, pure. The eligible leader replicas (ELR, KIP-966) are outside the ISR and have every committed record all the same:
-they left the ISR when it fell below `min.insync.replicas`, and since then nothing is committed (a leader's high watermark
-stands still while there is an ELR, see `replica.leader`). Invariants: I4, every member of ISR and ELR has all committed
-records, so a clean election loses nothing (I1). A replica outside both is elected only where
-`unclean.leader.election.enable` says that being available is worth more. Every change of the leader bumps leader epoch and
-partition epoch, every other change the partition epoch only.
+Layer 1, pure. The eligible leader replicas (ELR, KIP-966) are outside the ISR but still have every committed record:
+they left the ISR when it fell below `min.insync.replicas`, and since then nothing is committed (a leader's high
+watermark does not advance while there is an ELR, see `replica.leader`). Invariants: I4, every member of ISR and ELR has
+all committed records, so a clean election loses nothing (I1). A replica outside both is elected only if
+`unclean.leader.election.enable` allows it. Every change of the leader bumps leader epoch and partition epoch, every
+other change the partition epoch only.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ MIN_INSYNC_CONFIG: Final = "min.insync.replicas"
 
 @frozen
 class Rules:
-    """What a topic says about eligibility. `by_hand`: an operator wants a leader now, whoever may come back later."""
+    """A topic's eligibility rules. `by_hand`: an operator wants a leader now, even if a better replica may return."""
 
     min_insync_replicas: int = 1
     unclean: bool = False
@@ -34,7 +34,7 @@ class Rules:
 
     @staticmethod
     def of(configs: Mapping[str, str], defaults: Defaults) -> Rules:
-        """The topic's own configs go before the cluster's defaults; a value that is none counts as not set."""
+        """The topic's configs override the cluster defaults. An invalid value counts as unset."""
         least, unclean = configs.get(MIN_INSYNC_CONFIG, ""), configs.get(UNCLEAN_CONFIG)
         valid = least.isascii() and least.isdigit() and len(least) <= _DIGITS_MAX
         return Rules(
@@ -47,7 +47,7 @@ class Rules:
         return min(self.min_insync_replicas, len(replicas))
 
     def clean(self) -> Rules:
-        """The same, for an occasion that justifies no unclean election."""
+        """These rules with unclean election disabled."""
         return replace(self, unclean=False)
 
 
@@ -60,13 +60,13 @@ class Log(Enum):
     INTACT = "intact"
     """Everything that it has ever reported is there."""
     DOUBTFUL = "doubtful"
-    """It may lack records that it has reported: eligible only if nobody else is."""
+    """It may lack records that it has reported: eligible only if no other replica is."""
     GONE = "gone"
     """It has lost everything: never eligible."""
 
 
 def choose_leader(partition: PartitionState, active: AbstractSet[NodeId]) -> NodeId:
-    """The clean choice: the first replica, in order of preference, of the ISR that is active, else of the ELR, else NO_NODE."""
+    """The clean choice: the first active ISR member in replica order, else the first active ELR member, else NO_NODE."""
     for eligible in (partition.isr, partition.elr):
         for each in partition.replicas:
             if each in eligible and each in active:
@@ -80,14 +80,14 @@ def changed(partition: PartitionState, rules: Rules, *, isr: tuple[NodeId, ...],
 
 
 def elected(partition: PartitionState, rules: Rules, active: AbstractSet[NodeId]) -> PartitionState:
-    """A leaderless partition with the leader that it may have; with none, and one that has a leader, as it was."""
+    """Elect a leader for a leaderless partition if possible; otherwise return the partition unchanged."""
     if partition.leader != NO_NODE:
         return partition
     return _settled(partition, rules, active, isr=partition.isr, elr=partition.elr, leader=NO_NODE)
 
 
 def reviewed(partition: PartitionState, rules: Rules, active: AbstractSet[NodeId]) -> PartitionState:
-    """The partition under rules that are new: unclean election may be allowed now, or the ISR large enough to commit."""
+    """The partition under new rules: unclean election may be allowed now, or the ISR large enough to commit."""
     elr = _eligible(partition, rules, partition.isr)
     return _settled(partition, rules, active, isr=partition.isr, elr=elr, leader=partition.leader)
 
@@ -95,10 +95,10 @@ def reviewed(partition: PartitionState, rules: Rules, active: AbstractSet[NodeId
 def without(
     partition: PartitionState, node_id: NodeId, log: Log, rules: Rules, active: AbstractSet[NodeId]
 ) -> PartitionState:
-    """The partition after `node_id`, which is not in `active` (any more), has left its ISR and its leadership.
+    """The partition after the inactive `node_id` has left its ISR and its leadership.
 
-    An intact log is eligible from then on where the ISR is too small to commit anything. One that is in doubt is not,
-    unless it is the last: then nobody is known to hold more of the committed records.
+    An intact log stays eligible if the ISR is now too small to commit. A doubtful log does so only if it is the last,
+    because then no replica is known to hold more committed records.
     """
     if not _concerns(partition, node_id, log):
         return partition
@@ -117,8 +117,8 @@ def without(
 class Leaving:
     """`without` for every partition of one topic, for a node with intact logs.
 
-    What comes of a partition follows from few of its fields. Thousands have the same there, as replicas are placed in
-    rounds, so it is worked out once for all of them.
+    The result depends on only a few fields. Round-robin placement gives thousands of partitions the same values, so the
+    result is cached.
     """
 
     __slots__ = ("_active", "_first", "_node_id", "_rules")
@@ -158,9 +158,9 @@ def _concerns(partition: PartitionState, node_id: NodeId, log: Log) -> bool:
 def out_of_reach(
     partition: PartitionState, node_id: NodeId, rules: Rules, active: AbstractSet[NodeId]
 ) -> PartitionState:
-    """The partition after the replica on `node_id`, which is active itself, cannot be served for now, its log intact.
+    """The partition after its intact replica on the active broker `node_id` has become temporarily unavailable.
 
-    It leaves the ISR, unless it leads and nobody else may: then it goes on as soon as it can.
+    The replica leaves the ISR, unless it leads and no other replica may; it then resumes as soon as it can.
     """
     if node_id not in partition.isr:
         return partition
@@ -171,10 +171,10 @@ def out_of_reach(
 def replica_lost(
     partition: PartitionState, node_id: NodeId, rules: Rules, active: AbstractSet[NodeId]
 ) -> PartitionState:
-    """The partition after the replica on `node_id`, which is active itself, has turned out to be damaged.
+    """The partition after its replica on the active broker `node_id` was found damaged.
 
-    It is eligible no more, unless it is the last: nobody else is known to hold the committed records. The leader epoch
-    moves even where the leader stays, so that nothing the damaged log has ever reported counts for the one built anew.
+    The replica loses its eligibility unless it is the last one known to hold the committed records. The leader epoch
+    increases even if the leader stays, so that the damaged log's progress is not credited to its replacement.
     """
     eligible = {*partition.isr, *partition.elr}
     if node_id not in eligible:
@@ -209,7 +209,7 @@ def recovered(partition: PartitionState, node_id: NodeId, rules: Rules, active: 
 
 
 def _eligible(partition: PartitionState, rules: Rules, isr: tuple[NodeId, ...]) -> tuple[NodeId, ...]:
-    """The ELR beside a new ISR: who was in the old one or eligible already, while the new one is too small to commit."""
+    """The ELR for a new ISR that is too small to commit: the other members of the previous ISR and ELR."""
     if len(isr) >= rules.least(partition.replicas):
         return ()
     return tuple(
@@ -226,7 +226,7 @@ def _settled(
     elr: tuple[NodeId, ...],
     leader: NodeId,
 ) -> PartitionState:
-    """One step to this ISR and ELR, and to a leader if there may be one: no state in between is ever in force."""
+    """Set this ISR and ELR and elect a leader if possible, in one step without intermediate states."""
     if leader != NO_NODE:
         return _made(partition, isr=isr, elr=elr, leader=leader)
     choices = [each for each in partition.replicas if each in active]
@@ -240,8 +240,8 @@ def _settled(
         return _made(partition, isr=(leader,), elr=tuple(rest) if few else (), leader=leader)
     if not rules.unclean or not choices:
         return _made(partition, isr=isr, elr=elr, leader=NO_NODE)
-    # From here on this log is the truth: whoever was eligible has to truncate to it and catch up. As long as
-    # somebody with records may come back, an empty log is chosen by hand only.
+    # The new leader's log becomes authoritative, and formerly eligible replicas must truncate to match it. While a
+    # replica with records may still return, only an operator can elect an empty log.
     filled = [each for each in partition.replicas if each not in partition.emptied]
     choices = [each for each in choices if each in filled] or (choices if rules.by_hand or not filled else [])
     choices = [each for each in choices if each not in partition.adding] or choices

@@ -1,8 +1,8 @@
-"""What is remembered of a partition: the last changes of its leader and of its ISR, each with its cause.
+"""The history of a partition: its latest leader and ISR changes, each with its cause.
 
-Layer 1, pure. Part of the image, so that it outlives every node and is the same on all of them; its times are those of the entries,
-which the controller's clock gives. Bounded per partition, and more tightly in a cluster of many partitions, because every one of them is
-in memory and in each snapshot.
+Layer 1, pure. It is part of the image, so it is durable and identical on all nodes. Its times come from the
+controller's clock. It is held in memory and in every snapshot, so it is bounded per partition, more tightly in large
+clusters.
 """
 
 from __future__ import annotations
@@ -31,10 +31,10 @@ from raftkafka.model.api.history import PartitionCause
 from raftkafka.model.ids import NO_NODE, NodeId
 
 EVENTS_MAX: Final = 8
-"""Of one partition."""
+"""Events per partition."""
 MANY_PARTITIONS: Final = 10_000
 EVENTS_OF_MANY_MAX: Final = 2
-"""Of one partition, in a cluster with more than `MANY_PARTITIONS`."""
+"""Events per partition in a cluster with more than `MANY_PARTITIONS`."""
 
 _Cause = tuple[int, NodeId]
 _UNKNOWN: Final[_Cause] = (PartitionCause.UNKNOWN.value, NO_NODE)
@@ -67,7 +67,7 @@ _CAUSES: Final[Mapping[type[Command], Callable[[Any, PartitionState | None], _Ca
 
 
 def is_worth_remembering(before: PartitionState, after: PartitionState) -> bool:
-    """Other fields move as well (eligible replicas, a reassignment on its way) without a change that anybody sees."""
+    """Whether clients can see the change. Changes of only the ELR or a reassignment are not recorded."""
     return (before.leader, before.leader_epoch, before.isr) != (after.leader, after.leader_epoch, after.isr)
 
 
@@ -79,7 +79,7 @@ def event_of(
     stamp: Stamp,
     controller_epoch: int,
 ) -> Event:
-    """What the command has made of a partition."""
+    """The event that records the command's effect on a partition."""
     cause_of = None if command is None else _CAUSES.get(type(command))
     cause, node_id = _UNKNOWN if cause_of is None else cause_of(command, before)
     return Event(
@@ -90,8 +90,8 @@ def event_of(
 def remembered(history: tuple[Event, ...], event: Event, room: int) -> tuple[Event, ...]:
     """The history with one more event, at most `room` events long.
 
-    Of the changes of the ISR in the present leadership the newest fill half of the room and no more, so that a follower that comes and
-    goes leaves the leaderships remembered.
+    ISR changes under the current leader fill at most half of it, so that a flapping follower does not push out the
+    leader changes.
     """
     if len(history) < room:
         return (*history, event)
@@ -104,5 +104,5 @@ def remembered(history: tuple[Event, ...], event: Event, room: int) -> tuple[Eve
 
 
 def room_for(partitions: int) -> int:
-    """How many events each of so many partitions may have."""
+    """The history length per partition in a cluster with `partitions` partitions."""
     return EVENTS_MAX if partitions <= MANY_PARTITIONS else EVENTS_OF_MANY_MAX

@@ -1,14 +1,15 @@
 """The image: everything the cluster has agreed on through Raft, as one immutable value.
 
-Layer 1, pure. A new image shares with its predecessor whatever did not change, so a reader may keep one for as long as it
-likes. Invariants that every image reachable by `apply` keeps, for each partition:
+Layer 1, pure. A new image shares unchanged parts with its predecessor, so a reader may keep one indefinitely. `apply`
+maintains these invariants for each partition:
 - ISR and ELR are disjoint subsets of the replicas;
 - every member of the ISR is active: its broker is neither fenced nor shutting down;
-- a leader is in the ISR; an ISR is empty only while nobody leads;
+- the leader is in the ISR; the ISR is empty only while there is no leader;
 - there is an ELR only while the ISR is smaller than `min.insync.replicas`;
-- while nobody leads, nobody in ISR or ELR is active, and nobody but emptied replicas where unclean elections are allowed;
+- without a leader, no ISR or ELR member is active; if unclean elections are allowed, only emptied replicas can be;
 - an emptied replica is in neither ISR nor ELR.
-Both ISR and ELR are empty only where the last eligible replica has lost its disk: then somebody has to decide what to lose.
+ISR and ELR are both empty only if the last eligible replica has lost its disk. An operator must then decide what to
+lose.
 """
 
 from __future__ import annotations
@@ -40,19 +41,19 @@ from raftkafka.model.ids import (
 from raftkafka.model.rights import AclBinding, CredentialKey, ScramCredential
 
 ALL_BROKERS: Final = NO_NODE
-"""Where the dynamic configs stand that are the default of all brokers."""
+"""The key of the cluster-wide dynamic configs."""
 
 _NO_CONFIGS: Final[Mapping[NodeId, Mapping[str, str]]] = MappingProxyType({})
 
 
 NO_NAME: Final = None
-"""In a quota's entity: it is not about users (or client ids)."""
+"""In a quota entity: it has no user (or client id) component."""
 ANY_NAME: Final = ""
 """In a quota's entity: all users (or client ids) without a quota of their own."""
 
 
 class QuotaEntity(NamedTuple):
-    """Whom a client quota is for: a user, a client id, or a client id of a user."""
+    """The subject of a client quota: a user, a client id, or a client id of a user."""
 
     user: str | None
     client_id: str | None
@@ -66,7 +67,7 @@ _NO_CREDENTIALS: Final[Mapping[CredentialKey, ScramCredential]] = MappingProxyTy
 
 @frozen
 class Defaults:
-    """What holds for topics that do not say otherwise, as the controller is configured."""
+    """The topic defaults from the controller's settings."""
 
     min_insync_replicas: int = 1  # min.insync.replicas
     unclean_leader_election: bool = False  # unclean.leader.election.enable
@@ -84,8 +85,9 @@ NEVER: Final = Stamp(RaftIndex(0), TimestampMs(0))
 
 @frozen
 class Broker:
-    """A registration in force. `epoch` is the Raft index of it, `incarnation_id` the 16 bytes of that start, `directories`
-    are its log directories."""
+    """A current registration. `epoch` is its Raft index, `incarnation_id` identifies the process (16 bytes), and
+    `directories` are its log directories.
+    """
 
     node_id: NodeId
     epoch: BrokerEpoch
@@ -116,8 +118,9 @@ class Broker:
 
 
 class Event(NamedTuple):
-    """Something happened to a partition, `cause` is a `model.api.history.PartitionCause`; leader, epoch and ISR are so from then on.
-    `zxid` is the entry, `controller_epoch` that of the controller that decided it."""
+    """A change of a partition, with the resulting leader, epoch and ISR. `cause` is a
+    `model.api.history.PartitionCause`. `zxid` is the entry, `controller_epoch` that of the controller that decided it.
+    """
 
     time_ms: TimestampMs
     cause: int
@@ -135,8 +138,9 @@ class Event(NamedTuple):
 
 @frozen
 class PartitionState:
-    """`leader` is NO_NODE while nobody may lead. `elr` are the eligible leader replicas of KIP-966, see `election`; `emptied`
-    are replicas that have lost their logs and were not in sync since."""
+    """`leader` is NO_NODE while no replica may lead. `elr` are the eligible leader replicas of KIP-966, see `election`;
+    `emptied` are replicas that have lost their logs and have not been in sync since.
+    """
 
     index: PartitionIndex
     replicas: tuple[NodeId, ...]
@@ -150,7 +154,7 @@ class PartitionState:
     last_known_leader: NodeId = NO_NODE
     emptied: tuple[NodeId, ...] = ()
     history: tuple[Event, ...] = field(default=(), compare=False)
-    """The last events, oldest first, see `history`; for people, nothing is decided by it."""
+    """The latest events, oldest first (see `history`). Informational: no decision depends on them."""
 
     @property
     def preferred_leader(self) -> NodeId:
@@ -158,7 +162,7 @@ class PartitionState:
 
 
 class Growth(NamedTuple):
-    """From `first` on, partitions were created by this entry."""
+    """This entry created the partitions starting at `first`."""
 
     first: int
     stamp: Stamp
@@ -168,8 +172,8 @@ class Growth(NamedTuple):
 class Topic:
     """`partitions[i].index == i`. `configs` holds only what was set for this topic.
 
-    `growth` is when its partitions came, its creation in front; `assigned` and `configured`, when its replicas and configs
-    changed last.
+    `growth` records when partitions were added, starting with the topic's creation. `assigned` and `configured` record
+    the last changes of its replicas and configs.
     """
 
     name: str
@@ -188,8 +192,8 @@ class Topic:
 class Image:
     """`cluster_id` is empty until the first controller has initialized the cluster.
 
-    `defaults` are the rules in force: those of the controller's file, `configured_defaults`, and what the dynamic configs of all
-    brokers say instead.
+    `defaults` are the effective rules: `configured_defaults` from the controller's file, overridden by the cluster-wide
+    dynamic configs.
     """
 
     cluster_id: str
@@ -200,16 +204,16 @@ class Image:
     defaults: Defaults = Defaults()
     configured_defaults: Defaults = Defaults()
     broker_configs: Mapping[NodeId, Mapping[str, str]] = field(default_factory=lambda: _NO_CONFIGS)
-    """Dynamic configs of brokers; those under ALL_BROKERS hold for every broker that has no own one."""
+    """Dynamic configs by broker. Those under ALL_BROKERS are the cluster-wide defaults."""
     time_ms: TimestampMs = TimestampMs(0)
-    """When the last entry was proposed that said so, by the controller's clock; it never goes back."""
+    """The proposal time of the last timestamped entry, by the controller's clock. It never decreases."""
     client_quotas: Mapping[QuotaEntity, Mapping[str, float]] = field(default_factory=lambda: _NO_QUOTAS)
     next_producer_id: ProducerId = ProducerId(0)
-    """No id from here on has been given to anybody."""
+    """The first unallocated producer id."""
     controller_epoch: int = 0
-    """The Raft term of the last controller that has said so; 0 as long as nobody has."""
+    """The Raft term of the last recorded controller; 0 before the first."""
     znodes: Znodes = INITIAL
-    """What ZooKeeper's clients have stored, and their sessions."""
+    """The ZooKeeper tree and its sessions."""
     acls: Mapping[AclBinding, None] = field(default_factory=lambda: _NO_ACLS)
     """All access control lists, in the order in which they were added."""
     credentials: Mapping[CredentialKey, ScramCredential] = field(default_factory=lambda: _NO_CREDENTIALS)
@@ -218,7 +222,7 @@ class Image:
 
     @staticmethod
     def empty() -> Image:
-        """What a node starts with, before it has applied anything."""
+        """The image of a node that has applied nothing yet."""
         return _EMPTY
 
     def topic_by_name(self, name: str) -> Topic | None:

@@ -12,19 +12,19 @@ from raftkafka.model.ids import RaftIndex
 
 KEY: Final = "connection_creation_rate"
 EVERY_ADDRESS: Final = ""
-"""Stands for those without a rate of their own."""
+"""The default for addresses without their own rate."""
 ADDRESSES_MAX: Final = 10_000
 
 
 def why_not_rate(address: str, value: float) -> str | None:
-    """What is wrong with it, None for nothing."""
+    """Why the address or rate is invalid, or None."""
     if address != EVERY_ADDRESS:
         try:
             ipaddress.ip_address(address)
         except ValueError:
             return f"{address} is not a valid IP address"
     if value != value // 1 or not 0 <= value < 1 << 31:
-        return f"Quota {KEY} must be a whole number from 0 on, not {value:g}"
+        return f"Quota {KEY} must be a whole number of at least 0, not {value:g}"
     return None
 
 

@@ -1,8 +1,8 @@
-"""Where the replicas of new partitions go: leaders even, replicas over as many racks as there are.
+"""Places the replicas of new partitions, spreading leaders evenly and replicas across racks.
 
 Layer 1, pure. The algorithm is Kafka's (AdminUtils.assignReplicasToBrokers, KIP-36): brokers are arranged so that racks
-alternate, leaders go round this list from a random start, and the followers' distance to the leader grows with each round, so
-that the followers of one leader are spread as well.
+alternate, leaders go round this list from a random start, and the followers' distance to the leader grows with each
+round, so that the followers of one leader are spread as well.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from raftkafka.model.ids import NodeId
 
 
 class RandomSource(Protocol):
-    """What is needed of `random.Random`, which pure code gets as an argument."""
+    """The subset of `random.Random` that placement needs, passed in to keep it pure."""
 
     def randrange(self, stop: int, /) -> int: ...
 
@@ -44,10 +44,10 @@ def place_after(
     replication_factor: int,
     random: RandomSource,
 ) -> tuple[tuple[NodeId, ...], ...]:
-    """Replicas of the partitions that come behind the `there` partitions of a topic, of which partition 0 prefers `first`.
+    """Replicas for partitions added to a topic that has `there` partitions and whose partition 0 prefers `first`.
 
-    As AdminUtils.addPartitions: the round of the leaders goes on where it has ended, so that as long as the brokers are the same
-    the leaders of the whole topic stay even. `random` is asked where `first` is not among the active brokers any more.
+    As in AdminUtils.addPartitions, the round-robin continues where it stopped, so leaders stay balanced while the
+    brokers are unchanged. `random` is used only if `first` is no longer active.
     """
     active = _racks_alternating([broker for broker in brokers if broker.active])
     idle = sorted((broker for broker in brokers if not broker.active), key=lambda each: each.node_id)
@@ -83,7 +83,7 @@ def _round(
 
 
 def _fill_up(replicas: list[Broker], idle: Sequence[Broker], start: int, count: int) -> None:
-    """Let brokers that are not active take what is missing, those of racks without a replica first."""
+    """Fill the remaining slots with inactive brokers, preferring racks without a replica."""
     left = [idle[(start + each) % len(idle)] for each in range(len(idle))]
     while len(replicas) < count:
         racks = {broker.rack for broker in replicas}
@@ -111,7 +111,7 @@ def _spread(brokers: Sequence[Broker], first: int, shift: int, count: int) -> li
     while len(chosen) < count:
         candidate = brokers[(first + 1 + (shift + step) % others) % len(brokers)]
         step += 1
-        # A second pass over the ring may repeat racks: by then each one that is left to use has been passed once.
+        # A second pass over the ring may repeat racks, because every usable rack has been considered by then.
         rack_is_free = candidate.rack not in racks or len(racks) == racks_in_all
         if candidate not in chosen and rack_is_free:
             chosen.append(candidate)

@@ -1,7 +1,7 @@
-"""Client quotas: who may have one, which one counts for a client, and how they are applied.
+"""Client quotas: validation, lookup for a client, and their commands.
 
-Layer 1, pure. The order of precedence is Kafka's (https://kafka.apache.org/documentation/#design_quotas): a user's client id before
-the user, the user before the client id, and the named before the default in each.
+Layer 1, pure. The order of precedence is Kafka's (https://kafka.apache.org/documentation/#design_quotas): a user's
+client id before the user, the user before the client id, and a specific name before the default in each.
 """
 
 from __future__ import annotations
@@ -20,23 +20,23 @@ from raftkafka.model.ids import RaftIndex
 PRODUCER_BYTE_RATE: Final = "producer_byte_rate"
 CONSUMER_BYTE_RATE: Final = "consumer_byte_rate"
 REQUEST_PERCENTAGE: Final = "request_percentage"
-"""Of the time of the event loop, which is that of one core: 100 is all of it."""
+"""A percentage of the event loop's time; 100 is one full core."""
 
 KEYS: Final = (PRODUCER_BYTE_RATE, CONSUMER_BYTE_RATE, REQUEST_PERCENTAGE)
 NAME_CHARS_MAX: Final = 255
 ENTITIES_MAX: Final = 10_000
-"""With quotas of their own, in the cluster."""
+"""Maximum entities with quotas in the cluster."""
 
 
 class QuotaOf(NamedTuple):
-    """The quota that counts for a client; all clients with the same `shares` share it."""
+    """The quota that applies to a client; all clients with the same `shares` share it."""
 
     rate: float
     shares: QuotaEntity
 
 
 def why_not_entity(entity: QuotaEntity) -> str | None:
-    """Why nobody of that kind may have a quota; None when somebody may."""
+    """Why this entity cannot have a quota, or None."""
     if entity.user is NO_NAME and entity.client_id is NO_NAME:
         return "a quota is for a user, a client id, or both"
     if any(len(name or "") > NAME_CHARS_MAX for name in entity):
@@ -47,7 +47,7 @@ def why_not_entity(entity: QuotaEntity) -> str | None:
 def why_not_value(key: str, value: float) -> str | None:
     """Why the quota `key` may not have this value; None when it may."""
     if key not in KEYS:
-        return f"Unknown quota {key}: it is one of {', '.join(KEYS)}"
+        return f"Unknown quota {key}: expected one of {', '.join(KEYS)}"
     if not math.isfinite(value) or value <= 0:
         return f"Quota {key} must be greater than 0, not {value:g}"
     if key != REQUEST_PERCENTAGE and value != int(value):
@@ -79,7 +79,7 @@ def alter(draft: Draft, _: RaftIndex, command: AlterClientQuotas) -> ErrorCode:
 
 
 def quota_of(quotas: Mapping[QuotaEntity, Mapping[str, float]], key: str, user: str, client_id: str) -> QuotaOf | None:
-    """What limits this client in `key`; None for nothing."""
+    """The quota `key` that applies to this client, or None."""
     for entity, shares in _candidates(user, client_id):
         rate = quotas.get(entity, {}).get(key)
         if rate is not None:
@@ -88,7 +88,9 @@ def quota_of(quotas: Mapping[QuotaEntity, Mapping[str, float]], key: str, user: 
 
 
 def _candidates(user: str, client_id: str) -> Iterator[tuple[QuotaEntity, QuotaEntity]]:
-    """Entities in the order in which they are asked, each with who shares its quota: a default is everybody's own."""
+    """Entities in order of precedence, each with the clients that share its quota. A default applies to each client
+    separately.
+    """
     both = QuotaEntity(user, client_id)
     yield both, both
     yield QuotaEntity(user, ANY_NAME), both

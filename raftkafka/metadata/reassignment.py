@@ -1,13 +1,13 @@
-"""A reassignment in progress: where the replicas of a partition are on their way to (KIP-455).
+"""The state of a partition reassignment (KIP-455).
 
-Layer 1, pure. `replicas` is the target, in its order, and behind it whoever has still to be waited for: `adding` are those that
-were no replicas before the reassignment began, `removing` those that the target leaves out. So the target is `replicas` without
-`removing`, and what a cancellation goes back to is `replicas` without `adding`. Invariants:
-- I1, I4: a replica of the ISR leaves when every replica that stays is in the ISR in force (a cancellation asks for
-  `min.insync.replicas` of them only), so no reassignment leaves a partition with fewer in-sync replicas than it promises. A member
-  that a later reassignment has no use for stays until then, too; it is adding and removing at once.
-- I4: the leader epoch moves with every replica that goes. A fetch of the time before, still on its way when the same broker is
-  given the partition anew, is refused, and says nothing of a log that has been deleted since.
+Layer 1, pure. `replicas` lists the target in order, followed by the replicas that await removal. `adding` were not
+replicas before the reassignment; `removing` are not in the target. So the target is `replicas` without `removing`, and
+a cancellation returns to `replicas` without `adding`. Invariants:
+- I1, I4: an ISR member is removed only when all remaining replicas are in the current ISR (a cancellation needs only
+  `min.insync.replicas` of them), so a reassignment never leaves fewer in-sync replicas than promised. An added member
+  that a later reassignment drops also stays until then; it is in both `adding` and `removing`.
+- I4: the leader epoch increases whenever a replica is removed. If the same broker gets the partition again, its delayed
+  fetches are rejected and cannot report progress for a deleted log.
 """
 
 from __future__ import annotations
@@ -26,20 +26,20 @@ def in_progress(partition: PartitionState) -> bool:
 
 
 def target(partition: PartitionState) -> tuple[NodeId, ...]:
-    """The replicas that the partition is to have; without a reassignment, those that it has."""
+    """The target replicas, or the current ones if there is no reassignment."""
     return _without(partition.replicas, partition.removing)
 
 
 def origin(partition: PartitionState) -> tuple[NodeId, ...]:
-    """The replicas from before the reassignment that is in progress; without one, those that it has."""
+    """The replicas before the reassignment, or the current ones if there is none."""
     return _without(partition.replicas, partition.adding)
 
 
 def begun(partition: PartitionState, wanted: tuple[NodeId, ...]) -> PartitionState:
-    """The partition on its way to the replicas `wanted`, whatever it was on its way to before.
+    """Start a reassignment to `wanted`, replacing any in progress.
 
-    Replicas that came with an earlier reassignment, are not wanted, and hold nothing that counts, go at once. `settled` has to
-    follow: what is asked for may be there already.
+    Unwanted replicas from an earlier reassignment are removed at once unless the partition relies on them. The caller
+    must then call `settled`, because the target may already be reached.
     """
     before = origin(partition)
     holds = {*partition.isr, *partition.elr}
@@ -51,11 +51,12 @@ def begun(partition: PartitionState, wanted: tuple[NodeId, ...]) -> PartitionSta
 
 
 def reverted(partition: PartitionState, *, min_insync_replicas: int) -> PartitionState:
-    """The partition on its way back to where it was before the reassignment in progress.
+    """Cancel the reassignment in progress.
 
-    At once, unless that leaves fewer in-sync replicas than `min.insync.replicas` and the replication factor ask for: then the
-    added ones of the ISR are removed as after any other reassignment, when the old ones are in sync again. Kafka lets them go in
-    this case, too, and refuses when none is left; both would let one disk decide about records that two have acknowledged.
+    This is immediate unless it leaves fewer in-sync replicas than `min.insync.replicas` and the replication factor
+    require. In that case, added ISR members stay until the original replicas are in sync again. Kafka removes them
+    regardless, and refuses only if no in-sync replica remains; that can leave records acknowledged by two disks on only
+    one.
     """
     before = origin(partition)
     isr = _without(partition.isr, partition.adding)
@@ -65,11 +66,11 @@ def reverted(partition: PartitionState, *, min_insync_replicas: int) -> Partitio
 
 
 def settled(before: PartitionState, after: PartitionState, active: AbstractSet[NodeId]) -> PartitionState:
-    """`after`, with its reassignment completed where every replica of the target is in the ISR, and led by a replica.
+    """`after`, with its reassignment completed if every replica of the target is in the ISR, and led by a replica.
 
-    `before` is the partition before the change that led to `after`: all is one step of the epochs. Kafka's counterpart is
-    `PartitionReassignmentReplicas.maybeCompleteReassignment`; as in the ZooKeeper-era controller, the replicas that stay have to
-    be in sync as well as those that are added.
+    `before` is the partition before the change that led to `after`: both changes share one epoch increment. Kafka's
+    counterpart is `PartitionReassignmentReplicas.maybeCompleteReassignment`; as in the ZooKeeper-era controller, the
+    replicas that stay have to be in sync as well as those that are added.
     """
     if after.replicas is before.replicas and not in_progress(after):
         return after

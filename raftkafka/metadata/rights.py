@@ -1,4 +1,4 @@
-"""Which ACLs and SCRAM credentials there may be, and how they are applied. Layer 1, pure."""
+"""Validates and applies ACLs and SCRAM credentials. Layer 1, pure."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ from raftkafka.model.rights import (
 ACLS_MAX: Final = 50_000
 CREDENTIALS_MAX: Final = 10_000
 NAME_CHARS_MAX: Final = 1_000
-"""Of the names in an ACL: distinguished names of certificates are long."""
+"""Maximum length of a name in an ACL. Distinguished names in certificates are long."""
 
 
 def why_not_acl(acl: AclBinding) -> str | None:
-    """What is wrong with it, None for nothing."""
+    """Why the ACL is invalid, or None."""
     if acl.resource_type not in tuple(AclResourceType)[2:]:
         return f"Invalid resourceType {acl.resource_type}"
     if acl.pattern_type not in (PatternType.LITERAL, PatternType.PREFIXED):

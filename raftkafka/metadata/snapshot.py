@@ -1,8 +1,9 @@
-"""The image as bytes, whole: what a Raft snapshot carries.
+"""Encodes the whole image for a Raft snapshot.
 
-Layer 1, pure. The round trip is exact. `[version, cluster id, feature level, defaults, configured defaults, broker configs, client
-quotas, time, [broker...], next producer id, controller epoch, znodes, [topic...]]` in CBOR; a version that is not known stops the
-node, as an unknown command does. `[[acl...], [credential...]]` follow if there are any: the feature level that allows them keeps older nodes out.
+Layer 1, pure. The round trip is exact. `[version, cluster id, feature level, defaults, configured defaults, broker
+configs, client quotas, time, [broker...], next producer id, controller epoch, znodes, [topic...]]` in CBOR; a version
+that is not known stops the node, as an unknown command does. `[[acl...], [credential...]]` follow if there are any: the
+feature level that allows them keeps older nodes out.
 """
 
 from __future__ import annotations
@@ -45,7 +46,7 @@ def encode(image: Image) -> bytes:
 
 
 def pieces(image: Image) -> Iterator[bytes]:
-    """The bytes of `encode`, a piece at a time: whoever shares an event loop gives it back in between."""
+    """The bytes of `encode` in pieces, so that the caller can yield to the event loop in between."""
     with_rights = bool(image.acls or image.credentials or image.ip_rates)
     yield _array_header(13 + with_rights) + b"".join(
         map(
@@ -105,7 +106,7 @@ def decode(data: bytes | memoryview) -> Image:
 
     Raises:
         UnknownCommandError: a newer version wrote it.
-        CorruptionError: not the bytes that any version writes.
+        CorruptionError: the snapshot is malformed.
     """
     try:
         version, *fields = cbor.decode(data, size_max=SNAPSHOT_BYTES_MAX)
@@ -122,7 +123,7 @@ def _image(*fields: Any) -> Image:
     packed_acls, packed_credentials, ip_rates = rights[0] if rights else ((), (), {})
     numbers = (feature_level, time_ms, next_producer_id, controller_epoch)
     if type(cluster_id) is not str or any(type(each) is not int for each in numbers):
-        raise TypeError("the cluster's id is a text, its level, time and counters are whole numbers")
+        raise TypeError("the cluster id must be a string, and its level, time and counters must be integers")
     brokers = [_broker(*each) for each in packed_brokers]
     topics = [_topic(*each) for each in packed_topics]
     configs = {node_id: MappingProxyType(dict(own)) for node_id, own in broker_configs}

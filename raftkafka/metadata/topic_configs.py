@@ -1,7 +1,7 @@
-"""The configs that a topic may have, which values they take, and what stands behind them where a topic says nothing.
+"""Topic configs: their names, valid values and broker defaults.
 
-Layer 1, pure. Names and ranges are Kafka's (https://kafka.apache.org/documentation/#topicconfigs). Unknown keys are refused, because a
-config that is silently ignored is a promise that is not kept. Invariant: commands hold configs as `spelled` writes them, so that nodes of
+Layer 1, pure. Names and ranges are Kafka's (https://kafka.apache.org/documentation/#topicconfigs). Unknown keys are
+refused rather than silently ignored. Invariant: commands hold configs as `spelled` writes them, so that nodes of
 earlier releases, which know neither other spellings nor the keys of `WITHOUT_EFFECT`, apply the same ones.
 """
 
@@ -18,7 +18,7 @@ _INT_MAX: Final = 2**31 - 1
 _LONG_MAX: Final = 2**63 - 1
 VALUE_CHARS_MAX: Final = 1_024
 LIST_CHARS_MAX: Final = 32_767
-"""Of the lists of throttled replicas; a command with all of them stays below the cap of a Raft entry."""
+"""Maximum length of a throttled-replica list, so that a command with all such lists fits in a Raft entry."""
 _REPLICAS: Final = re.compile(r"\d{1,9}:\d{1,9}(,\d{1,9}:\d{1,9})*")
 
 _VERSION: Final = re.compile(r"\d+(\.\d+)+(-IV\d+)?", re.ASCII)
@@ -29,8 +29,7 @@ Check = Callable[[str], str | None]
 
 @frozen
 class TopicConfig:
-    """`broker_keys` are the broker's keys for topics that say nothing, the one that counts first in front; where there is none,
-    `default` holds."""
+    """`broker_keys` supply the value if the topic sets none, in order of precedence. Without any, `default` applies."""
 
     kind: ConfigType
     check: Check
@@ -47,7 +46,7 @@ def is_known(key: str) -> bool:
 
 
 def spelled(configs: Mapping[str, Value]) -> dict[str, Value]:
-    """The configs to store for these, which may have any spelling of Kafka's: `True`, blanks around a value or within a list."""
+    """Normalize configs for storage. Kafka also accepts `True`, and whitespace around a value or within a list."""
     return {
         key: value if value is None else _spelled(TOPIC_CONFIGS[key].kind, value)
         for key, value in configs.items()
@@ -77,7 +76,7 @@ def why_invalid(key: str, value: str) -> str | None:
 
 
 def why_not_together(configs: Mapping[str, str]) -> str | None:
-    """What is wrong with values that are each possible; None for nothing."""
+    """Why these individually valid values conflict, or None."""
     least, most = configs.get("min.compaction.lag.ms"), configs.get("max.compaction.lag.ms")
     if least is not None and most is not None and int(least) > int(most):
         return (
@@ -91,7 +90,7 @@ def _integer(low: int, high: int) -> Check:
     def check(value: str) -> str | None:
         digits = value.removeprefix("-")
         if not (digits.isascii() and digits.isdigit() and len(digits) <= 19 and low <= int(value) <= high):
-            return f"an integer from {low} to {high} is wanted"
+            return f"expected an integer from {low} to {high}"
         return None
 
     return check
@@ -99,7 +98,7 @@ def _integer(low: int, high: int) -> Check:
 
 def _one_of(*allowed: str) -> Check:
     def check(value: str) -> str | None:
-        return None if value in allowed else f"one of {', '.join(allowed)} is wanted"
+        return None if value in allowed else f"expected one of {', '.join(allowed)}"
 
     return check
 
@@ -109,18 +108,18 @@ def _ratio(value: str) -> str | None:
         fits = 0.0 <= float(value) <= 1.0
     except ValueError:
         fits = False
-    return None if fits else "a number from 0 to 1 is wanted"
+    return None if fits else "expected a number from 0 to 1"
 
 
 def _cleanup_policy(value: str) -> str | None:
     policies = [each.strip() for each in value.split(",")]
     fits = all(each in ("compact", "delete") for each in policies) and len(set(policies)) == len(policies)
-    return None if fits else "compact, delete or both are wanted"
+    return None if fits else "expected compact, delete or both"
 
 
 def _replicas(value: str) -> str | None:
     fits = value in ("", "*") or _REPLICAS.fullmatch(value) is not None
-    return None if fits else "'*', or partition:broker,partition:broker,... is wanted"
+    return None if fits else "expected '*' or partition:broker,partition:broker,..."
 
 
 def _long(low: int, *broker_keys: str, default: int = 0, meaning: str = "") -> TopicConfig:
@@ -158,10 +157,14 @@ TOPIC_CONFIGS: Final[Mapping[str, TopicConfig]] = {
         "uncompressed", "zstd", "lz4", "snappy", "gzip", "producer", broker_keys=("compression.type",)
     ),
     "delete.retention.ms": _long(0, "log.cleaner.delete.retention.ms"),
-    "file.delete.delay.ms": _long(0, default=60_000, meaning="how long the files of deleted segments stay"),
+    "file.delete.delay.ms": _long(0, default=60_000, meaning="accepted for compatibility; has no effect"),
     "follower.replication.throttled.replicas": _REPLICA_LIST,
-    "flush.messages": _long(1, default=_LONG_MAX, meaning="after so many records the log is written to the disk"),
-    "flush.ms": _long(0, default=_LONG_MAX, meaning="after so long the log is written to the disk"),
+    "flush.messages": _long(
+        1, default=_LONG_MAX, meaning="accepted for compatibility; `log.flush.policy` decides when the log is synced"
+    ),
+    "flush.ms": _long(
+        0, default=_LONG_MAX, meaning="accepted for compatibility; `log.flush.policy` decides when the log is synced"
+    ),
     "index.interval.bytes": _int(0, "log.index.interval.bytes"),
     "leader.replication.throttled.replicas": _REPLICA_LIST,
     "max.compaction.lag.ms": _long(1, "log.cleaner.max.compaction.lag.ms"),
@@ -176,7 +179,7 @@ TOPIC_CONFIGS: Final[Mapping[str, TopicConfig]] = {
     "min.compaction.lag.ms": _long(0, "log.cleaner.min.compaction.lag.ms"),
     "min.insync.replicas": _int(1, "min.insync.replicas"),
     "preallocate": _choice(
-        *_BOOLEAN, default="false", meaning="whether a new segment takes its whole size on the disk at once"
+        *_BOOLEAN, default="false", meaning="accepted for compatibility; segments grow as they are written"
     ),
     "retention.bytes": _long(-1, "log.retention.bytes"),
     "retention.ms": _long(-1, "log.retention.ms", "log.retention.minutes", "log.retention.hours"),
@@ -193,7 +196,7 @@ def _only(value: str, why: str, *, kind: ConfigType = ConfigType.BOOLEAN) -> Top
 
 
 def _version(value: str) -> str | None:
-    return None if _VERSION.fullmatch(value) else "a version such as 3.0 is wanted"
+    return None if _VERSION.fullmatch(value) else "expected a version such as 3.0"
 
 
 WITHOUT_EFFECT: Final[Mapping[str, TopicConfig]] = {
@@ -212,4 +215,4 @@ WITHOUT_EFFECT: Final[Mapping[str, TopicConfig]] = {
     "remote.log.delete.on.disable": _choice(*_BOOLEAN),
     "remote.storage.enable": _only("false", "there is no tiered storage"),
 }
-"""Configs of Kafka that are accepted where they ask for nothing that is missing here, and not stored."""
+"""Kafka configs that are accepted but not stored, unless their value requires an unsupported feature."""

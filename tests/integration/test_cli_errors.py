@@ -97,7 +97,7 @@ async def test_codecs_that_do_not_exist(single: Cluster) -> None:
     assert done.returncode == 2
     assert b"'brotli' is not one of 'none', 'gzip', 'snappy', 'lz4', 'zstd'" in done.stderr
     done = await rk("topic", "create", "t", "--config", "compression.type=brotli", *to)
-    assert "one of uncompressed, zstd, lz4, snappy, gzip, producer is wanted" in one_line(done)
+    assert "expected one of uncompressed, zstd, lz4, snappy, gzip, producer" in one_line(done)
 
 
 @pytest.mark.parametrize(

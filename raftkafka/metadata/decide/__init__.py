@@ -1,7 +1,8 @@
-"""What to do about a request: pure functions from an image and a request to commands and an answer, a module per family.
+"""Decisions: pure functions from an image and a request to commands and a response, a module per family.
 
-Layer 1. `decide` never changes anything: the commands do, once Raft has committed them. They are guarded, so a decision that
-has become stale in between is refused by `apply`, and the answer, which is made from the image after it, tells so.
+Layer 1. `decide` never changes anything: the commands do, once Raft has committed them. They are guarded, so a decision
+that has become stale in between is refused by `apply`, and the response, which is built from the resulting image,
+reports that.
 """
 
 from __future__ import annotations
@@ -16,9 +17,9 @@ from raftkafka.model.frozen import frozen
 
 @frozen
 class Decision:
-    """`respond` makes the answer from the image after `commands` have been applied; without commands, from any image.
+    """`respond` builds the response from the image after `commands` are applied, or from any image if there are none.
 
-    It looks at what the image says of the commands' objects, never at the decision alone: what Raft committed counts.
+    It checks the image instead of trusting the decision, because only the committed state counts.
     """
 
     commands: tuple[Command, ...] = ()

@@ -1,6 +1,6 @@
 """Decisions and answers about access control lists: CreateAcls, DeleteAcls, DescribeAcls (KIP-140, KIP-290).
 
-Layer 1, pure. Each ACL of a request is decided by itself. Messages are Kafka's where tools show them.
+Layer 1, pure. Each ACL of a request is decided independently. Messages are Kafka's where tools show them.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ def decide_create_acls(image: Image, request: CreateAcls) -> Decision:
     for acl in request.creations:
         wrong = why_not_acl(acl)
         if len(request.creations) > CREATIONS_MAX:
-            wrong = f"One request creates at most {CREATIONS_MAX} ACLs."
+            wrong = f"One request may create at most {CREATIONS_MAX} ACLs."
         if wrong is not None:
             results.append(AclCreation(error_code=ErrorCode.INVALID_REQUEST, error_message=wrong))
         elif acl not in image.acls and acl not in created and len(image.acls) + len(created) >= ACLS_MAX:
@@ -83,7 +83,7 @@ def describe_acls(image: Image, request: DescribeAcls) -> DescribeAclsResponse:
 
 
 def why_not_filter(wanted: AclFilter) -> str | None:
-    """An element that is unknown here would match what the caller does not mean."""
+    """Reject unknown enum values, which could match ACLs that the caller did not intend."""
     for name, value, known in (
         ("resourceType", wanted.resource_type, AclResourceType),
         ("patternType", wanted.pattern_type, PatternType),

@@ -10,7 +10,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 
 
 def available_brokers(image: Image) -> list[Broker]:
-    """None at all while no broker could lead."""
+    """The candidates for placement; empty if no broker could lead."""
     brokers = [broker for broker in image.brokers.values() if not broker.in_controlled_shutdown]
     return brokers if any(broker.active for broker in brokers) else []
 

@@ -1,7 +1,7 @@
 """Decisions about brokers: registration, fencing, controlled shutdown.
 
-Layer 1, pure. Whether a broker is alive is soft state of the controller and comes as an argument; what follows from a broker
-that comes or goes is worked out when the command is applied. Sources: KIP-631, KIP-841, KIP-966.
+Layer 1, pure. Whether a broker is alive is soft state of the controller and is passed as an argument. `apply` derives
+the consequences of a broker joining or leaving. Sources: KIP-631, KIP-841, KIP-966.
 """
 
 from __future__ import annotations
@@ -37,15 +37,15 @@ from raftkafka.model.ids import NO_BROKER_EPOCH, BrokerEpoch, DirectoryId, NodeI
 BROKERS_MAX: Final = 1_000
 LISTENERS_MAX: Final = 16
 NAME_CHARS_MAX: Final = 255
-"""Of a listener's name, a host (RFC 1035), a rack."""
+"""Maximum length of a listener name, a host (RFC 1035) or a rack."""
 INCARNATION_ID_BYTES: Final = 16
 DIRECTORIES_MAX: Final = 256
 HELD_MAX: Final = 150_000
-"""Of the partitions and, at four each, the topics that a registration names: keeps its command below the cap of a Raft entry."""
+"""Maximum partitions in a registration, with each topic counting as four. Keeps the command within one Raft entry."""
 
 
 def decide_initialize_cluster(image: Image, cluster_id: str, *, feature_level: int) -> Decision:
-    """Name the cluster, once: what a new controller asks for while `image.cluster_id` is empty."""
+    """Set the cluster id, once. A new controller calls this while `image.cluster_id` is empty."""
     commands = () if image.cluster_id else (InitializeCluster(cluster_id=cluster_id, feature_level=feature_level),)
     return Decision(commands=commands, respond=lambda after: BrokerRegistrationResponse(cluster_id=after.cluster_id))
 
@@ -64,7 +64,7 @@ def decide_defaults(image: Image, defaults: Defaults) -> Decision:
 
 
 def decide_take_office(image: Image, node_id: NodeId, term: Term) -> Decision:
-    """Say who the controller is, unless that is said already."""
+    """Record this node as the controller, unless the image already does."""
     commands: tuple[TakeOffice, ...] = ()
     if is_vacant(image, node_id, term):
         commands = (TakeOffice(node_id=node_id, epoch=max(term, image.controller_epoch + 1)),)
@@ -72,7 +72,9 @@ def decide_take_office(image: Image, node_id: NodeId, term: Term) -> Decision:
 
 
 def is_vacant(image: Image, node_id: NodeId, term: Term) -> bool:
-    """Whether this node has not said yet that it is the controller of this term, or a client has asked for another one since."""
+    """Whether this node is not yet recorded as the controller of this term, or a client has since requested an
+    election.
+    """
     node = image.znodes.get(CONTROLLER)
     return image.controller_epoch < term or node is None or parsed_controller(node.data) != node_id
 
@@ -80,10 +82,10 @@ def is_vacant(image: Image, node_id: NodeId, term: Term) -> bool:
 def decide_register(image: Image, request: BrokerRegistration, *, alive: bool) -> Decision:
     """Register a broker that has started.
 
-    `alive`: the earlier incarnation of this id is known to run still, then nobody else gets the id. Answers with
-    INCONSISTENT_CLUSTER_ID, DUPLICATE_BROKER_REGISTRATION, INVALID_REQUEST, and with INVALID_UPDATE_VERSION where another
-    start came between, LOG_DIR_NOT_FOUND where it matters what is held: ask again. The same incarnation again is answered
-    as before.
+    `alive` means that the previous incarnation is still running and keeps the id. Final errors:
+    INCONSISTENT_CLUSTER_ID, DUPLICATE_BROKER_REGISTRATION, INVALID_REQUEST. The broker retries after
+    INVALID_UPDATE_VERSION (another incarnation registered first) and LOG_DIR_NOT_FOUND (it must list its logs). A
+    repeated request of the same incarnation gets the same response.
     """
     known = image.brokers.get(request.broker_id)
     refusal = _why_not_register(image, request, known, alive=alive)
@@ -128,7 +130,7 @@ def _recoverable(image: Image, node_id: NodeId) -> Iterator[tuple[TopicIdPartiti
 
 
 def decide_fence(image: Image, node_id: NodeId, epoch: BrokerEpoch, *, silent: bool = True) -> Decision:
-    """Fence the registration `epoch` of a broker that has not been heard of; a later one, or a fenced one, stays as it is."""
+    """Fence the registration `epoch` of an unresponsive broker. A later or already fenced registration is unaffected."""
     broker = image.brokers.get(node_id)
     commands: tuple[FenceBroker, ...] = ()
     if broker is not None and broker.epoch == epoch and not broker.fenced:
@@ -192,13 +194,13 @@ def _why_not_register(
     if max(map(len, names)) > NAME_CHARS_MAX or not all(0 < each.port < 1 << 16 for each in request.listeners):
         return _refused(
             ErrorCode.INVALID_REQUEST,
-            f"a rack, listener or host is longer than {NAME_CHARS_MAX} characters, or a port is none",
+            f"a rack, listener or host is longer than {NAME_CHARS_MAX} characters, or a port is invalid",
             image,
         )
     if len(request.directories) > DIRECTORIES_MAX:
         return _refused(ErrorCode.INVALID_REQUEST, f"at most {DIRECTORIES_MAX} log directories are possible", image)
     if request.held is not None and sum(len(each.partitions) + 4 for each in request.held) > HELD_MAX:
-        return _refused(ErrorCode.INVALID_REQUEST, f"more than {HELD_MAX} logs cannot be named", image)
+        return _refused(ErrorCode.INVALID_REQUEST, f"a registration may list at most {HELD_MAX} logs", image)
     if known is not None and request.held is None:
         missing = _some_are_missing(known.directories, request.directories)
         if missing or any(True for _ in _recoverable(image, request.broker_id)):
@@ -231,7 +233,7 @@ def _why_not_register(
 
 
 def _some_are_missing(before: tuple[DirectoryId, ...], now: tuple[DirectoryId, ...]) -> bool:
-    """False also where all are missing: then nothing is held that anybody would have to name."""
+    """Whether some, but not all, directories are missing. If all are, there are no logs to list."""
     return not set(before) <= set(now) and not set(before).isdisjoint(now)
 
 
@@ -242,8 +244,8 @@ def _features(request: BrokerRegistration) -> FeatureRange:
 def _registered(image: Image, request: BrokerRegistration) -> BrokerRegistrationResponse:
     broker = image.brokers.get(request.broker_id)
     if broker is None or broker.incarnation_id != request.incarnation_id:
-        # Not final: the other start may be an earlier life of the same broker, whose request was still under way when it
-        # died. Who asks again is judged by the registration that is in force then.
+        # Retriable: the competing request may come from a dead incarnation of the same broker. A retry is checked
+        # against the registration that is current then.
         return _refused(
             ErrorCode.INVALID_UPDATE_VERSION,
             f"broker id {request.broker_id} was registered by another start at the same time",

@@ -1,7 +1,7 @@
 """Decisions about configs: IncrementalAlterConfigs (KIP-339) of topics, of brokers, and of all brokers.
 
-Layer 1, pure. Each resource of a request is decided by itself, all of its changes or none. Codes and messages are Kafka's where
-tools may read them. APPEND and SUBTRACT become the list that comes of them, so that the command says what will be.
+Layer 1, pure. Each resource of a request is decided independently and atomically. Codes and messages are Kafka's where
+tools may read them. APPEND and SUBTRACT are resolved here, so that the command carries the final list.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from raftkafka.model.settings import dynamic
 from raftkafka.model.topics import why_illegal
 
 CONFIGS_PER_REQUEST_MAX: Final = 10_000
-"""Of all resources in one request."""
+"""Across all resources of one request."""
 
 _TOPIC_LISTS: Final = frozenset(name for name, config in TOPIC_CONFIGS.items() if config.kind is ConfigType.LIST)
 _TOPIC_DEFAULTS: Final = {name: config.default for name, config in TOPIC_CONFIGS.items()}
@@ -79,7 +79,7 @@ def decide_alter_configs(image: Image, request: IncrementalAlterConfigs) -> Deci
 
 
 def _command(image: Image, resource: AlterConfigsResource) -> _Command:
-    """The command that makes these changes; raises ApiError with the reason why not."""
+    """The command that makes these changes; raises ApiError if they are invalid."""
     if resource.resource_type == ResourceType.TOPIC:
         return _for_topic(image, resource)
     if resource.resource_type == ResourceType.BROKER:
@@ -115,7 +115,7 @@ def _for_broker(image: Image, resource: AlterConfigsResource) -> AlterBrokerConf
     if fixed is not None:
         raise ApiError(ErrorCode.INVALID_REQUEST, fixed)
     before = image.broker_configs.get(node_id, {})
-    # A list of one broker begins with what all brokers have.
+    # A broker's list starts from the cluster-wide default.
     defaults = {**_BROKER_DEFAULTS, **image.broker_configs.get(ALL_BROKERS, {})}
     changes = _changes(configs, before, lists=dynamic.LISTS, defaults=defaults)
     _check(why_not_for_broker(altered(before, changes), node_id))
@@ -123,7 +123,9 @@ def _for_broker(image: Image, resource: AlterConfigsResource) -> AlterBrokerConf
 
 
 def broker_of(resource_name: str) -> NodeId:
-    """The broker that a resource's name stands for, ALL_BROKERS for the empty name; raises ApiError where it is none."""
+    """The broker that a resource's name stands for, ALL_BROKERS for the empty name; raises ApiError for an invalid
+    name.
+    """
     if not resource_name:
         return ALL_BROKERS
     if not (resource_name.isascii() and resource_name.isdigit() and len(resource_name) <= 10):

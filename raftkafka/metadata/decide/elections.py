@@ -1,4 +1,4 @@
-"""Decisions about who shall lead although nothing failed: ElectLeaders, and the balance that the controller keeps.
+"""Decisions about planned elections: ElectLeaders, and automatic leader balancing.
 
 Layer 1, pure. Sources: KIP-183, KIP-460; the balance is that of Kafka's ZooKeeper-era controller
 (`KafkaController.checkAndTriggerAutoLeaderRebalance`), which honours `leader.imbalance.per.broker.percentage`.
@@ -27,10 +27,10 @@ from raftkafka.model.ids import NO_NODE, NodeId, PartitionIndex, TopicIdPartitio
 def decide_elect_leaders(image: Image, request: ElectLeaders) -> Decision:
     """Elect the leaders that an operator asks for.
 
-    INVALID_REQUEST for a type that there is not, POLICY_VIOLATION for more than PARTITIONS_PER_REQUEST_MAX named partitions. Per
-    partition: UNKNOWN_TOPIC_OR_PARTITION, ELECTION_NOT_NEEDED (it leads already;
-    unclean: somebody does), PREFERRED_LEADER_NOT_AVAILABLE (not in the ISR, or not active), ELIGIBLE_LEADERS_NOT_AVAILABLE (no
-    replica is active).
+    INVALID_REQUEST for an unknown type, POLICY_VIOLATION for more than PARTITIONS_PER_REQUEST_MAX named partitions. Per
+    partition: UNKNOWN_TOPIC_OR_PARTITION, ELECTION_NOT_NEEDED (the preferred replica already leads, or for an unclean
+    election, any replica does), PREFERRED_LEADER_NOT_AVAILABLE (not in the ISR, or not active),
+    ELIGIBLE_LEADERS_NOT_AVAILABLE (no replica is active).
     """
     if request.election_type not in tuple(ElectionType):
         message = f"Unknown election type {request.election_type}."
@@ -77,8 +77,8 @@ def preferred_leader_changes(image: Image) -> Iterator[ChangePartition]:
 
 
 def balance(image: Image, *, percentage: int) -> Iterator[ChangePartition]:
-    """Bring leaderships back to those brokers that lead less than they should: where of the partitions that prefer a broker
-    more than `percentage` % are led by others. A partition that is being reassigned, or has no leader, is left alone. Two scans.
+    """Return leaderships to each broker that has lost more than `percentage` % of its preferred partitions. A partition
+    that is being reassigned, or has no leader, is left alone. Two scans.
     """
     preferring: Counter[NodeId] = Counter()
     missing: Counter[NodeId] = Counter()
@@ -96,7 +96,7 @@ def balance(image: Image, *, percentage: int) -> Iterator[ChangePartition]:
 
 
 def _asked(image: Image, request: ElectLeaders, kind: ElectionType) -> Iterator[tuple[str, PartitionIndex]]:
-    """What is named; of everything, what needs an election."""
+    """The requested partitions, or all that need an election if the request names none."""
     if request.topics is None:
         for name, topic_id in sorted(image.topic_ids.items()):
             for partition in image.topics[topic_id].partitions:
@@ -120,7 +120,7 @@ def _command(
     key = TopicIdPartition(topic.topic_id, partition.index)
     if kind is ElectionType.PREFERRED:
         if partition.leader == partition.preferred_leader:
-            raise ApiError(ErrorCode.ELECTION_NOT_NEEDED, "The preferred leader leads already.")
+            raise ApiError(ErrorCode.ELECTION_NOT_NEEDED, "The preferred replica is already the leader.")
         if not _preferred_may_lead(image, partition):
             raise ApiError(
                 ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE,
@@ -165,6 +165,6 @@ def _answer(
     if partition.leader == NO_NODE or wanted not in (None, partition.leader):
         code = ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE if wanted is None else ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE
         return ElectedPartition(
-            partition=answer.partition, error_code=code, error_message="The partition has changed in between."
+            partition=answer.partition, error_code=code, error_message="The partition has changed in the meantime."
         )
     return answer

@@ -1,7 +1,7 @@
 """Decisions about the feature level of the metadata.
 
-Layer 1, pure. Every registered broker has to know a level before it is in force, fenced ones too: who comes back must be able to
-go on. Source: KIP-584.
+Layer 1, pure. Every registered broker has to support a level before it takes effect. That includes fenced brokers, so
+that they can rejoin. Source: KIP-584.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ def _why_not(image: Image, request: UpdateFeatures, known: FeatureRange) -> tupl
     if level < image.feature_level:
         return (
             ErrorCode.INVALID_REQUEST,
-            f"the feature level is {image.feature_level} and cannot be lowered: the metadata may hold what {level} does not know",
+            f"the feature level is {image.feature_level} and cannot be lowered: the metadata may hold data that level {level} does not support",
         )
     if level not in known:
         return ErrorCode.FEATURE_UPDATE_FAILED, f"the controller knows the levels {known}, not {level}"

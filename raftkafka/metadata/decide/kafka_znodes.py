@@ -1,9 +1,9 @@
-"""What a ZooKeeper client means by writing to Kafka's nodes: commands of the metadata.
+"""Translates ZooKeeper writes to Kafka's znodes into metadata commands.
 
-Layer 1, pure. As in the ZooKeeper era tools create topics, partitions, configs, reassignments and elections by writing nodes; here the
-write becomes what it stands for, by the same decisions as the requests of other clients. What Kafka's controller would have to put
-right afterwards is refused at once, with ZooKeeper's errors, and leaves nothing behind. Formats and rules: Kafka 2.4 `AdminZkClient`,
-`KafkaController`.
+Layer 1, pure. As in the ZooKeeper era, tools create topics, partitions, configs, reassignments and elections by writing
+nodes; here the write goes through the same decisions as the requests of other clients. An invalid write, which Kafka's
+controller would clean up afterwards, is refused at once, with ZooKeeper's errors, and leaves nothing behind. Formats
+and rules: Kafka 2.4 `AdminZkClient`, `KafkaController`.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ _KAFKAS: Final = ("/admin/", "/brokers/", "/config/", "/controller/", "/controll
 
 @frozen
 class Rules:
-    """What decisions about topics need beside the image."""
+    """The inputs of topic decisions other than the image."""
 
     delete_topic_enable: bool
     new_topic_id: Callable[[], TopicId]
@@ -72,7 +72,7 @@ class _Meaning:
 
 
 def meant(image: Image, change: ChangeZnodes, rules: Rules) -> ChangeZnodes | ChangeKafkaNodes:
-    """The command for what a client wants: its own operation, unless that is about Kafka's nodes."""
+    """The command for a client's write: the operation itself, unless it concerns Kafka's znodes."""
     operation = change.operation
     singles = operation.operations if isinstance(operation, Multi) else (operation,)
     effects: list[Command] = []
@@ -86,7 +86,7 @@ def meant(image: Image, change: ChangeZnodes, rules: Rules) -> ChangeZnodes | Ch
                 if not isinstance(operation, Multi):
                     return ChangeKafkaNodes(change=change, effects=meaning.effects)
                 if isinstance(single, Check):
-                    continue  # looked at again when it is applied
+                    continue  # checked again when it is applied
                 _check_alone(operation, at)
                 rendered_at = at
             effects += meaning.effects
@@ -98,9 +98,10 @@ def meant(image: Image, change: ChangeZnodes, rules: Rules) -> ChangeZnodes | Ch
 
 
 def _check_alone(operation: Multi, at: int) -> None:
-    """Commands of the metadata are not undone: one can be all or nothing together with changes of the tree, two can not.
+    """Allow only one metadata change per Multi.
 
-    And what a tool means by a node of Kafka is worked out from how things were before the transaction.
+    Metadata commands cannot be undone, so only one can be atomic with the tree changes. Also, a write to a Kafka znode
+    is interpreted against the state before the Multi.
     """
     for other, single in enumerate(operation.operations):
         if other != at and not isinstance(single, Check) and (single.path + "/").startswith(_KAFKAS):
@@ -108,7 +109,7 @@ def _check_alone(operation: Multi, at: int) -> None:
 
 
 def _meaning(image: Image, operation: SingleOp, rules: Rules, who: tuple[Identity, ...]) -> _Meaning | None:
-    """None for an operation that is about nothing but the tree; raises ZkError for one that may not be."""
+    """None if the operation affects only the tree. Raises ZkError if it is not allowed."""
     path = operation.path
     directory, name = paths.parent(path), paths.name(path)
     if isinstance(operation, SetAcl | Check):
@@ -120,7 +121,7 @@ def _meaning(image: Image, operation: SingleOp, rules: Rules, who: tuple[Identit
         raise _not_yours(image, operation)
     if path == view.CONTROLLER:
         if isinstance(operation, Delete):
-            # Runbooks of old delete it to have another controller elected, which may be the same one.
+            # Old runbooks delete it to force a controller election, which the same node may win.
             _check_permission(image, directory, permission.DELETE, who)
             _check_version(image, path, operation.version)
             return _Meaning(effects=(LeaveOffice(epoch=image.controller_epoch),))
@@ -143,7 +144,7 @@ def _meaning(image: Image, operation: SingleOp, rules: Rules, who: tuple[Identit
 
 
 def _look(image: Image, operation: SetAcl | Check, who: tuple[Identity, ...]) -> _Meaning | None:
-    """Of a rendered node the access control list is that of its directory, which can be set again; its version can be checked."""
+    """Handle SetAcl and Check on a rendered node. It inherits its directory's ACL, so SetAcl may only repeat that."""
     path = operation.path
     found = None if image.znodes.get(path) is not None else view.find(image, path)
     if found is None:
@@ -178,12 +179,14 @@ def _topic(
     wanted = formats.parsed_topic(operation.data)
     for partition in topic.partitions:
         if wanted.pop(partition.index, None) != partition.replicas:
-            raise ZkError(ZkErrorCode.BADARGUMENTS, f"{operation.path}: partition {partition.index} is another one")
+            raise ZkError(
+                ZkErrorCode.BADARGUMENTS, f"{operation.path}: partition {partition.index} differs from the existing one"
+            )
     if not wanted:
         return _Meaning()
     there = len(topic.partitions)
     if list(wanted) != list(range(there, there + len(wanted))):
-        raise ZkError(ZkErrorCode.BADARGUMENTS, f"{operation.path}: partitions are numbered without gaps")
+        raise ZkError(ZkErrorCode.BADARGUMENTS, f"{operation.path}: partitions must be numbered without gaps")
     new = NewPartitions(name=name, count=there + len(wanted), assignments=tuple(wanted.values()))
     decision = decide_create_partitions(image, CreatePartitions(topics=(new,)), random=rules.random)
     answer = decision.respond(image)
@@ -193,7 +196,7 @@ def _topic(
 
 
 def _new_topic(image: Image, name: str, data: bytes | None, rules: Rules) -> tuple[Command, ...]:
-    """With the configs that a tool has written before, as kafka-topics and CMAK do."""
+    """Create the topic with any configs that the tool wrote beforehand, as kafka-topics and CMAK do."""
     held = image.znodes.get(f"{view.TOPIC_CONFIGS}/{name}")
     configs = {} if held is None else formats.parsed_configs(held.data)
     new = NewTopic(
@@ -251,7 +254,7 @@ def _broker_configs(
     node_id = ALL_BROKERS
     if name != formats.DEFAULT:
         if not (name.isascii() and name.isdigit() and len(name) <= 10) or str(int(name)) != name:
-            raise ZkError(ZkErrorCode.BADARGUMENTS, f"{operation.path}: {name!r} is no broker")
+            raise ZkError(ZkErrorCode.BADARGUMENTS, f"{operation.path}: {name!r} is not a broker id")
         node_id = NodeId(int(name))
         if node_id not in image.brokers:
             raise ZkError(ZkErrorCode.BADARGUMENTS, f"{operation.path}: no broker {name} is registered")
@@ -262,7 +265,7 @@ def _broker_configs(
 
 
 def _quotas(image: Image, operation: Create | Delete | SetData) -> _Meaning | None:
-    """What else stands in these nodes (credentials) is stored; rates are the quotas of an entity."""
+    """Rates in these nodes become the entity's quotas. Other content, such as credentials, is only stored."""
     entity = _entity(operation.path)
     if entity is None:
         return None
@@ -298,7 +301,7 @@ def _rate(key: str, text: str) -> float:
     try:
         rate = float(text)
     except ValueError as error:
-        raise ZkError(ZkErrorCode.BADARGUMENTS, f"{key} is no number: {text}") from error
+        raise ZkError(ZkErrorCode.BADARGUMENTS, f"{key} is not a number: {text}") from error
     _check_configs(why_not_value(key, rate))
     return rate
 
@@ -335,7 +338,7 @@ def _cancellations(image: Image, data: bytes | None) -> Iterable[ReassignPartiti
 
 
 def unfinished(image: Image, data: bytes | None) -> list[tuple[str, PartitionState]]:
-    """The partitions that are on their way to where the node's data wants them; none for data that nobody can read."""
+    """The partitions still moving to the replicas that `data` lists; empty if it is malformed."""
     try:
         wanted = formats.parsed_reassignment(data)
     except ZkError:
@@ -372,11 +375,11 @@ def _check_configs(wrong: str | None) -> None:
 
 def _check_persistent(operation: Create) -> None:
     if operation.mode is not CreateMode.PERSISTENT or operation.ttl_ms >= 0:
-        raise ZkError(ZkErrorCode.BADARGUMENTS, f"{operation.path}: Kafka's nodes do not go by themselves")
+        raise ZkError(ZkErrorCode.BADARGUMENTS, f"{operation.path}: Kafka's nodes must be persistent")
 
 
 def _check_permission(image: Image, path: str, needed: int, who: tuple[Identity, ...]) -> None:
-    """Raises ZkError: NOAUTH. A node that is not there is somebody else's to refuse."""
+    """Raises ZkError (NOAUTH). A missing node is rejected elsewhere."""
     found = view.find(image, path)
     if found is not None:
         permissions.check(found.acl, needed, who, path)
@@ -391,7 +394,7 @@ def _check_version(image: Image, path: str, expected: int) -> None:
 
 
 def _not_yours(image: Image, operation: Create | Delete | SetData) -> ZkError:
-    """The error of who wants to write what only the cluster writes; ZooKeeper's own errors come first."""
+    """The error for a write to a node that only the cluster may write. ZooKeeper's own errors take precedence."""
     path = operation.path
     found = view.find(image, path)
     if isinstance(operation, Create):

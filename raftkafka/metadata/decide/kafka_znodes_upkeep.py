@@ -1,7 +1,8 @@
-"""What the controller has to put right in Kafka's nodes: reassignments that go on or are over, elections and deletions that are done.
+"""The controller's cleanup of Kafka's admin znodes as reassignments, elections and deletions complete.
 
-Layer 1, pure. Tools watch for these nodes to shrink and to go; nothing depends on when. Kafka's counterparts are in `KafkaController`
-(2.4): `maybeRemoveFromZkReassignment`, `removePartitionsFromPreferredReplicaElection`, `TopicDeletionManager`.
+Layer 1, pure. Tools watch for these nodes to shrink and disappear; the timing does not matter. Kafka's counterparts are
+in `KafkaController` (2.4): `maybeRemoveFromZkReassignment`, `removePartitionsFromPreferredReplicaElection`,
+`TopicDeletionManager`.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from raftkafka.model.zookeeper.ops import Delete, SetData
 
 
 def upkeep(image: Image, *, delete_topic_enable: bool) -> Iterator[Command]:
-    """The commands; a few look-ups where there is nothing to do."""
+    """The cleanup commands. Costs only a few lookups if there are none."""
     node = image.znodes.get(REASSIGN)
     if node is not None:
         yield from _reassignment(image, node)

@@ -1,7 +1,7 @@
 """Decisions about topics that grow: CreatePartitions (KIP-195).
 
-Layer 1, pure. Topics only ever grow: records whose key once belonged to a partition would be lost with it. Each topic of a request
-is decided by itself and in order; messages are Kafka's where tools may read them.
+Layer 1, pure. Topics only ever grow: removing a partition would lose its records. Each topic of a request is decided
+independently and in order; messages are Kafka's where tools may read them.
 """
 
 from __future__ import annotations
@@ -23,10 +23,10 @@ from raftkafka.model.ids import NodeId
 
 
 def decide_create_partitions(image: Image, request: CreatePartitions, *, random: RandomSource) -> Decision:
-    """Give topics more partitions, or with `validate_only` say what would come of it.
+    """Give topics more partitions, or with `validate_only` only check the request.
 
-    UNKNOWN_TOPIC_OR_PARTITION, INVALID_PARTITIONS (no growth), INVALID_REPLICA_ASSIGNMENT, INVALID_REPLICATION_FACTOR (too few
-    brokers), POLICY_VIOLATION (a limit), INVALID_REQUEST (a topic twice).
+    UNKNOWN_TOPIC_OR_PARTITION, INVALID_PARTITIONS (no growth), INVALID_REPLICA_ASSIGNMENT, INVALID_REPLICATION_FACTOR
+    (too few brokers), POLICY_VIOLATION (a limit), INVALID_REQUEST (a topic twice).
     """
     growth = _Growth(
         image=image, random=random, room=PARTITIONS_MAX - sum(len(topic.partitions) for topic in image.topics.values())
@@ -57,7 +57,7 @@ def decide_create_partitions(image: Image, request: CreatePartitions, *, random:
 
 @dataclass(slots=True, kw_only=True)
 class _Growth:
-    """The topics of one request, one after the other: each takes its share of the partitions that are left to give."""
+    """Decides the topics of one request in order, tracking the remaining partition budget."""
 
     image: Image
     random: RandomSource
@@ -66,7 +66,7 @@ class _Growth:
     request_room: int = PARTITIONS_PER_REQUEST_MAX
 
     def command(self, wanted: NewPartitions) -> AddPartitions:
-        """The command that lets the topic grow; raises ApiError with the reason why not."""
+        """The command that adds the partitions; raises ApiError if the request is invalid."""
         topic = self.image.topic_by_name(wanted.name)
         if topic is None:
             raise ApiError(
@@ -156,11 +156,11 @@ def _grown(image: Image, answer: GrownTopic, command: AddPartitions | None) -> G
             name=answer.name, error_code=ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, error_message="The topic was deleted."
         )
     here = topic.partitions[command.first : command.first + len(command.partitions)]
-    # Reassignments may follow at once, so how many there are has to do, and that they once were what was asked for.
+    # Check only the count, because a reassignment may already have changed the replicas.
     if len(here) < len(command.partitions):
         return GrownTopic(
             name=answer.name,
             error_code=ErrorCode.INVALID_UPDATE_VERSION,
-            error_message="The topic or the brokers have changed in between, please try again.",
+            error_message="The topic or the brokers have changed in the meantime, please try again.",
         )
     return answer

@@ -1,7 +1,7 @@
 """Decisions about partitions: the leaders' ISR changes, and lost replicas.
 
-Layer 1, pure. The checks stand twice, here for a precise answer and in `apply` for safety, because the image may move between
-the two. Sources: KIP-497, KIP-841, KIP-903.
+Layer 1, pure. The checks run twice: here for a precise answer and in `apply` for safety, because the image may change
+in between. Sources: KIP-497, KIP-841, KIP-903.
 """
 
 from __future__ import annotations
@@ -26,12 +26,12 @@ from raftkafka.model.ids import NO_BROKER_EPOCH, NodeId, TopicIdPartition
 
 
 def decide_alter_partition(image: Image, request: AlterPartition) -> Decision:
-    """Answer a leader's proposals of new ISRs, each by itself.
+    """Answer a leader's proposals of new ISRs, each independently.
 
     STALE_BROKER_EPOCH (whole request): the asking broker has registered again or is fenced. Per partition:
     UNKNOWN_TOPIC_ID, FENCED_LEADER_EPOCH, NOT_LEADER_OR_FOLLOWER, INVALID_UPDATE_VERSION, INVALID_REQUEST,
-    INELIGIBLE_REPLICA, NEW_LEADER_ELECTED (done, and it completed a reassignment that moved the leadership); every answer
-    carries the state in force.
+    INELIGIBLE_REPLICA, NEW_LEADER_ELECTED (done, and it completed a reassignment that moved the leadership); every
+    answer carries the current state.
     """
     asking = image.brokers.get(request.broker_id)
     if asking is None or asking.epoch != request.broker_epoch:
@@ -60,7 +60,7 @@ def decide_alter_partition(image: Image, request: AlterPartition) -> Decision:
 
 
 def decide_lose_replicas(image: Image, request: BrokerHeartbeat) -> Decision:
-    """A broker cannot serve some of its replicas: they leave their ISRs, and damaged ones are eligible no more."""
+    """A broker cannot serve some of its replicas: they leave their ISRs, and damaged ones lose their eligibility."""
     broker = image.brokers.get(request.broker_id)
     commands: tuple[LoseReplica, ...] = ()
     if broker is not None and broker.epoch == request.broker_epoch:
@@ -82,7 +82,7 @@ def decide_lose_replicas(image: Image, request: BrokerHeartbeat) -> Decision:
 
 
 def losses(image: Image, request: BrokerHeartbeat) -> Iterator[OfflineReplica]:
-    """Those of the offline replicas in `request` whose loss changes anything."""
+    """The offline replicas in `request` whose loss would change the image."""
     if not request.offline_replicas:
         return
     active = image.active()
@@ -127,10 +127,10 @@ def _altered(image: Image, broker_id: NodeId, item: AlterPartitionItem, refusal:
     if partition is None:
         return AlteredPartition(topic_id=item.topic_id, partition=item.partition, error_code=ErrorCode.UNKNOWN_TOPIC_ID)
     error = refusal
-    # The last member that a reassignment waited for takes those out of the ISR who are no replicas any more.
+    # If this change completed a reassignment, the removed replicas have also left the ISR.
     wanted = {member.node_id for member in item.new_isr}.intersection(partition.replicas)
     if error is ErrorCode.NONE and set(partition.isr) != wanted:
-        # Decided in favour, but something else was committed first.
+        # The proposal was accepted, but another change was committed first.
         error = ErrorCode.INVALID_UPDATE_VERSION
     elif error is ErrorCode.NONE and partition.leader != broker_id:
         error = ErrorCode.NEW_LEADER_ELECTED

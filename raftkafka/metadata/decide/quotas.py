@@ -1,6 +1,7 @@
 """Decisions and answers about client quotas: AlterClientQuotas and DescribeClientQuotas (KIP-546).
 
-Layer 1, pure. Each entity of a request is decided by itself. Codes and messages are Kafka's where tools may read them.
+Layer 1, pure. Each entity of a request is decided independently. Codes and messages are Kafka's where tools may read
+them.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ ENTRIES_PER_REQUEST_MAX: Final = 1_000
 
 
 def decide_alter_quotas(image: Image, request: AlterClientQuotas) -> Decision:
-    """Set and take away quotas, or with `validate_only` say whether that is possible."""
+    """Set and remove quotas, or with `validate_only` say whether that is possible."""
     commands: list[Alter | SetIpRate] = []
     answers: list[AlteredQuota] = []
     seen: set[QuotaEntity | str] = set()
@@ -47,7 +48,8 @@ def decide_alter_quotas(image: Image, request: AlterClientQuotas) -> Decision:
         try:
             if len(request.entries) > ENTRIES_PER_REQUEST_MAX:
                 raise ApiError(
-                    ErrorCode.INVALID_REQUEST, f"One request may alter the quotas of at most {ENTRIES_PER_REQUEST_MAX}."
+                    ErrorCode.INVALID_REQUEST,
+                    f"One request may alter the quotas of at most {ENTRIES_PER_REQUEST_MAX} entities.",
                 )
             if any(part.entity_type == IP for part in entry.entity):
                 rate = _ip_rate(entry)
@@ -59,7 +61,7 @@ def decide_alter_quotas(image: Image, request: AlterClientQuotas) -> Decision:
                 if rate.rate is not None:
                     addresses.add(rate.address)
                 if len(addresses) > ADDRESSES_MAX:
-                    raise ApiError(ErrorCode.POLICY_VIOLATION, f"At most {ADDRESSES_MAX} addresses have quotas.")
+                    raise ApiError(ErrorCode.POLICY_VIOLATION, f"At most {ADDRESSES_MAX} addresses may have quotas.")
                 commands.append(rate)
                 continue
             command = _command(entry)
@@ -70,7 +72,9 @@ def decide_alter_quotas(image: Image, request: AlterClientQuotas) -> Decision:
             if any(value is not None for value in command.quotas.values()):
                 known.add(entity)
             if len(known) > ENTITIES_MAX:
-                raise ApiError(ErrorCode.POLICY_VIOLATION, f"At most {ENTITIES_MAX} users and client ids have quotas.")
+                raise ApiError(
+                    ErrorCode.POLICY_VIOLATION, f"At most {ENTITIES_MAX} users and client ids may have quotas."
+                )
             if command.quotas:
                 commands.append(command)
         except ApiError as refusal:
@@ -86,13 +90,13 @@ def decide_alter_quotas(image: Image, request: AlterClientQuotas) -> Decision:
 def _ip_rate(entry: QuotaAlteration) -> SetIpRate | None:
     """None where the entry changes nothing."""
     if len(entry.entity) > 1:
-        raise ApiError(ErrorCode.INVALID_REQUEST, "Invalid client quota entity: ip stands alone")
+        raise ApiError(ErrorCode.INVALID_REQUEST, "Invalid client quota entity: ip cannot be combined with other types")
     address = entry.entity[0].entity_name
     if address == EVERY_ADDRESS:
         raise ApiError(ErrorCode.INVALID_REQUEST, "Empty ip not supported")
     address = address or EVERY_ADDRESS
     if any(each.key != KEY for each in entry.operations):
-        raise ApiError(ErrorCode.INVALID_REQUEST, f"Unknown quota of an ip: there is {KEY}")
+        raise ApiError(ErrorCode.INVALID_REQUEST, f"Unknown quota of an ip: only {KEY} is supported")
     if len(entry.operations) != 1:
         if entry.operations:
             raise ApiError(ErrorCode.INVALID_REQUEST, f"Quota {KEY} is named twice.")
@@ -110,7 +114,7 @@ def _command(entry: QuotaAlteration) -> Alter:
     for each in entry.operations:
         if each.key in quotas:
             raise ApiError(ErrorCode.INVALID_REQUEST, f"Quota {each.key} is named twice.")
-        # A quota that is not known may be taken away: it is not there.
+        # Removing an unknown quota is allowed and has no effect.
         wrong = None if each.remove else why_not_value(each.key, each.value)
         if wrong is not None:
             raise ApiError(ErrorCode.INVALID_REQUEST, wrong)
@@ -119,13 +123,13 @@ def _command(entry: QuotaAlteration) -> Alter:
 
 
 def entity_of(parts: Iterable[QuotaEntityPart]) -> QuotaEntity:
-    """The entity that these components name; raises ApiError where nobody is named."""
+    """The entity that these components name; raises ApiError if they are invalid."""
     names: dict[str, str] = {}
     for part in parts:
         if part.entity_type not in (USER, CLIENT_ID):
             raise ApiError(
                 ErrorCode.INVALID_REQUEST,
-                f"Unhandled client quota entity type: {part.entity_type}; there are user, client-id and ip",
+                f"Unhandled client quota entity type: {part.entity_type}; supported types are user, client-id and ip",
             )
         if part.entity_type in names:
             raise ApiError(
@@ -150,7 +154,7 @@ def parts_of(entity: QuotaEntity) -> tuple[QuotaEntityPart, ...]:
 
 
 def describe_quotas(image: Image, request: DescribeClientQuotas) -> DescribeClientQuotasResponse:
-    """The quotas that the request asks for, in the order of their entities; raises ApiError for a question without sense."""
+    """The quotas that the request asks for, in the order of their entities; raises ApiError for an invalid filter."""
     filters: dict[str, QuotaFilter] = {}
     for each in request.components:
         if each.entity_type not in (USER, CLIENT_ID, IP):
@@ -161,7 +165,8 @@ def describe_quotas(image: Image, request: DescribeClientQuotas) -> DescribeClie
             each.match is not None
         ):
             raise ApiError(
-                ErrorCode.INVALID_REQUEST, f"{each.entity_type}: a name comes with an exact match, and only then"
+                ErrorCode.INVALID_REQUEST,
+                f"{each.entity_type}: an exact match requires a name, and other match types take none",
             )
         filters[each.entity_type] = each
     if IP in filters and len(filters) > 1:

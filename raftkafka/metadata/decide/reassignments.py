@@ -1,7 +1,7 @@
-"""Decisions about where replicas lie: AlterPartitionReassignments and ListPartitionReassignments (KIP-455).
+"""Decisions about replica moves: AlterPartitionReassignments and ListPartitionReassignments (KIP-455).
 
-Layer 1, pure. Each partition of a request is decided by itself; what happens to a reassignment after it has begun is worked out
-by `apply`, whatever completes it. Messages are Kafka's where tools may read them.
+Layer 1, pure. Each partition of a request is decided independently; `apply` advances and completes a reassignment once
+it has begun. Messages are Kafka's where tools may read them.
 """
 
 from __future__ import annotations
@@ -33,8 +33,9 @@ from raftkafka.model.errors import ApiError, ErrorCode
 def decide_reassign(image: Image, request: AlterPartitionReassignments) -> Decision:
     """Begin, replace and cancel reassignments.
 
-    POLICY_VIOLATION for more than PARTITIONS_PER_REQUEST_MAX partitions. Per partition: UNKNOWN_TOPIC_OR_PARTITION, INVALID_REPLICA_ASSIGNMENT, INVALID_REPLICATION_FACTOR (where the request does not
-    allow another one), NO_REASSIGNMENT_IN_PROGRESS for a cancellation, INVALID_REQUEST for a partition that is named twice.
+    POLICY_VIOLATION for more than PARTITIONS_PER_REQUEST_MAX partitions. Per partition: UNKNOWN_TOPIC_OR_PARTITION,
+    INVALID_REPLICA_ASSIGNMENT, INVALID_REPLICATION_FACTOR (if the request forbids changing it),
+    NO_REASSIGNMENT_IN_PROGRESS for a cancellation, INVALID_REQUEST for a partition that is named twice.
     """
     if sum(len(topic.partitions) for topic in request.topics) > PARTITIONS_PER_REQUEST_MAX:
         message = f"One request may reassign at most {PARTITIONS_PER_REQUEST_MAX} partitions."
@@ -78,7 +79,7 @@ def decide_reassign(image: Image, request: AlterPartitionReassignments) -> Decis
 
 
 def decide_list_reassignments(request: ListPartitionReassignments) -> Decision:
-    """What is in progress, in the order asked; of everything, by topic name."""
+    """The reassignments in progress, in request order, or by topic name if all are requested."""
 
     def respond(image: Image) -> ListPartitionReassignmentsResponse:
         if request.topics is None:
@@ -134,7 +135,7 @@ def _answer(image: Image, answer: ReassignedPartition, command: ReassignPartitio
         return ReassignedPartition(
             partition=answer.partition,
             error_code=ErrorCode.INVALID_UPDATE_VERSION,
-            error_message="The partition has changed in between, please try again.",
+            error_message="The partition has changed in the meantime, please try again.",
         )
     return answer
 

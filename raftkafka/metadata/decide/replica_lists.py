@@ -1,4 +1,4 @@
-"""Replicas that a user names: what is wrong with them, in Kafka's words.
+"""Validates user-supplied replica lists, with Kafka's error messages.
 
 Layer 1, pure. Kafka's counterpart is `ReplicationControlManager.validateManualPartitionAssignment`.
 """
@@ -11,7 +11,7 @@ from raftkafka.model.ids import NodeId
 
 
 def check_replicas(image: Image, replicas: tuple[NodeId, ...]) -> None:
-    """Return for replicas that a partition may have: some, distinct, on registered brokers, fenced or not.
+    """Require at least one replica, all distinct and on registered brokers, which may be fenced.
 
     Raises:
         ApiError: INVALID_REPLICA_ASSIGNMENT, with the reason.

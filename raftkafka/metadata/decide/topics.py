@@ -1,7 +1,7 @@
 """Decisions about topics: CreateTopics and DeleteTopics.
 
-Layer 1, pure. Each topic of a request is decided by itself and in order, as Kafka does: one that is refused leaves the others
-as they are. Messages are Kafka's where tools may read them.
+Layer 1, pure. Each topic of a request is decided independently and in order, as Kafka does: a rejected topic does not
+affect the others. Messages are Kafka's where tools may read them.
 """
 
 from __future__ import annotations
@@ -32,13 +32,13 @@ from raftkafka.model.ids import NO_TOPIC_ID, NodeId, TopicId
 from raftkafka.model.topics import collision_key, why_illegal
 
 PARTITIONS_PER_REQUEST_MAX: Final = 10_000
-"""Of all topics in one CreateTopics, as in Kafka."""
+"""Across all topics in one CreateTopics, as in Kafka."""
 
 REPLICAS_PER_TOPIC_MAX: Final = 100_000
 """Keeps a CreateTopic command, 5 bytes per replica at most, below the cap of a Raft entry."""
 
 PARTITIONS_MAX: Final = 100_000
-"""Of the cluster: above it, a scan of all partitions would hold up the loop for too long."""
+"""The cluster-wide limit. Above it, a scan of all partitions would block the loop for too long."""
 
 
 def decide_create_topics(
@@ -50,7 +50,7 @@ def decide_create_topics(
     new_topic_id: Callable[[], TopicId],
     random: RandomSource,
 ) -> Decision:
-    """Create topics, or with `validate_only` say what would come of it.
+    """Create topics, or with `validate_only` only check the request.
 
     The defaults are `num.partitions` and `default.replication.factor`; `new_topic_id` draws a random UUID.
     """
@@ -119,7 +119,7 @@ def decide_delete_topics(image: Image, request: DeleteTopics, *, delete_topic_en
 
 @dataclass(slots=True, kw_only=True)
 class _Creation:
-    """The topics of one request, one after the other: each takes its name and its share of the partitions."""
+    """Decides the topics of one request in order, tracking used names and the remaining partition budget."""
 
     image: Image
     default_partitions: int
@@ -132,7 +132,7 @@ class _Creation:
     request_room: int = PARTITIONS_PER_REQUEST_MAX
 
     def command(self, topic: NewTopic) -> CreateTopic:
-        """The command that creates `topic`; raises ApiError with the reason why not."""
+        """The command that creates `topic`; raises ApiError if it is invalid."""
         self._check_name(topic.name)
         partitions = _assigned(self.image, topic) if topic.assignments else self._placed(topic)
         self._check_room(len(partitions), len(partitions[0]))
@@ -190,7 +190,7 @@ class _Creation:
 
 
 def _assigned(image: Image, topic: NewTopic) -> tuple[tuple[NodeId, ...], ...]:
-    """The replicas that the request names itself."""
+    """The replicas that the request assigns explicitly."""
     if (topic.num_partitions, topic.replication_factor) != (-1, -1):
         raise ApiError(
             ErrorCode.INVALID_REQUEST,
@@ -208,7 +208,7 @@ def _assigned(image: Image, topic: NewTopic) -> tuple[tuple[NodeId, ...], ...]:
         if not replicas or len(set(replicas)) != len(replicas):
             raise ApiError(
                 ErrorCode.INVALID_REPLICA_ASSIGNMENT,
-                f"partition {index}: replicas must be given, and differ: {replicas}",
+                f"partition {index}: replicas must be non-empty and distinct: {replicas}",
             )
         unknown = [replica for replica in replicas if replica not in image.brokers]
         if unknown:
@@ -244,7 +244,10 @@ def _created(image: Image, answer: CreatedTopic) -> CreatedTopic:
     if answer.name in image.topic_ids:
         code, message = ErrorCode.TOPIC_ALREADY_EXISTS, f"Topic '{answer.name}' already exists."
     else:
-        code, message = ErrorCode.INVALID_REPLICA_ASSIGNMENT, "The brokers have changed in between, please try again."
+        code, message = (
+            ErrorCode.INVALID_REPLICA_ASSIGNMENT,
+            "The brokers have changed in the meantime, please try again.",
+        )
     return CreatedTopic(name=answer.name, error_code=code, error_message=message)
 
 
@@ -252,7 +255,7 @@ def _to_delete(image: Image, wanted: TopicToDelete, *, delete_topic_enable: bool
     if not delete_topic_enable:
         raise ApiError(ErrorCode.TOPIC_DELETION_DISABLED, "Topic deletion is disabled (delete.topic.enable=false).")
     if (wanted.name is None) == (wanted.topic_id is None):
-        raise ApiError(ErrorCode.INVALID_REQUEST, "A topic to delete is named by its name or by its id.")
+        raise ApiError(ErrorCode.INVALID_REQUEST, "A topic to delete needs either a name or an id.")
     if wanted.topic_id is not None:
         topic = image.topics.get(wanted.topic_id)
         if topic is None:

@@ -1,7 +1,7 @@
-"""Decisions for ZooKeeper's clients: sessions come, move and end; changes of the tree are taken as they are.
+"""Decisions for ZooKeeper clients: opening, moving and ending sessions. Tree changes are passed through.
 
-Layer 1, pure. What a change does is worked out when it is applied (`metadata.znodes.operations`), so there is nothing to decide about
-it here but whether an entry holds it, and that it names the node that the client means.
+Layer 1, pure. A change is evaluated when it is applied (`metadata.znodes.operations`). This module only ensures that it
+fits in a Raft entry and addresses the node that the client means.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ def _attach(request: AlterZkSession) -> Command:
 def _after_attach(after: Image, request: AlterZkSession) -> AlterZkSessionResponse:
     session = after.znodes.sessions.get(request.session_id)
     if session is None or session.node_id != request.broker_id:
-        # It has ended, or its client has already gone elsewhere.
+        # The session has ended, or has already moved to another node.
         return AlterZkSessionResponse(error_code=ErrorCode.RESOURCE_NOT_FOUND)
     return AlterZkSessionResponse(attached=session.attached)
 
@@ -98,10 +98,11 @@ def decide_change_znodes(image: Image, request: ChangeZnodes, rules: Rules) -> D
 
 
 def _to_the_letter(operation: Operation) -> Operation:
-    """With a path of no node in place of each that begins with two slashes.
+    """Replace each path that starts with two slashes by one that cannot exist.
 
-    ZooKeeper looks paths up letter by letter and finds no node "//a". Where the operation is applied, "//a" would be the node "/a", and has
-    to remain so: nodes of all versions must make the same tree of an entry. A control character gives the error that is due, too.
+    ZooKeeper looks up paths literally and finds no node "//a". `apply` treats "//a" as "/a" and must keep doing so,
+    because all versions must build the same tree from an entry. A control character in the path produces the right
+    error.
     """
     if isinstance(operation, Multi):
         return replace(operation, operations=tuple([_single_to_the_letter(each) for each in operation.operations]))
@@ -115,7 +116,7 @@ def _single_to_the_letter(operation: SingleOp) -> SingleOp:
 
 
 def _without_data(operation: Operation) -> Operation:
-    """What the effects say, or nobody wants to know, need not be in the entry twice."""
+    """Strip data that the effects already carry or that is not needed, to keep the entry small."""
     match operation:
         case Create():
             return replace(operation, data=None, acl=())

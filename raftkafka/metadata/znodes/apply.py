@@ -1,7 +1,7 @@
-"""Applying what concerns ZooKeeper's clients: their sessions, and what they do to the tree.
+"""Applies ZooKeeper commands: session changes and tree operations.
 
-Layer 1, pure. As `metadata.apply`, total. An operation is never refused as a command: what came of it, an error included, is an outcome
-for its client. A session ends together with its ephemeral nodes, in one step: no image shows one without the other.
+Layer 1, pure. Total, like `metadata.apply`. A failed operation does not fail its command: its result or error becomes
+an outcome for the client. A session and its ephemeral nodes are removed in one step.
 """
 
 from __future__ import annotations
@@ -123,10 +123,10 @@ def carried_out(
     rendered_at: int = NOWHERE,
     effect: Callable[[], ErrorCode] = lambda: ErrorCode.NONE,
 ) -> bool:
-    """Whether the operation has changed the tree; what came of it is an outcome.
+    """Execute the operation, record its outcome, and return whether it changed the tree.
 
-    In a Multi the operation at `rendered_at` is about a rendered node: it is carried out by `effect`, last of all, and where that
-    refuses nothing is.
+    In a Multi, the operation at `rendered_at` targets a rendered node. `effect` executes it last; if that fails, the
+    whole Multi fails.
     """
     refused = why_not(draft, command)
     if refused:
@@ -168,7 +168,7 @@ def carried_out(
 
 
 def _checked(draft: Draft, wanted: Check, identities: tuple[Identity, ...]) -> CheckResult:
-    """Raises ZkError for a rendered node that is not there, may not be read, or has another version by now."""
+    """Raises ZkError if the rendered node is missing, is not readable, or has changed its version."""
     found = view.find(draft.look(), wanted.path)
     if found is None:
         raise ZkError(ZkErrorCode.NONODE, wanted.path)
@@ -179,10 +179,10 @@ def _checked(draft: Draft, wanted: Check, identities: tuple[Identity, ...]) -> C
 
 
 def check_version(draft: Draft, wanted: SingleOp) -> None:
-    """Of a write to a rendered node: it was decided upon when those before it had not been applied.
+    """Recheck the version for a write to a rendered node, which was decided before earlier writes were applied.
 
     Raises:
-        ZkError: NONODE, BADVERSION: it is gone, or another one, by now.
+        ZkError: NONODE or BADVERSION if the node was deleted or changed since.
     """
     if isinstance(wanted, SetData | Delete) and wanted.version != ANY_VERSION:
         found = view.find(draft.look(), wanted.path)
@@ -193,23 +193,23 @@ def check_version(draft: Draft, wanted: SingleOp) -> None:
 
 
 def why_not(draft: Draft, command: ChangeZnodes) -> int:
-    """The `ZkErrorCode` of a session that may not do anything (any more), or not through this broker; 0 for one that may."""
+    """The `ZkErrorCode` if the session has ended or moved to another broker, otherwise 0."""
     if command.session_id == NO_SESSION:
         return 0
     session = draft.znodes.sessions.get(command.session_id)
     if session is None:
         return ZkErrorCode.SESSIONEXPIRED
-    # What a client has sent to the broker before may not overtake what it sends where it is connected by now.
+    # A request sent through the previous broker must not take effect after those sent through the new one.
     return 0 if session.node_id == command.node_id else ZkErrorCode.SESSIONMOVED
 
 
 def as_zookeepers(error: ErrorCode) -> int:
-    """What a ZooKeeper client is told of a command that was refused; 0 for one that was not."""
+    """The ZooKeeper error code for a command's result; 0 for success."""
     return 0 if error is ErrorCode.NONE else _ERRORS.get(error, ZkErrorCode.BADARGUMENTS)
 
 
 def answer(draft: Draft, command: ChangeZnodes, refused: int, at: int = 0) -> None:
-    """Note that the operation was refused, or else that what it asks for is so once this entry has been applied."""
+    """Record that the operation was refused, or that it takes effect with this entry."""
     operation = command.operation
     result: OperationResult | SingleOp
     if isinstance(operation, Multi):
@@ -220,7 +220,7 @@ def answer(draft: Draft, command: ChangeZnodes, refused: int, at: int = 0) -> No
 
 
 def told(image: Image, outcome: Noted) -> Outcome:
-    """The outcome with a result: of what was asked of rendered nodes, `image` after the entry tells it."""
+    """Complete an outcome, taking the results for rendered nodes from the `image` after the entry."""
     noted = outcome.result
     result: OperationResult
     if isinstance(noted, tuple):

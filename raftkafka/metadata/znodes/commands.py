@@ -1,7 +1,7 @@
-"""What the cluster agrees on about ZooKeeper's clients, and its bytes: a part of `metadata.commands`.
+"""The ZooKeeper commands and their encoding: a part of `metadata.commands`.
 
-Layer 1, pure. What comes of an operation is known when it is applied and not before: every node works it out alike, and the broker that
-holds the session reads it there (`Applied.outcomes`).
+Layer 1, pure. An operation's result is known only when it is applied. Every node computes the same result, and the
+broker that holds the session reads it there (`Applied.outcomes`).
 """
 
 from __future__ import annotations
@@ -19,8 +19,9 @@ from raftkafka.model.zookeeper.ops import Check, Create, Delete, Multi, Operatio
 from raftkafka.model.zookeeper.sessions import NO_SESSION
 
 OPERATION_BYTES_MAX: Final = (1 << 20) - 1_024
-"""Of the bytes of a ChangeZnodes: it fits into a Raft entry with the time in front. ZooKeeper's `jute.maxbuffer`, 0xfffff bytes of a
-whole request, is as large but for this margin."""
+"""Maximum size of a ChangeZnodes, so that it fits in a Raft entry with the timestamp. Apart from that margin, it equals
+ZooKeeper's `jute.maxbuffer` (0xfffff bytes per request).
+"""
 
 
 @frozen
@@ -45,8 +46,9 @@ class MoveZkSession:
 
 @frozen
 class EndZkSession:
-    """A session was closed or has expired: its ephemeral nodes go with it. Refused unless `attached` is still the entry that has
-    connected it last: who came back in time lives on."""
+    """Removes a closed or expired session and its ephemeral nodes. Refused unless `attached` is still its latest
+    attachment, so a client that reconnected in time keeps its session.
+    """
 
     session_id: SessionId
     attached: RaftIndex
@@ -54,8 +56,9 @@ class EndZkSession:
 
 @frozen
 class ChangeZnodes:
-    """An operation of a client whose session is connected to the broker `node_id`, `cxid` its number there; or, with NO_SESSION, of
-    the cluster itself, which may change everything. What the client has proved to be, `identities`, was seen by its broker."""
+    """An operation from a session on the broker `node_id`, which numbered it `cxid` and verified its `identities`. With
+    NO_SESSION, it comes from the cluster itself, which may change any node.
+    """
 
     session_id: int = NO_SESSION
     cxid: int = 0
@@ -68,7 +71,7 @@ ZnodeCommand = CreateZkSession | MoveZkSession | EndZkSession | ChangeZnodes
 
 
 def bytes_of(command: ChangeZnodes) -> int:
-    """How many it takes in an entry."""
+    """The size of the command in an entry."""
     return len(cbor.encode(pack_change(command)))
 
 
@@ -164,7 +167,7 @@ def _operation(kind: Any, path: Any, *fields: Any) -> SingleOp:
         return Delete(path=path, version=_typed(int, version))
     if kind == _CHECK:
         return Check(path=path, version=_typed(int, version))
-    raise ValueError(f"there is no operation {kind}")
+    raise ValueError(f"unknown operation {kind}")
 
 
 def _data(value: Any) -> bytes | None:
@@ -173,5 +176,5 @@ def _data(value: Any) -> bytes | None:
 
 def _typed(kind: type[Any], value: Any) -> Any:
     if type(value) is not kind:
-        raise TypeError(f"{kind.__name__} wanted, {type(value).__name__} found")
+        raise TypeError(f"expected {kind.__name__}, found {type(value).__name__}")
     return value

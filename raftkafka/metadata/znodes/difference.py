@@ -1,7 +1,7 @@
-"""What the watches have to hear when a tree was replaced as a whole, by a snapshot.
+"""The watch events to fire when a snapshot replaces the tree.
 
-Layer 1, pure. What lies between is not known, so each node is told of once, by what differs: as ZooKeeper does for the watches that a
-client sets again after it has reconnected (`DataTree.setWatches`).
+Layer 1, pure. Intermediate changes are unknown, so each node's difference is reported once, as ZooKeeper does for the
+watches that a client sets again after it has reconnected (`DataTree.setWatches`).
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from raftkafka.model.zookeeper.events import EventType
 
 
 def events_between(old: Znodes, new: Znodes) -> Iterator[WatchEvent]:
-    """O(nodes), nothing for the same tree."""
+    """The events between two trees: O(nodes), or free if they are the same object."""
     if old.nodes is new.nodes:
         return
     for key, gone in old.nodes.items():
@@ -37,7 +37,7 @@ def events_between(old: Znodes, new: Znodes) -> Iterator[WatchEvent]:
 
 
 def sessions_between(old: Znodes, new: Znodes) -> frozenset[int]:
-    """Those that came, moved or went."""
+    """The sessions that opened, moved or ended."""
     if old.sessions is new.sessions:
         return frozenset()
     every = {*old.sessions, *new.sessions}

@@ -1,7 +1,7 @@
-"""A tree in the making, and what a watch has to hear of it.
+"""A mutable tree that records its watch events.
 
-Layer 1, pure. `mark` and `back_to` make an operation that fails half way leave nothing behind: the maps are persistent, so both cost
-nothing. Events are noted in ZooKeeper's order (`DataTree`): of the node itself before those of its parent.
+Layer 1, pure. `mark` and `back_to` roll back an operation that fails halfway; both are cheap because the maps are
+persistent. Events follow ZooKeeper's order (`DataTree`): a node's event precedes its parent's.
 """
 
 from __future__ import annotations
@@ -28,9 +28,9 @@ from raftkafka.model.zookeeper.sessions import NO_SESSION
 
 
 class WatchEvent(NamedTuple):
-    """What has happened to a node; its zxid is the index of the entry.
+    """A change of a node; its zxid is the index of the entry.
 
-    `acl` is that of the node: who may not read it does not hear of it either (CVE-2024-23944).
+    `acl` is that of the node: clients that may not read it get no event (CVE-2024-23944).
     """
 
     kind: EventType
@@ -39,9 +39,10 @@ class WatchEvent(NamedTuple):
 
 
 class Noted(NamedTuple):
-    """An outcome before the entry is applied as a whole: in place of a result it may hold the operation that was granted.
+    """A provisional outcome, until the whole entry is applied. It may hold the accepted operation instead of a result.
 
-    Of a Multi with such an operation it is the sequence of its results."""
+    For a Multi with such an operation, it holds the sequence of results.
+    """
 
     session_id: int
     cxid: int
@@ -49,7 +50,7 @@ class Noted(NamedTuple):
 
 
 class Outcome(NamedTuple):
-    """What has come of an operation of a session; `cxid` is the number that the client gave it."""
+    """The result of an operation of a session; `cxid` is the number that the client gave it."""
 
     session_id: int
     cxid: int
@@ -57,7 +58,7 @@ class Outcome(NamedTuple):
 
 
 class Mark(NamedTuple):
-    """Where to go back to."""
+    """A rollback point."""
 
     nodes: SortedMap[str, Znode]
     ephemerals: SortedMap[tuple[int, str], None]
@@ -67,7 +68,9 @@ class Mark(NamedTuple):
 
 
 class TreeDraft:
-    """One use: made from a tree, written to, frozen. Its methods trust their callers, see `operations` for the rules."""
+    """Used once: created from a tree, modified, then frozen. Its methods trust their callers, see `operations` for the
+    rules.
+    """
 
     __slots__ = (
         "_base",
@@ -96,7 +99,7 @@ class TreeDraft:
         return self.nodes.get(key_of(path))
 
     def set_acl(self, path: str, before: Znode, after: Znode) -> None:
-        """Nobody watches access control lists."""
+        """ACL changes fire no watches."""
         self.nodes = self.nodes.put(key_of(path), after)
         self.bytes += size_of(path, None, after.acl) - size_of(path, None, before.acl)
 
@@ -116,7 +119,7 @@ class TreeDraft:
         )
 
     def write(self, path: str, data: bytes | None, zxid: RaftIndex, time_ms: int) -> None:
-        """Let a node have this data, whoever may change it; it and what is missing above it are created."""
+        """Set a node's data without permission checks, creating the node and its parents if necessary."""
         node = self.get(path)
         if node is not None:
             after = replace(node, data=data, version=int32(node.version + 1), mzxid=zxid, mtime_ms=time_ms)
@@ -148,7 +151,7 @@ class TreeDraft:
         )
 
     def forget(self, path: str) -> None:
-        """Remove a node, if there is one, whose place is taken by one that is rendered: for clients it is still there."""
+        """Remove a stored node, if any, that a rendered node replaces. Clients see no deletion."""
         node = self.get(path)
         if node is not None:
             events = len(self.events)
@@ -167,7 +170,7 @@ class TreeDraft:
         return after
 
     def count_children(self, path: str, zxid: RaftIndex, *, created: int) -> None:
-        """Children that are rendered from the image have come, so many, or gone."""
+        """Record a change of the rendered children, of which `created` are new."""
         self._children_of(path, zxid, created=created, count=0)
 
     def put_session(self, session: Session) -> None:
@@ -187,16 +190,16 @@ class TreeDraft:
         return Mark(self.nodes, self.ephemerals, self.reapable, self.bytes, len(self.events))
 
     def back_to(self, mark: Mark) -> None:
-        """Forget all that was done to nodes since `mark`."""
+        """Undo all node changes since `mark`."""
         self.nodes, self.ephemerals, self.reapable, self.bytes = mark[:4]
         del self.events[mark.events :]
 
     def is_there(self, session_id: int) -> bool:
-        """True for the cluster itself and for a session that lives."""
+        """True for the cluster itself and for a live session."""
         return session_id == NO_SESSION or session_id in self.sessions
 
     def freeze(self) -> Znodes:
-        """The base itself where nothing differs."""
+        """The new tree, or the base itself if nothing changed."""
         if self.nodes is self._base.nodes and self.sessions is self._base.sessions:
             return self._base
         return Znodes(

@@ -1,7 +1,7 @@
-"""What Kafka's brokers themselves write into ZooKeeper and what changes rarely: written into the tree when the image changes.
+"""The rarely changing znodes that Kafka's brokers write. Here they are stored in the tree when the image changes.
 
-Layer 1, pure, total. The image says what is true; these nodes follow it within the same entry, so that they have the versions, times and
-events that a ZooKeeper client expects. Paths and formats are those of `kafka.zk.ZkData` (2.4).
+Layer 1, pure, total. The image is authoritative; these nodes follow it within the same entry, so that they have the
+versions, times and events that a ZooKeeper client expects. Paths and formats are those of `kafka.zk.ZkData` (2.4).
 """
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ CONTROLLER_EPOCH: Final = "/controller_epoch"
 PRODUCER_IDS: Final = "/latest_producer_id_block"
 BROKER_CONFIGS: Final = "/config/brokers"
 QUOTA_NAMES_LEVEL: Final = 2
-"""From this feature level on the nodes of quotas have the names that Kafka gives them; below it "~" stands for itself in them."""
+"""The first feature level at which quota znodes have Kafka's names. Below it, "~" is not escaped."""
 
 
 def take_office(draft: Draft, index: RaftIndex, command: TakeOffice) -> ErrorCode:
-    """A node has begun to lead Raft: refused when one of a later term has said so already."""
+    """Record a new controller, unless one of a later term is already recorded."""
     if command.epoch <= draft.controller_epoch:
         return ErrorCode.INVALID_UPDATE_VERSION
     draft.controller_epoch = command.epoch
@@ -43,7 +43,7 @@ def take_office(draft: Draft, index: RaftIndex, command: TakeOffice) -> ErrorCod
 
 
 def leave_office(draft: Draft, index: RaftIndex, command: LeaveOffice) -> ErrorCode:
-    """Nobody is the controller, until somebody takes office again."""
+    """Clear the controller until the next TakeOffice."""
     node = draft.znodes.get(CONTROLLER)
     if node is None or command.epoch != draft.controller_epoch:
         return ErrorCode.INVALID_UPDATE_VERSION
@@ -52,17 +52,17 @@ def leave_office(draft: Draft, index: RaftIndex, command: LeaveOffice) -> ErrorC
 
 
 def named(draft: Draft, cluster_id: str) -> None:
-    """The cluster has got its id."""
+    """Publish the cluster id."""
     draft.znodes.write(CLUSTER_ID, formats.cluster_id(cluster_id), draft.index, draft.time_ms)
 
 
 def producer_ids_given(draft: Draft, node_id: NodeId, first: int, count: int) -> None:
-    """A broker has got the next block of producer ids."""
+    """Publish the latest block of producer ids."""
     draft.znodes.write(PRODUCER_IDS, formats.producer_ids(node_id, first, count), draft.index, draft.time_ms)
 
 
 def broker_configured(draft: Draft, node_id: NodeId, configs: Mapping[str, str]) -> None:
-    """A broker, or all of them, have these dynamic configs now."""
+    """Publish the dynamic configs of a broker, or the cluster-wide defaults."""
     draft.znodes.write(broker_configs_path(node_id), formats.configs(configs), draft.index, draft.time_ms)
 
 
@@ -71,7 +71,7 @@ def broker_configs_path(node_id: NodeId) -> str:
 
 
 def quotas_set(draft: Draft, entity: QuotaEntity, before: Mapping[str, float], after: Mapping[str, float]) -> None:
-    """These are the quotas of an entity now. What else stands in its node, credentials of SCRAM for one, stays."""
+    """Publish the quotas of an entity, keeping other content of its node, such as SCRAM credentials."""
     path = quotas_path(entity, draft.feature_level)
     node = draft.znodes.get(path)
     try:
@@ -86,7 +86,7 @@ def quotas_set(draft: Draft, entity: QuotaEntity, before: Mapping[str, float], a
 
 
 def quotas_path(entity: QuotaEntity, level: int) -> str:
-    """Where Kafka keeps the quotas of an entity, as far as nodes of this feature level know."""
+    """The path of an entity's quotas at this feature level."""
     if entity.user is NO_NAME:
         path = f"/config/clients/{formats.sanitized(entity.client_id or '')}"
     else:
@@ -101,7 +101,7 @@ def quota_text(value: float) -> str:
 
 
 def _same(one: str, other: str) -> bool:
-    """Whether two texts say the same: a tool may write 1024.0 where 1024 is written here."""
+    """Whether two strings have the same value: a tool may write 1024.0 where 1024 is written here."""
     if one == other:
         return True
     try:

@@ -1,8 +1,9 @@
-"""What a client's operation does to the tree, and why it is refused.
+"""Validates and executes a client's operation on the tree.
 
-Layer 1, pure. Rules and their precedence are ZooKeeper's (`PrepRequestProcessor.pRequest2Txn`, `DataTree`, 3.8): which of two errors a
-client sees is part of what its programs rely on. Total: whatever the operation, the outcome is a result; one that is refused, a whole
-Multi included, leaves nothing behind. Limits that ZooKeeper does not have answer QUOTAEXCEEDED.
+Layer 1, pure. Rules and their precedence are ZooKeeper's (`PrepRequestProcessor.pRequest2Txn`, `DataTree`, 3.8): which
+of two errors a client sees is part of what its programs rely on. Total: whatever the operation, the outcome is a
+result; one that is refused, a whole Multi included, leaves nothing behind. Limits that ZooKeeper does not have answer
+QUOTAEXCEEDED.
 """
 
 from __future__ import annotations
@@ -55,19 +56,20 @@ from raftkafka.model.zookeeper.sessions import NO_SESSION
 
 
 def _everything(_: SingleOp) -> None:
-    """The rule of a tree of which the client may change every node."""
+    """The rule that lets a client change every node."""
 
 
 def _nothing(_at: int, _: SingleOp) -> SingleResult | None:
-    """Of a tree in which every node is stored."""
+    """The `elsewhere` of a tree without rendered nodes."""
     return None
 
 
 @frozen
 class Caller:
-    """Who wants something, when and in which entry. `rule` raises ZkError for nodes that are not the client's to change.
+    """The client, time and entry of an operation. `rule` raises ZkError for nodes that the client may not change.
 
-    `elsewhere` answers, or refuses with ZkError, an operation (and its place in a Multi) that is about a node outside the tree; None for others.
+    `elsewhere` takes an operation and its index in a Multi. For a node outside the tree, it returns the result or
+    raises ZkError; otherwise it returns None.
     """
 
     session_id: int
@@ -79,7 +81,7 @@ class Caller:
 
 
 def perform(draft: TreeDraft, caller: Caller, operation: Operation) -> OperationResult:
-    """Do it, or leave the draft as it is and say why not."""
+    """Execute the operation, or return an error and leave the draft unchanged."""
     mark = draft.mark()
     done: list[SingleResult] = []
     singles = operation.operations if isinstance(operation, Multi) else (operation,)
@@ -144,10 +146,10 @@ def _create(draft: TreeDraft, caller: Caller, wanted: Create) -> CreateResult:
 
 
 def owner_of(wanted: Create, session_id: int) -> int:
-    """What stands as owner in the Stat of the new node; raises ZkError for a time to live that does not go with the mode."""
+    """The owner field of the new node. Raises ZkError if the time to live does not suit the mode."""
     if wanted.mode.ttl:
         if not 0 < wanted.ttl_ms <= TTL_MAX_MS:
-            raise ZkError(ZkErrorCode.BADARGUMENTS, f"{wanted.path}: no time to live is {wanted.ttl_ms} ms")
+            raise ZkError(ZkErrorCode.BADARGUMENTS, f"{wanted.path}: invalid time to live of {wanted.ttl_ms} ms")
         return ttl_owner(wanted.ttl_ms)
     if wanted.ttl_ms >= 0:
         raise ZkError(ZkErrorCode.BADARGUMENTS, f"{wanted.path}: a {wanted.mode.name} node has no time to live")
@@ -183,7 +185,7 @@ def _set_data(draft: TreeDraft, caller: Caller, wanted: SetData) -> SetDataResul
     version = _next_version(path, node.version, wanted.version)
     grown = len(wanted.data or b"") - len(node.data or b"")
     if grown > 0 and draft.bytes + grown > BYTES_MAX:
-        raise ZkError(ZkErrorCode.QUOTAEXCEEDED, f"{path}: all nodes take more than {BYTES_MAX} bytes")
+        raise ZkError(ZkErrorCode.QUOTAEXCEEDED, f"{path}: the tree would exceed {BYTES_MAX} bytes")
     after = replace(node, data=wanted.data, version=version, mzxid=caller.zxid, mtime_ms=caller.time_ms)
     draft.set_data(path, node, after)
     return SetDataResult(stat=after.stat())
@@ -211,7 +213,7 @@ def _check(draft: TreeDraft, caller: Caller, wanted: Check) -> CheckResult:
 def _parent(path: str) -> str:
     """The part before the last slash, whatever the rest: ZooKeeper looks for the parent before it looks at the name."""
     if "/" not in path or "\0" in path:
-        raise ZkError(ZkErrorCode.BADARGUMENTS, f"{path!r} is no path")
+        raise ZkError(ZkErrorCode.BADARGUMENTS, f"{path!r} is not a valid path")
     return paths.parent(path)
 
 
@@ -231,9 +233,9 @@ def _next_version(path: str, version: int, expected: int) -> int:
 def _check_room(draft: TreeDraft, path: str, node: Znode, directory: Znode) -> None:
     limits = (
         (len(draft.nodes) >= NODES_MAX, f"there are {NODES_MAX} nodes"),
-        (draft.bytes + size_of(path, node.data, node.acl) > BYTES_MAX, f"all nodes take more than {BYTES_MAX} bytes"),
+        (draft.bytes + size_of(path, node.data, node.acl) > BYTES_MAX, f"the tree would exceed {BYTES_MAX} bytes"),
         (directory.child_count >= CHILDREN_MAX, f"its parent has {CHILDREN_MAX} children"),
-        (paths.depth(path) > DEPTH_MAX, f"it lies deeper than {DEPTH_MAX}"),
+        (paths.depth(path) > DEPTH_MAX, f"its depth exceeds {DEPTH_MAX}"),
         (len(path) > PATH_CHARS_MAX, f"its path has more than {PATH_CHARS_MAX} characters"),
     )
     for reached, which in limits:

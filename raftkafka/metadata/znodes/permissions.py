@@ -1,7 +1,8 @@
-"""Who may do what: ZooKeeper's access control lists.
+"""Evaluates ZooKeeper's access control lists.
 
-Layer 1, pure. The rules are those of `PrepRequestProcessor.fixupACL` and `ZooKeeperServer.checkACL` (3.8), with the schemes that a client
-can have here: `world`, `ip`, `digest`. `super`, which no client can prove, may do everything.
+Layer 1, pure. The rules are those of `PrepRequestProcessor.fixupACL` and `ZooKeeperServer.checkACL` (3.8), with the
+schemes that a client can have here: `world`, `ip`, `digest`. `super`, which no client can authenticate as, may do
+everything.
 """
 
 from __future__ import annotations
@@ -18,11 +19,10 @@ _ANYONE: Final = ("world", "anyone")
 
 
 def granted(wanted: Iterable[Acl], identities: tuple[Identity, ...], path: str) -> tuple[Acl, ...]:
-    """The list that a node gets: without repetitions, and with `auth` replaced by all that the session has proved.
+    """The ACL to store: without duplicates, and with `auth` replaced by the session's authenticated identities.
 
     Raises:
-        ZkError: INVALIDACL for an empty list, an unknown scheme, an id that the scheme does not have, and `auth` of a session that
-            has proved nothing.
+        ZkError: INVALIDACL for an empty list, an unknown scheme, an invalid id, or `auth` without authentication.
     """
     every: list[Acl] = []
     for each in dict.fromkeys(wanted):
@@ -36,7 +36,7 @@ def granted(wanted: Iterable[Acl], identities: tuple[Identity, ...], path: str) 
         elif _valid(each):
             every.append(each)
         else:
-            raise ZkError(ZkErrorCode.INVALIDACL, f"{path}: there is no {each.scheme}:{each.id}")
+            raise ZkError(ZkErrorCode.INVALIDACL, f"{path}: invalid identity {each.scheme}:{each.id}")
     if not every:
         raise ZkError(ZkErrorCode.INVALIDACL, f"{path}: the list is empty")
     acl = tuple(every)
@@ -44,7 +44,7 @@ def granted(wanted: Iterable[Acl], identities: tuple[Identity, ...], path: str) 
 
 
 def check(acl: Iterable[Acl], permission: int, identities: tuple[Identity, ...], path: str) -> None:
-    """Return where one of these identities has the permission.
+    """Check that one of these identities has the permission.
 
     Raises:
         ZkError: NOAUTH.
@@ -54,7 +54,7 @@ def check(acl: Iterable[Acl], permission: int, identities: tuple[Identity, ...],
 
 
 def allowed(acl: Iterable[Acl], permission: int, identities: tuple[Identity, ...]) -> bool:
-    """True where one of these identities has the permission."""
+    """Whether one of these identities has the permission."""
     if any(who.scheme == SUPER for who in identities):
         return True
     for each in acl:

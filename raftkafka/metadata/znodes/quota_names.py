@@ -1,7 +1,8 @@
-"""Gives the nodes of quotas their names of Kafka when the feature level rises to the one that knows them.
+"""Renames quota znodes to Kafka's names when the feature level reaches the one that uses them.
 
-Layer 1, pure, total. Below that level a quota of the user "a~b" stands in /config/users/a~b, where no tool of Kafka looks. What a tool has written
-to /config/users/a%7Eb meanwhile (credentials, for one) is kept; the quotas in it may be out of date and give way.
+Layer 1, pure, total. Below that level, the quotas of the user "a~b" are in /config/users/a~b, where Kafka's tools do
+not look. Content that a tool wrote to /config/users/a%7Eb (such as credentials) is kept, but its possibly stale quotas
+are replaced.
 """
 
 from __future__ import annotations
@@ -46,7 +47,7 @@ def _copy(draft: Draft, path: str, named: str) -> None:
         made = Znode(data=node.data, acl=node.acl, czxid=index, mzxid=index, pzxid=index, ctime_ms=now, mtime_ms=now)
         tree.create(named, made)
         return
-    if node.acl != OPEN_ACL:  # what was closed stays closed
+    if node.acl != OPEN_ACL:  # keep a restrictive ACL
         tree.set_acl(named, there, replace(there, acl=node.acl))
     configs = {key: value for key, value in _configs(there).items() if key not in KEYS} | _configs(node)
     tree.write(named, formats.configs(configs), index, now)

@@ -1,8 +1,8 @@
-"""How much of a ZooKeeper quota is used: what clients read in the `zookeeper_stats` beside its limits.
+"""The usage of ZooKeeper quotas, which clients read from `zookeeper_stats`.
 
-Layer 1, pure. ZooKeeper counts with each change (`DataTree.updateQuotaStat`) and leaves version, times and watches of the node alone. Here the
-numbers are worked out from the tree when a client reads them: nothing is stored, so nodes of all versions agree on the tree. The limits
-are not enforced, as in ZooKeeper without `enforceQuota`.
+Layer 1, pure. ZooKeeper counts with each change (`DataTree.updateQuotaStat`) and leaves version, times and watches of
+the node alone. Here the numbers are computed from the tree when a client reads them: nothing is stored, so nodes of all
+versions agree on the tree. The limits are not enforced, as in ZooKeeper without `enforceQuota`.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ _STATISTICS: Final = "/zookeeper_stats"
 
 
 class QuotaStatistics:
-    """Remembers what was worked out for one tree: a multiRead may ask thousands of times, and an answer takes O(nodes below)."""
+    """Caches the results for one tree: a multiRead may ask thousands of times, and an answer takes O(nodes below)."""
 
     def __init__(self) -> None:
         self._tree: Znodes | None = None
@@ -41,10 +41,10 @@ class QuotaStatistics:
 
 
 def used(tree: Znodes, limited: str) -> tuple[int, int]:
-    """Nodes from `limited` on down, itself included, and the bytes of their data.
+    """The number of nodes in the subtree `limited`, and the bytes of their data.
 
-    A node counts for the innermost quota that there was when it was created, and for each quota that was set after that. Nodes that are
-    rendered from the image are not counted.
+    A node counts for the innermost quota that existed when it was created, and for each quota that was set after that.
+    Nodes that are rendered from the image are not counted.
     """
     own = tree.get(QUOTAS + limited + _STATISTICS)
     since = 0 if own is None else own.czxid

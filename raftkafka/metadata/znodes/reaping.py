@@ -1,7 +1,7 @@
-"""Nodes that go by themselves: empty containers, nodes whose time to live is over, old notifications.
+"""Automatic deletion of empty containers, expired TTL nodes and old notifications.
 
-Layer 1, pure. Only the controller reaps, by its own clock, and through commands. ZooKeeper's counterpart is `ContainerManager`; of
-notifications, Kafka's `ZkNodeChangeNotificationListener`.
+Layer 1, pure. Only the controller reaps, by its own clock, and through commands. ZooKeeper's counterpart is
+`ContainerManager`; for notifications, it is Kafka's `ZkNodeChangeNotificationListener`.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from raftkafka.model.zookeeper.modes import TTL_MAX_MS
 from raftkafka.model.zookeeper.ops import Delete
 
 REAPED_MAX: Final = 1_000
-"""Nodes that one look names; `ContainerManager` takes 10,000 a minute."""
+"""Maximum nodes per pass; `ContainerManager` deletes 10,000 a minute."""
 
 NOTIFICATION_LIFE_MS: Final = 15 * 60 * 1000
 """`ZkNodeChangeNotificationListener.changeExpirationMs`"""
@@ -34,7 +34,7 @@ NOTIFICATIONS: Final = (
 
 
 def reapings(znodes: Znodes, now_ms: TimestampMs) -> Iterator[ChangeZnodes]:
-    """The commands that remove what is to go now; each is refused if the node got a child or another version meanwhile."""
+    """The commands that remove the expired nodes; each is refused if the node got a child or another version meanwhile."""
     for path, node in islice(_due(znodes, now_ms), REAPED_MAX):
         yield ChangeZnodes(operation=Delete(path=path, version=node.version))
 
@@ -45,7 +45,7 @@ def _due(znodes: Znodes, now_ms: TimestampMs) -> Iterator[tuple[str, Znode]]:
         if node is None or node.child_count:
             continue
         if is_container(node.owner):
-            # One that never had a child is new: its maker is about to create the first.
+            # A container that never had a child is new: its creator is about to add one.
             if node.creations > 0:
                 yield path, node
         elif now_ms - node.mtime_ms > node.owner & TTL_MAX_MS:

@@ -1,8 +1,8 @@
-"""What the watches of rendered nodes have to hear of a change of the image.
+"""The watch events that an image change causes on rendered nodes.
 
-Layer 1, pure. Worked out from the two images and what differs, when somebody watches: nobody pays for it otherwise. The order is that in
-which Kafka's controller would have written the nodes: parents are created before and deleted after what is below them. Stored nodes
-have events of their own, `Changes.znode_events`.
+Layer 1, pure. Computed from the two images and their changes, and only if there are watches. The order is that in which
+Kafka's controller would have written the nodes: parents are created before and deleted after their children. Stored
+nodes have events of their own, `Changes.znode_events`.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _DATA_CHANGED, _CHILDREN_CHANGED = EventType.NODE_DATA_CHANGED, EventType.NODE_C
 
 
 def rendered_events(before: Image, after: Image, changes: Changes) -> Iterator[WatchEvent]:
-    """In order, all of the entry that led from `before` to `after`, of which `changes` tells."""
+    """The events, in order, of the entry that turned `before` into `after` with these `changes`."""
     acls = {directory: acl_of(after, directory) for directory in (IDS, TOPICS, TOPIC_CONFIGS)}
     closed = {f"{directory}/": acl for directory, acl in acls.items() if acl != OPEN_ACL}
     for events in (_of_topics, _of_partitions, _of_brokers):
@@ -48,7 +48,7 @@ def _of_topics(before: Image, after: Image, changes: Changes) -> Iterator[WatchE
         if before.znodes.get(configs) is None:
             yield from _new(configs)
         else:
-            # A client had written it before there was the topic.
+            # A client wrote this node before the topic existed.
             yield WatchEvent(_DATA_CHANGED, configs)
         yield from _new(f"{TOPICS}/{topic.name}")
         yield from _new(f"{TOPICS}/{topic.name}/partitions")
@@ -86,7 +86,7 @@ def _of_brokers(before: Image, after: Image, changes: Changes) -> Iterator[Watch
 
 
 def _named(image: Image, topic_ids: Iterable[TopicId]) -> list[Topic]:
-    """Of these, those that there are, by name. One that came and went in between is in neither image."""
+    """The topics with these ids that exist, sorted by name. One created and deleted in between is in neither image."""
     found = [image.topics[topic_id] for topic_id in topic_ids if topic_id in image.topics]
     return sorted(found, key=lambda topic: topic.name)
 

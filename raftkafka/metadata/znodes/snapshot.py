@@ -1,7 +1,7 @@
 """The tree and its sessions as bytes: a part of a metadata snapshot.
 
-Layer 1, pure. `[[session...], [node...]]`; an access control list that is open to everybody, as almost all are, is null. What follows from
-the nodes (ephemerals, sizes) is worked out again.
+Layer 1, pure. `[[session...], [node...]]`; an access control list that is open to everybody, as almost all are, is
+null. Derived state (ephemerals, sizes) is recomputed.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ def _packed_session(session: Session) -> tuple[object, ...]:
 
 
 def _session(session_id: Any, password: Any, timeout_ms: Any, node_id: Any, attached: Any) -> Session:
-    session_of(session_id)  # raises for what is none
+    session_of(session_id)  # raises for an invalid id
     return Session(session_id=session_id, password=password, timeout_ms=timeout_ms, node_id=node_id, attached=attached)
 
 
@@ -71,7 +71,7 @@ def _nodes(packed: Iterable[Any]) -> Iterator[tuple[str, Znode]]:
     for path, data, acl, czxid, mzxid, pzxid, ctime_ms, mtime_ms, version, aversion, *rest in packed:
         creations, child_count, owner = rest
         if "\0" in path:
-            raise ValueError(f"{path!r} names no node")
+            raise ValueError(f"{path!r} is not a valid path")
         yield (
             key_of(path),
             Znode(

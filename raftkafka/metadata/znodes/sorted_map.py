@@ -1,8 +1,8 @@
-"""A sorted map that shares its structure: a changed one costs about as much as a copy of the root of its size.
+"""A persistent sorted map. An update costs roughly the square root of its size.
 
-Layer 1, pure. Python has no persistent map, and an image of 100,000 nodes cannot copy a dict for every entry. Entries lie in chunks of
-at most CHUNK_MAX; a change copies one chunk and the list of chunks. Keys are ordered, so that iteration is the same on every node of
-the cluster and neighbours (the children of a node) are a range.
+Layer 1, pure. Python has no persistent map, and an image of 100,000 nodes cannot copy a dict for every entry. Entries
+are stored in chunks of at most CHUNK_MAX; a change copies one chunk and the list of chunks. Keys are ordered, so that
+iteration is the same on every node of the cluster and neighbours (the children of a node) are a range.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ _T = TypeVar("_T")
 
 
 class SortedMap(Mapping[K, V]):
-    """Never changes: `put` and `without` return another one."""
+    """Immutable: `put` and `without` return a new map."""
 
     __slots__ = ("_firsts", "_keys", "_length", "_values")
 
@@ -65,7 +65,7 @@ class SortedMap(Mapping[K, V]):
         return self.get(key, _NOWHERE) is not _NOWHERE
 
     def between(self, low: K, high: K) -> Iterator[tuple[K, V]]:
-        """Entries from `low` on, in order, below `high`."""
+        """The entries with `low` <= key < `high`, in order."""
         for chunk in range(max(0, bisect_right(self._firsts, low) - 1), len(self._keys)):
             keys, values = self._keys[chunk], self._values[chunk]
             if keys[0] >= high:
@@ -75,7 +75,7 @@ class SortedMap(Mapping[K, V]):
             yield from zip(keys[begin:end], values[begin:end], strict=True)
 
     def count_between(self, low: K, high: K) -> int:
-        """How many entries `between` gives, without a look at each."""
+        """The number of entries in `between`, without iterating over them."""
         return max(0, self._before(high) - self._before(low))
 
     def _before(self, key: K) -> int:
@@ -86,7 +86,7 @@ class SortedMap(Mapping[K, V]):
         return sum(map(len, self._keys[:chunk])) + bisect_left(self._keys[chunk], key)
 
     def put(self, key: K, value: V) -> SortedMap[K, V]:
-        """With this entry, whether there was one of that key or not."""
+        """A map with this entry added or replaced."""
         if not self._keys:
             return self._made(((key,),), ((value,),), 1)
         chunk = max(0, bisect_right(self._firsts, key) - 1)
@@ -103,7 +103,7 @@ class SortedMap(Mapping[K, V]):
         return self._replaced(chunk, 1, ((keys[:half], values[:half]), (keys[half:], values[half:])), 1)
 
     def without(self, key: K) -> SortedMap[K, V]:
-        """Without the entry of that key; the same map where there is none."""
+        """A map without this key; the same map if the key is absent."""
         chunk = bisect_right(self._firsts, key) - 1
         if chunk < 0:
             return self
@@ -114,7 +114,7 @@ class SortedMap(Mapping[K, V]):
         keys, values = (*keys[:at], *keys[at + 1 :]), (*values[:at], *values[at + 1 :])
         if not keys:
             return self._replaced(chunk, 1, (), -1)
-        # Chunks that have emptied are joined, or a map that shrank would stay a long list of small ones.
+        # Merge nearly empty chunks, or a shrunken map would keep a long list of small ones.
         if self._joins(chunk + 1, keys):
             merged = ((*keys, *self._keys[chunk + 1]), (*values, *self._values[chunk + 1]))
             return self._replaced(chunk, 2, (merged,), -1)

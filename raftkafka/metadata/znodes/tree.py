@@ -4,7 +4,7 @@ Layer 1, pure. Invariants that every tree reachable by `apply` keeps:
 - every node but the root has a parent in the tree, and `child_count` of a node is the number of its children;
 - an ephemeral node has no children, its owner is a session of the tree, and `ephemerals` names exactly these;
 - `reapable` names exactly the containers and the nodes with a time to live;
-- `bytes` is what the nodes take by `size_of`.
+- `bytes` is the sum of `size_of` over all nodes.
 """
 
 from __future__ import annotations
@@ -24,22 +24,23 @@ from raftkafka.model.zookeeper.stat import Stat
 
 NODES_MAX: Final = 250_000
 BYTES_MAX: Final = 64 << 20
-"""Of all nodes by `size_of`: the tree is in memory and in every snapshot."""
+"""Maximum total `size_of`, because the tree is held in memory and in every snapshot."""
 CHILDREN_MAX: Final = 50_000
-"""Of one node: an answer to getChildren is one frame."""
+"""Maximum children per node, because a getChildren response is one frame."""
 DEPTH_MAX: Final = 64
 PATH_CHARS_MAX: Final = 4_096
 SESSIONS_MAX: Final = 10_000
 NODE_BYTES: Final = 100
-"""What a node counts for beside its path and data."""
+"""The overhead of a node beyond its path and data."""
 ACL_BYTES: Final = 50
-"""What an entry of its access control list counts for beside its texts."""
+"""The overhead of an ACL entry beyond its strings."""
 
 
 @frozen
 class Znode:
-    """A stored node. `creations` counts the children that were ever created: ZooKeeper's own cversion, of which a Stat shows
-    another (`DataNode.copyStat`), and the number that the next sequential child gets."""
+    """A stored node. `creations` counts all children ever created and numbers the next sequential child. It is
+    ZooKeeper's internal cversion, from which the Stat's is derived (`DataNode.copyStat`).
+    """
 
     data: bytes | None
     acl: tuple[Acl, ...]
@@ -124,7 +125,7 @@ _ROOT_KEY: Final = ""
 
 
 def key_of(path: str) -> str:
-    """Where a node lies in the map: its parent's path, a character that no path has, its name."""
+    """A node's key in the map: its parent's path, a character that no path has, its name."""
     if path == paths.ROOT:
         return _ROOT_KEY
     cut = path.rfind("/")
@@ -132,7 +133,7 @@ def key_of(path: str) -> str:
 
 
 def path_of(key: str) -> str:
-    """The path of a node that lies at `key`."""
+    """The path of the node with this key."""
     if key == _ROOT_KEY:
         return paths.ROOT
     directory, _, name = key.partition(_BELOW)
@@ -140,13 +141,13 @@ def path_of(key: str) -> str:
 
 
 def size_of(path: str, data: bytes | None, acl: tuple[Acl, ...]) -> int:
-    """What a node counts for in `Znodes.bytes`. The list that almost all nodes have is there once."""
+    """A node's share of `Znodes.bytes`. The open ACL, which almost all nodes share, is not counted."""
     own = 0 if acl == OPEN_ACL else sum(ACL_BYTES + len(each.scheme) + len(each.id) for each in acl)
     return NODE_BYTES + len(path.encode()) + len(data or b"") + own
 
 
 def int32(number: int) -> int:
-    """As Java counts: behind 2**31 - 1 comes -2**31."""
+    """Wrap around like a Java int: 2**31 - 1 is followed by -2**31."""
     return (number + 0x8000_0000 & 0xFFFF_FFFF) - 0x8000_0000
 
 
@@ -160,7 +161,7 @@ def is_container(owner: int) -> bool:
 
 
 def indexed(nodes: SortedMap[str, Znode], sessions: SortedMap[int, Session]) -> Znodes:
-    """The tree of these nodes: what follows from them is worked out."""
+    """Build a tree from these nodes and compute its derived state."""
     ephemerals: list[tuple[tuple[int, str], None]] = []
     reapable: list[tuple[str, None]] = []
     size = 0
@@ -181,7 +182,7 @@ def indexed(nodes: SortedMap[str, Znode], sessions: SortedMap[int, Session]) -> 
 
 
 def _founded(*every: str) -> Znodes:
-    """A tree in which these nodes have always been, as ZooKeeper's own ones are: created by nobody, at zxid 0."""
+    """A tree in which these nodes exist from zxid 0, like ZooKeeper's built-in nodes."""
     nodes = {}
     for path in (paths.ROOT, *every):
         own = path == "/zookeeper" or path.startswith("/zookeeper/")
@@ -201,7 +202,7 @@ def _founded(*every: str) -> Znodes:
 
 
 SPECIAL: Final = frozenset(("/", "/zookeeper", "/zookeeper/quota", "/zookeeper/config"))
-"""Nobody may delete them (`DataTree.isSpecialPath`)."""
+"""These cannot be deleted (`DataTree.isSpecialPath`)."""
 
 KAFKA_PARENTS: Final = (
     "/admin",
@@ -222,6 +223,6 @@ KAFKA_PARENTS: Final = (
     "/latest_producer_id_block",
     "/log_dir_event_notification",
 )
-"""What a broker of the ZooKeeper era creates at its start (`ZkData.PersistentZkPaths`)."""
+"""The paths that a ZooKeeper-era broker creates at startup (`ZkData.PersistentZkPaths`)."""
 
 INITIAL: Final = _founded("/zookeeper", "/zookeeper/config", "/zookeeper/quota", *KAFKA_PARENTS)

@@ -1,11 +1,11 @@
-"""Kafka's nodes as ZooKeeper's clients see them, and everything else in the tree: what reads are answered from.
+"""The tree as ZooKeeper clients read it: the stored nodes plus Kafka's rendered ones.
 
-Layer 1, pure. Rendered from the image and stored nowhere: registrations of brokers, topics with their partitions and states, and the
-configs of topics. Whatever happens to few (the controller, its epoch, the cluster's id, configs of brokers, quotas) is written into the
-tree by `apply`, see `kafka_nodes`. Rules of a rendered node:
-- mzxid and times are those of the entry that changed what it shows, and of no other;
-- its version is how far its mzxid lies behind its czxid: 0 at first, another one with every change, never lower;
-- its access control list is that of the directory that it stands in, and it is changed by `decide.znodes` alone.
+Layer 1, pure. Broker registrations, topics with their partitions and states, and topic configs are rendered from the
+image and not stored. `apply` stores the rest in the tree (the controller, its epoch, the cluster id, broker configs,
+quotas); see `kafka_znodes`. Rules for a rendered node:
+- its mzxid and times are those of the last entry that changed its content;
+- its version is its mzxid minus its czxid: 0 at first, and higher after every change;
+- it inherits its directory's access control list, and only `decide.znodes` changes it.
 """
 
 from __future__ import annotations
@@ -26,10 +26,10 @@ TOPICS: Final = "/brokers/topics"
 TOPIC_CONFIGS: Final = "/config/topics"
 CONTROLLER: Final = "/controller"
 RENDERED: Final = (f"{IDS}/", f"{TOPICS}/", f"{TOPIC_CONFIGS}/")
-"""What begins so is rendered, unless it is stored."""
+"""Paths with these prefixes are rendered, unless a stored node exists."""
 
 _BROKER_SESSIONS: Final = 1 << 62
-"""Above it are the sessions that own the nodes of brokers: no client ever has one."""
+"""Session ids above this own the brokers' nodes and are never given to clients."""
 
 
 class Found(NamedTuple):
@@ -107,7 +107,7 @@ def below(image: Image, path: str) -> int | None:
 
 
 def ephemerals_of_broker(image: Image, session_id: int) -> list[str]:
-    """What such a session owns, sorted: of interest to `dump`."""
+    """The sorted paths that a broker's session owns, for `dump`."""
     owned = [f"{IDS}/{each.node_id}" for each in _visible(image) if session_of(each.epoch) == session_id]
     return sorted(owned)
 
@@ -123,7 +123,7 @@ def state_stamp(partition: PartitionState, topic: Topic) -> Stamp:
 
 
 def created(topic: Topic, index: int) -> Stamp:
-    """When this partition of the topic came."""
+    """When this partition was created."""
     return next(each.stamp for each in reversed(topic.growth) if each.first <= index)
 
 
@@ -153,7 +153,7 @@ def _count_below(image: Image, above: str) -> int:
 def _stat_of(image: Image, path: str, node: Znode) -> Stat:
     stat = node.stat()
     if path in _RENDERED_BELOW:
-        # `creations` counts the rendered children too, see `Draft`: what is missing is that they are there.
+        # `creations` already counts rendered children (see `Draft`), but the child count does not.
         rendered = _count(image, path)
         return replace(stat, num_children=stat.num_children + rendered, cversion=stat.cversion - rendered)
     if path == CONTROLLER:

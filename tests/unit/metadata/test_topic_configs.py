@@ -67,7 +67,7 @@ def test_unknown():
     [
         ("remote.storage.enable", "true", "there is no tiered storage, only false is possible"),
         ("errors.deadletterqueue.group.enable", "true", "there are no share groups"),
-        ("compression.zstd.level", "23", "an integer from -131072 to 22 is wanted"),
+        ("compression.zstd.level", "23", "expected an integer from -131072 to 22"),
         ("message.format.version", "new", "a version such as 3.0"),
     ],
 )

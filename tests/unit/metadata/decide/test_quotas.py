@@ -50,7 +50,7 @@ OK = (ErrorCode.NONE, None)
         (entry(entity(ip="1.2.3.4"), (RATE, 5.0)), "Unknown quota of an ip"),
         (entry(entity(ip="here"), ("connection_creation_rate", 5.0)), "here is not a valid IP address"),
         (entry(entity(ip="1.2.3.4"), ("connection_creation_rate", 0.5)), "a whole number"),
-        (entry(entity(ip="1.2.3.4", user="ann"), ("connection_creation_rate", 5.0)), "ip stands alone"),
+        (entry(entity(ip="1.2.3.4", user="ann"), ("connection_creation_rate", 5.0)), "ip cannot be combined"),
         (entry(entity(user=""), (RATE, 5.0)), "Empty user not supported"),
         (entry((*entity(user="a"), *entity(user="b")), (RATE, 5.0)), "user is named twice"),
         (entry(entity(user="a"), ("speed", 5.0)), "Unknown quota speed"),
