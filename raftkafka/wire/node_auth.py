@@ -1,14 +1,15 @@
 """How two nodes prove to each other that they know the cluster secret, without sending it.
 
-Layer 2, sans-IO. Three messages, HMAC-SHA-256 over both nonces and all that both say of themselves, so that no proof can be
-replayed, reflected or moved to another pair:
+Layer 2, sans-IO. Three messages, HMAC-SHA-256 over both nonces and both identities, so that no proof can be replayed,
+reflected or moved to another pair:
 
     client -> server   client id, client nonce, client's cluster id and directory id
     server -> client   server id, server nonce, server's cluster id and directory id, server's proof
-    client -> server   client's proof; and the user for whom it asks, where it does not ask for itself
+    client -> server   client's proof, and the user it acts for, if any
 
-The secret alone does not make two nodes of one cluster: where both know their cluster's id, it must be the same. The directory
-id names the disk of a voter (KIP-853), empty where nobody needs it. Nonces are arguments: the caller draws 16 random bytes for each connection.
+The secret alone does not prove membership: if both know their cluster's id, it must be the same. The directory id names
+the disk of a voter (KIP-853) and is empty if not needed. Nonces are arguments: the caller draws 16 random bytes for
+each connection.
 """
 
 from __future__ import annotations
@@ -25,16 +26,16 @@ from raftkafka.model.ids import NodeId
 NONCE_BYTES: Final = 16
 MESSAGE_MAX_BYTES: Final = 256
 ACTING_MAX_BYTES: Final = 4_096
-"""Of a proof with the name of a user."""
+"""Maximum size of a proof that names a user."""
 CLUSTER_ID_CHARS_MAX: Final = 64
 DIRECTORY_ID_BYTES: Final = 16
 PROOF_BYTES: Final = 35
-"""Of a last message that holds nothing but the proof."""
+"""The size of a final message that holds only the proof."""
 
 
 @frozen
 class NodeIdentity:
-    """Beside its id: the cluster and the disk of a node, each empty while it is not known."""
+    """The cluster id and directory id of a node, each empty while unknown."""
 
     cluster_id: str = ""
     directory_id: bytes = b""
@@ -42,7 +43,9 @@ class NodeIdentity:
 
 @frozen
 class Acting:
-    """A user for whom a node asks, and the address that he came from: the connection has his rights, not those of a node."""
+    """The user that a node acts for, and the user's address. The connection has that user's permissions, not the
+    node's.
+    """
 
     user: str
     host: str
@@ -90,7 +93,7 @@ def _check_cluster(own: _Side, peer: _Side) -> None:
     if ours and theirs and ours != theirs:
         raise ProtocolError(
             f"node {peer.node_id} belongs to cluster {theirs}, node {own.node_id} to cluster {ours}: "
-            "they share the cluster secret, but are no nodes of one cluster"
+            "they share the cluster secret, but belong to different clusters"
         )
 
 
@@ -145,7 +148,9 @@ class NodeAuthClient:
 
 
 class NodeAuthServer:
-    """The side that accepted the connection. With `for_users` a node may ask for one of them: see `acting` after the proof."""
+    """The side that accepted the connection. With `for_users` set, a node may act for a user: see `acting` after the
+    proof.
+    """
 
     def __init__(
         self,

@@ -1,7 +1,7 @@
 """Both ends of a connection of the native protocol, without a socket: bytes in, values out, and back.
 
-Layer 2, sans-IO. Invariants: no length is believed before it is checked against a limit; nothing but ProtocolError
-leaves `receive`; records stay views of what came in. The layout is in docs/protocol.md.
+Layer 2, sans-IO. Invariants: every length is checked against a limit before use; `receive` raises only ProtocolError;
+records stay views of the input. The layout is in docs/protocol.md.
 """
 
 from __future__ import annotations
@@ -22,10 +22,11 @@ from raftkafka.wire.native.codec import Api, Buffer
 PREFACE: Final = b"\xafRK1"
 REQUEST_HEADER_MAX_BYTES: Final = 1 << 20
 ROWS_MAX: Final = 20_000
-"""Topics, partitions, groups, keys in a client's request: each costs the event loop some microseconds, and hundreds of
-thousands of them fit into a header."""
+"""Maximum topics, partitions, groups and keys in a client's request: each costs the event loop some microseconds, and
+hundreds of thousands of them fit into a header.
+"""
 FIELDS_MAX: Final = 32
-"""Of any structure: a longer list is an array."""
+"""Maximum fields in a structure. A longer list must be an array."""
 RESPONSE_HEADER_MAX_BYTES: Final = 32 << 20
 CLIENT_ID_MAX_CHARS: Final = 255
 ERROR_MESSAGE_MAX_CHARS: Final = 1_024
@@ -37,7 +38,7 @@ _END: Final = struct.Struct(">BI")
 _FIXED_MIN: Final = _START.size + _END.size
 SEEN_MAX: Final = 256
 SEEN_BYTES_MAX: Final = 512
-"""How many headers a connection remembers, and how large ones."""
+"""The maximum number and size of the headers that a connection caches."""
 _NO_RECORDS: Final = memoryview(b"")
 _Seen = tuple[bytes, str, int, Api, Request, Callable[[Any, memoryview], Request]]
 _STRANGERS: Final = (
@@ -54,9 +55,9 @@ _STRANGERS: Final = (
 
 
 class Incoming:
-    """One request as it came. `error` is set, and `request` None, where the answer is clear before any handler runs.
+    """A received request. If it fails before any handler runs, `error` is set and `request` is None.
 
-    `parts` is how many partitions or topics it asks about, 1 where it asks about none: what its answer costs.
+    `parts` estimates the cost of the response: the number of requested partitions or topics, at least 1.
     """
 
     __slots__ = ("api", "api_key", "client_id", "correlation_id", "error", "parts", "request", "version")
@@ -84,7 +85,7 @@ class Incoming:
 
 @frozen_tuple
 class Received(NamedTuple):
-    """`consumed` bytes are done with; `needed` is the size of the unfinished frame behind them, 0 where not yet known."""
+    """`consumed` bytes are processed. `needed` is the size of the next, incomplete frame, or 0 if not yet known."""
 
     requests: list[Incoming]
     consumed: int
@@ -124,7 +125,7 @@ def _frame(header: object, records: list[Buffer]) -> list[Buffer]:
     for buffer in records:
         size += len(buffer)
     if size > _UINT32_MAX:
-        raise ValueError("a frame holds less than 4 GiB")
+        raise ValueError("a frame must be smaller than 4 GiB")
     return [_HEAD.pack(size, len(encoded)) + encoded, *records]
 
 
@@ -141,7 +142,7 @@ class ServerSession:
 
     @property
     def opened(self) -> bool:
-        """True once the preface has come."""
+        """True once the preface has arrived."""
         return self._opened
 
     def receive(self, view: memoryview, *, limit: int = 1_000_000) -> Received:
@@ -151,11 +152,11 @@ class ServerSession:
         which begins with the malformed one, raises.
 
         Raises:
-            ProtocolError: what stands at the start of `view` is not of this protocol; close the connection.
+            ProtocolError: the start of `view` violates the protocol; close the connection.
         """
         consumed, needed, size = 0, 0, len(view)
         if limit == 1 and self._opened and size >= 8:
-            # One whole request, as one before: the way of nearly every small one. Whatever else it is goes the longer way.
+            # Fast path for nearly all small requests: exactly one frame with a known header.
             length, header_bytes = _HEAD.unpack_from(view)
             records_at = 8 + header_bytes
             consumed = 4 + length
@@ -196,7 +197,7 @@ class ServerSession:
         return Received(requests, consumed, needed)
 
     def _repeated(self, header: memoryview, records: memoryview) -> Incoming | None:
-        """A request whose header was seen before, but for its correlation id and its byte count; None: look closer."""
+        """Decode a request whose header matches a cached one except for correlation id and byte count; otherwise None."""
         if not _FIXED_MIN <= len(header) <= SEEN_BYTES_MAX:
             return None
         whole = bytes(header)
@@ -218,7 +219,7 @@ class ServerSession:
         if request is None or api is None or api.repeat_request is None or api.pack_request is None:
             return incoming
         packed = api.pack_request(incoming.correlation_id, incoming.client_id, request)
-        # Remembered where it is written as we write it: then what may differ is where we look for it.
+        # Cache only headers in our own encoding, where the variable fields have known positions.
         if packed is not None and packed[0][8:] == header and len(header) <= SEEN_BYTES_MAX:
             if len(self._seen) >= SEEN_MAX:
                 self._seen.clear()
@@ -260,16 +261,16 @@ def _request(header: memoryview, records: memoryview, rows_max: int) -> Incoming
         malformed("expected a request header of five fields")
     api_key, version, correlation_id, client_id, body = fields
     if type(api_key) is not int or type(version) is not int or not 0 <= api_key < 1 << 15 or not 0 <= version < 1 << 15:
-        malformed("API key and version are int16 and not negative")
+        malformed("API key and version must be non-negative int16 values")
     if type(correlation_id) is not int or not 0 <= correlation_id <= _UINT32_MAX:
-        malformed("the correlation id is an unsigned int32")
+        malformed("the correlation id must be an unsigned int32")
     if type(client_id) is not str or len(client_id) > CLIENT_ID_MAX_CHARS:
-        malformed(f"the client id is a string of at most {CLIENT_ID_MAX_CHARS} characters")
+        malformed(f"the client id must be a string of at most {CLIENT_ID_MAX_CHARS} characters")
     api = by_key().get(api_key)
     if api is None or not api.min_version <= version <= api.max_version:
         error = ApiError(ErrorCode.UNSUPPORTED_VERSION, f"version {version} of API {api_key} is not supported here")
         return Incoming(correlation_id, api_key, version, client_id, None, error, None)
-    # Each takes a byte or more, so most headers need not be looked at.
+    # Each row takes at least one byte, so short headers need no counting.
     if len(header) > rows_max and (rows := _rows(body)) > rows_max:
         error = ApiError(
             ErrorCode.INVALID_REQUEST,
@@ -280,7 +281,7 @@ def _request(header: memoryview, records: memoryview, rows_max: int) -> Incoming
 
 
 def _rows(item: object) -> int:
-    """The elements of all arrays in a body. What has fields is a list, too, but a short one of various kinds."""
+    """Count the elements of all arrays in a body. Structures are lists too, but short ones with mixed types."""
     if type(item) is not list:
         return 0
     count = len(item) if len(item) > 1 and len(set(map(type, item))) == 1 and type(item[0]) is not int else 0
@@ -291,7 +292,7 @@ def _rows(item: object) -> int:
 
 @frozen_tuple
 class Answer(NamedTuple):
-    """What came back for one request: a response, or the error that replaced it."""
+    """The result of one request: a response or an error."""
 
     correlation_id: int
     response: Response | ApiError
@@ -307,7 +308,7 @@ class ClientSession:
     def encode_request(
         self, correlation_id: int, client_id: str, request: Request, *, expect_answer: bool = True
     ) -> list[Buffer]:
-        """The frame of a request; records are passed through as they are. The preface is the caller's to send first."""
+        """The frame of a request; records are passed through as they are. The caller sends the preface first."""
         api = APIS[type(request)]
         frame = None if api.pack_request is None else api.pack_request(correlation_id, client_id, request)
         if frame is None:
@@ -318,12 +319,12 @@ class ClientSession:
         return frame
 
     def receive(self, view: memoryview, *, stable: bool) -> tuple[list[Answer], int, int]:
-        """Answers, bytes consumed, and the size of the unfinished frame behind them (0 where not yet known).
+        """Answers, bytes consumed, and the size of the unfinished frame after them (0 if not yet known).
 
         `stable` False: `view` will be overwritten, so records are copied out of it. True: records stay slices of it.
 
         Raises:
-            ProtocolError: not of this protocol, too large, or not the response that is due.
+            ProtocolError: malformed, too large, or not the expected response.
         """
         answers: list[Answer] = []
         consumed, size = 0, len(view)
@@ -350,7 +351,7 @@ class ClientSession:
         return answers, consumed, 0
 
     def _unpack(self, header: memoryview, records: memoryview) -> Answer | None:
-        """The answer that is due, in its most common form; None: look closer."""
+        """Decode the expected response if it has the most common form; otherwise None."""
         if not self._expected:
             return None
         correlation_id, api = self._expected[0]
@@ -365,7 +366,7 @@ class ClientSession:
         if type(fields) is not list or not 2 <= len(fields) <= 3:
             malformed("expected a response header of two or three fields")
         if not self._expected or fields[0] != self._expected[0][0] or type(fields[0]) is not int:
-            malformed("a response that nobody waits for")
+            malformed("a response without a pending request")
         correlation_id, api = self._expected.popleft()
         if len(fields) == 2:
             return Answer(correlation_id, api.decode_response(fields[1], records))

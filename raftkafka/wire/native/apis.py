@@ -20,7 +20,7 @@ BY_HAND: Final[Mapping[str, str]] = {
     "Metadata": "metadata",
     "ChangeZnodes": "znodes",
 }
-"""The module of this package with the codec, as `API`, by the name of the request."""
+"""Maps a request name to the module of this package whose `API` is its handwritten codec."""
 
 
 class _Apis(dict[type[Request], Api]):
@@ -40,5 +40,5 @@ APIS: Final = _Apis()
 
 @cache
 def by_key() -> Mapping[int, Api]:
-    """What a broker answers."""
+    """The APIs that a broker serves."""
     return {key: APIS[request] for key, request in requests().items()}

@@ -1,7 +1,7 @@
 """How the bodies of one API become values, and back.
 
-Layer 2. A body is what stands fifth in a request's header and second in a response's; `records` are the raw bytes behind
-the header, which only Produce and Fetch have.
+Layer 2. A body is the fifth field of a request header, or the second of a response header; `records` are the raw bytes
+after the header, which only Produce and Fetch have.
 """
 
 from __future__ import annotations
@@ -18,10 +18,10 @@ Buffer = bytes | bytearray | memoryview
 
 @frozen
 class Api:
-    """The shortcuts are for the most common form of a message, which they write or read whole; None means any other form.
+    """The codec of one API. Its fast paths handle the most common form of a message, and return None for other forms.
 
-    `pack_request` takes correlation id, client id and request; `repeat_request` an earlier request of that form and the
-    records of one whose header is the same; `unpack_response` header, records and the correlation id that is due.
+    `pack_request` takes the correlation id, client id and request. `repeat_request` takes an earlier request and the
+    records of a new one with the same header. `unpack_response` takes the header, records and expected correlation id.
     """
 
     decode_request: Callable[[object, memoryview], Request]
@@ -56,7 +56,7 @@ def _decoder(shape: Shape[Any]) -> Callable[[object, memoryview], Any]:
 
 
 def split_records(records: memoryview, counts: list[int]) -> list[memoryview]:
-    """The partitions' shares of the raw bytes, as views; the declared counts must add up to exactly what is there."""
+    """Split the raw bytes into one view per partition. The declared counts must add up to their exact length."""
     if sum(counts) != len(records):
         malformed("byte counts do not add up to the records behind the header")
     views, start = [], 0

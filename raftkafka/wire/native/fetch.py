@@ -40,7 +40,7 @@ _ISOLATION: Final = field_of(Int8)
 _FORGOTTEN_ALL: Final = array(Shape(ForgottenPartition).field)
 _DIVERGING: Final = nullable(Shape(EpochEndOffset).field)
 
-# The frame's header of an answer for one partition that went well; the records follow as a buffer of their own.
+# The frame header of a successful response for one partition. The records follow in a separate buffer.
 _HEADER: Final = struct.Struct(">2sI4s16sBIsBQBQBQ4sBI3sI")
 _ONE: Final = struct.Struct(">II" + _HEADER.format[1:])
 _HEADER_BYTES: Final = _HEADER.size
@@ -59,7 +59,7 @@ _FIXED: Final = (
 
 
 def encode_fetch(request: Fetch) -> tuple[object, list[Buffer]]:
-    """What a `Shape` gives, in a third of the time."""
+    """Equivalent to a `Shape`, but three times as fast."""
     body = [
         request.replica_id,
         request.replica_epoch,
@@ -127,7 +127,7 @@ def decode_fetch(body: object, records: memoryview) -> Fetch:
 
 
 def _decode_fetch_partition(item: object) -> FetchPartition:
-    """What a `Shape` gives, in a third of the time: an idle consumer sends one per partition and poll."""
+    """Three times as fast as a `Shape`: an idle consumer sends one per partition and poll."""
     if type(item) is not list or len(item) != 8:
         malformed("expected FetchPartition")
     topic_id, partition, leader_epoch, fetch_offset, last_epoch, log_start, flushed, max_bytes = item

@@ -1,8 +1,7 @@
-"""Metadata (3): the answer is written and read by hand, because it may describe tens of thousands of partitions.
+"""Metadata (3): the response is written and read by hand, because it may describe tens of thousands of partitions.
 
-Layer 2. A topic's bytes are kept as long as its description is among the last that were asked for: descriptions are immutable, and
-brokers give out the same one until something changes. Within a topic, all that stands behind a partition's number is the
-same for many of them.
+Layer 2. The encodings of recently requested topics are cached: descriptions are immutable, and brokers reuse one until
+it changes. Within a topic, many partitions share all fields after their number.
 """
 
 from __future__ import annotations
@@ -34,7 +33,7 @@ _BROKER: Final = Shape(BrokerEndpoint)
 
 
 def _decode_partition(item: object) -> PartitionMetadata:
-    """In a third of the time that a `Shape` takes."""
+    """Three times as fast as a `Shape`."""
     if type(item) is not list or len(item) != 7:
         malformed("expected PartitionMetadata")
     partition, error, leader, epoch, replicas, isr, offline = item
@@ -70,7 +69,7 @@ _TOPIC_METADATA: Final = Shape(TopicMetadata, partitions=array(_PARTITION_METADA
 
 
 class _Remembered:
-    """The bytes of topics, by the very value that describes them; who was not asked for longest goes first."""
+    """An LRU cache of encoded topics, keyed by the identity of their descriptions."""
 
     def __init__(self) -> None:
         self._topics: OrderedDict[int, tuple[TopicMetadata, bytes]] = OrderedDict()
@@ -79,7 +78,7 @@ class _Remembered:
     def packed(self, topic: TopicMetadata) -> bytes:
         if len(topic.partitions) < REMEMBERED_PARTITIONS_MIN:
             return _pack_topic(topic)
-        known = self._topics.get(id(topic))  # held below, so that nothing else can have its id
+        known = self._topics.get(id(topic))  # the cache holds a reference, so the id cannot be reused
         if known is not None:
             self._topics.move_to_end(id(topic))
             return known[1]
@@ -122,7 +121,7 @@ def _pack_topic(topic: TopicMetadata) -> bytes:
 
 
 @lru_cache(_TAILS_MAX)
-def _tail(  # noqa: PLR0917 - positional, because it is asked for every partition
+def _tail(  # noqa: PLR0917 - positional, because it is called for every partition
     error: ErrorCode,
     leader: NodeId,
     epoch: LeaderEpoch,
@@ -130,7 +129,7 @@ def _tail(  # noqa: PLR0917 - positional, because it is asked for every partitio
     isr: tuple[NodeId, ...],
     offline: tuple[NodeId, ...],
 ) -> bytes:
-    """What stands behind the number of a partition."""
+    """The encoded fields that follow a partition's number."""
     return b"".join(map(cbor.encode, (int(error), int(leader), int(epoch), replicas, isr, offline)))
 
 

@@ -22,13 +22,13 @@ _NONE: Final = ErrorCode.NONE
 _MESSAGE: Final = nullable(STRING)
 _RESPONSE: Final = Shape(ProduceResponse)
 
-# Requests and answers for one partition are written and read by one `struct` call: fixed-width integers are valid CBOR.
-# The frame of an answer that went well:
+# Requests and responses for one partition are written and read by one `struct` call: fixed-width integers are valid
+# CBOR. The frame of a successful response:
 _HEADER: Final = struct.Struct(">2sI4s16sBIsBQsBQ4s")
 _ONE: Final = struct.Struct(">II" + _HEADER.format[1:])
 _HEADER_BYTES: Final = _HEADER.size
 _FIXED: Final = (b"\x82\x1a", b"\x82\x81\x89\x50", 0x1A, b"\x00", 0x1B, b"\x20", 0x1B, b"\x20\x20\xf6\x00")
-# A request: up to the correlation id, and the byte count at its end. What stands between is the same again and again.
+# A request up to its correlation id, and its final byte count. The bytes in between repeat across requests.
 _REQUEST_HEAD: Final = struct.Struct(">II4sI")
 _REQUEST_START: Final = bytes((0x85, Produce.api_key, 0, 0x1A))
 _REQUEST_END: Final = struct.Struct(">BI")
@@ -62,7 +62,7 @@ def pack_produce(correlation_id: int, client_id: str, request: Produce) -> list[
 def _target(  # noqa: PLR0917 - positional, as the cache wants it
     client_id: str, acks: int, timeout_ms: int, topic_id: bytes, partition: int, leader_epoch: int
 ) -> bytes:
-    """What stands between correlation id and byte count; the count itself, encoded as 0, is cut off."""
+    """The bytes between the correlation id and byte count; the count itself, encoded as 0, is cut off."""
     body = [int(acks), timeout_ms, [[bytes(topic_id), int(partition), int(leader_epoch), 0]]]
     return cbor.encode(client_id) + cbor.encode(body)[:-1]
 
@@ -86,7 +86,7 @@ def decode_produce(body: object, records: memoryview) -> Produce:
     acks, timeout_ms, items = body[:3]
     transactional_id = STRING.decode(body[3]) if len(body) > 3 else None
     if type(acks) is not int or not -1 <= acks <= 1:
-        malformed("acks of Produce is -1, 0 or 1")
+        malformed("acks of Produce must be -1, 0 or 1")
     if type(timeout_ms) is not int or not 0 <= timeout_ms <= INT32_MAX or type(items) is not list:
         malformed("expected Produce")
     counts = [_check_partition(item) for item in items]

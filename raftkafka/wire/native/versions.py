@@ -1,4 +1,4 @@
-"""Which APIs, in which versions, this end of a connection speaks: what ApiVersions is answered with. Layer 2."""
+"""The supported APIs and versions, as ApiVersions reports them. Layer 2."""
 
 from __future__ import annotations
 

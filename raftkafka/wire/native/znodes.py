@@ -1,4 +1,4 @@
-"""ChangeZnodes (10003): a change travels as ZooKeeper's own protocol has it, its code in the header and its record behind that.
+"""ChangeZnodes (10003): a change uses ZooKeeper's encoding, with its opcode in the header and its record after it.
 
 Layer 2.
 """
@@ -28,7 +28,7 @@ def _decode(body: object, records: memoryview) -> ChangeZnodes:
     request = _REQUEST.decode(body)
     row = ROWS.get(request.change)  # type: ignore[call-overload]  # the code, until its record has been read
     if row is None or row.request not in _CHANGES:
-        malformed(f"operation {request.change} changes nothing")
+        malformed(f"operation {request.change} is not a write")
     return replace(request, change=row.read_request(Reader(bytes(records))))
 
 

@@ -16,11 +16,11 @@ _MODES: Final = {mode.value: mode for mode in CreateMode}
 
 
 def create_code(request: Create) -> OpCode:
-    """By which of its four forms a create is sent."""
+    """Which of the four create opcodes carries this request."""
     if not request.with_stat:
         return OpCode.CREATE
     if request.mode.ttl or request.ttl_ms != ops.NO_TTL:
-        return OpCode.CREATE_TTL  # also where the two do not go together, for that is to be refused
+        return OpCode.CREATE_TTL  # even if mode and TTL conflict, so that the server rejects it
     return OpCode.CREATE_CONTAINER if request.mode.container else OpCode.CREATE2
 
 
@@ -29,7 +29,7 @@ def _read_create_as(reader: Reader, *, with_stat: bool, with_ttl: bool) -> Creat
     ttl_ms = reader.int64() if with_ttl else ops.NO_TTL
     mode = _MODES.get(flags)
     if mode is None:
-        raise UnknownModeError(f"there is no create mode {flags}")
+        raise UnknownModeError(f"unknown create mode {flags}")
     return Create(path=path, data=data, acl=acl, mode=mode, ttl_ms=ttl_ms, with_stat=with_stat)
 
 

@@ -23,7 +23,7 @@ from raftkafka.wire.zookeeper.rows import Row, done, empty
 
 
 def _read_auth(reader: Reader) -> Auth:
-    reader.int32()  # a kind, of which there is one
+    reader.int32()  # the auth type, which has only one value
     return Auth(scheme=reader.string(), auth=reader.buffer() or b"")
 
 

@@ -1,6 +1,6 @@
 """Four-letter words: what an operator may send in place of a first frame (`FourLetterCommands`). Layer 2.
 
-As the length of a frame each of them would be more than 1.6 GB, so nothing is taken for one that could be something else.
+Read as a frame length, each word exceeds 1.6 GB, so no valid frame can be mistaken for one.
 """
 
 from __future__ import annotations
@@ -30,5 +30,5 @@ _BY_BYTES: Final = {word.value: word for word in Word}
 
 
 def word_of(start: bytes) -> Word | None:
-    """The word in the first four bytes of a connection; None when they are none."""
+    """The word in the first four bytes of a connection, or None."""
     return _BY_BYTES.get(start)

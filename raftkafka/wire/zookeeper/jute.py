@@ -1,8 +1,9 @@
-"""Jute, the encoding of ZooKeeper's records: big-endian numbers, byte strings with an int32 length, vectors with a count.
+"""Jute, the encoding of ZooKeeper's records: big-endian numbers, byte strings with an int32 length, vectors with a
+count.
 
-Layer 2. Invariants: nothing is read beyond the record; no length or count is believed that the rest of the record cannot hold;
-nothing but MarshallingError leaves a Reader. Length -1 is null: for strings that is read as "", which no reader of ours tells
-from it, and for buffers as None, since the data of a node may be either.
+Layer 2. Invariants: nothing is read beyond the record; every length and count is checked against the remaining bytes; a
+Reader raises only MarshallingError. Length -1 is null. A null string reads as "", since no caller needs the difference.
+A null buffer reads as None, since node data may be null or empty.
 """
 
 from __future__ import annotations
@@ -20,19 +21,19 @@ _T = TypeVar("_T")
 
 
 class MarshallingError(ProtocolError):
-    """A record is not what it should be; its frame is, so the connection may go on."""
+    """A record is malformed but its frame is intact, so the connection may continue."""
 
 
 class UnknownModeError(MarshallingError):
-    """A create mode that ZooKeeper has none of; it has an error of its own for that."""
+    """An unknown create mode, for which ZooKeeper has a separate error."""
 
 
 class TooManyError(MarshallingError):
-    """More in one request than may hold up everybody else."""
+    """A request has so many elements that it would stall other clients."""
 
 
 class Reader:
-    """Takes one record apart. Ignores what stands behind the last field, as ZooKeeper does: later versions put more there."""
+    """Decodes one record. Like ZooKeeper, it ignores trailing bytes, where later versions add fields."""
 
     __slots__ = ("_at", "_end", "_record")
 
@@ -77,18 +78,18 @@ class Reader:
         return self._record[at : at + length]
 
     def string(self) -> str:
-        """What is not UTF-8, surrogates included, is read as U+FFFD, as in Java: no path may hold that character."""
+        """Invalid UTF-8, surrogates included, is read as U+FFFD, as in Java: no path may hold that character."""
         return str(self.buffer() or b"", "utf-8", "replace")
 
     def path(self) -> str:
-        """Of an operation that ZooKeeper cannot carry out without one: null is an error, not ""."""
+        """Read a required path: null is an error, not ""."""
         buffer = self.buffer()
         if buffer is None:
             raise MarshallingError("a path is null")
         return str(buffer, "utf-8", "replace")
 
     def vector(self, element: Callable[[Reader], _T], *, element_min_bytes: int) -> tuple[_T, ...]:
-        """`element_min_bytes`: what an element takes at least; more of them than fit are not begun with."""
+        """`element_min_bytes` is the smallest element size. A count that cannot fit is rejected up front."""
         count = self.int32()
         if count < -1 or count * element_min_bytes > self.left:
             raise MarshallingError(f"a vector of {count} elements in a record with {self.left} bytes left")

@@ -1,4 +1,4 @@
-"""multi and multiRead: several operations, each behind a header of its own, and a header that says they are over.
+"""multi and multiRead: several operations, each with its own header, followed by an end marker.
 
 Layer 2. Invariant: the two kinds do not mix.
 """
@@ -38,7 +38,7 @@ from raftkafka.wire.zookeeper.op_codes import ERROR_RESULT, OpCode
 from raftkafka.wire.zookeeper.rows import Row
 
 OPERATIONS_MAX: Final = 5_000
-"""Of a multi or multiRead: it is one step of the loop, of a multi on every node."""
+"""Maximum operations in a multi or multiRead. Each runs in one loop iteration, and a multi does so on every node."""
 
 _HEADER: Final = struct.Struct(">i?i")
 _END: Final = _HEADER.pack(-1, True, -1)
@@ -65,7 +65,7 @@ def read_error_code(reader: Reader) -> ZkErrorCode:
     try:
         return ZkErrorCode(number)
     except ValueError:
-        raise MarshallingError(f"there is no error {number}") from None
+        raise MarshallingError(f"unknown error code {number}") from None
 
 
 def _read_error(reader: Reader) -> ErrorResult:
@@ -94,7 +94,7 @@ def _read_all(reader: Reader, known: dict[int, _Reading]) -> tuple[Any, ...]:
         if over:
             return tuple(found)
         if code not in known:
-            raise MarshallingError(f"operation {code} has no place in a multi of this kind")
+            raise MarshallingError(f"operation {code} is not allowed in a multi of this kind")
         if len(found) == OPERATIONS_MAX:
             raise TooManyError(f"more than {OPERATIONS_MAX} operations in one multi")
         found.append(known[code](reader))
@@ -109,7 +109,7 @@ def _change_code(operation: SingleOp) -> tuple[int, bytes]:
         return OpCode.SET_DATA, changes.write_set_data(operation)
     if isinstance(operation, Check):
         return OpCode.CHECK, changes.write_path_and_version(operation)
-    raise ValueError("a multi has no place for setACL")
+    raise ValueError("setACL is not allowed in a multi")
 
 
 def _read_code(read: GetData | GetChildren) -> tuple[int, bytes]:
@@ -128,7 +128,7 @@ def _result_code(result: object) -> tuple[int, bytes]:
         return OpCode.GET_CHILDREN, reads.write_get_children_result(result)
     if isinstance(result, DeleteResult):
         return OpCode.DELETE, b""
-    assert isinstance(result, CheckResult), f"{result!r} is no result within a multi"
+    assert isinstance(result, CheckResult), f"{result!r} is not a valid result within a multi"
     return OpCode.CHECK, b""
 
 

@@ -1,4 +1,4 @@
-"""The numbers of operations (`ZooDefs.OpCode`) and the request numbers that mean something by themselves (`ClientCnxn`). Layer 2."""
+"""Opcodes (`ZooDefs.OpCode`) and reserved xids (`ClientCnxn`). Layer 2."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ class OpCode(IntEnum):
 
 
 ERROR_RESULT: Final = -1
-"""Stands where the code of an operation is expected, in the answer to a multi."""
+"""Replaces the opcode of a failed operation in a multi response."""
 
 NOTIFICATION_XID: Final = -1
 PING_XID: Final = -2

@@ -17,7 +17,7 @@ _CODE_OF: Final[dict[type, OpCode]] = {row.request: row.code for row in reversed
 
 
 def code_of(request: Request) -> int:
-    """Where several codes ask for the same thing, the oldest that carries all of `request`."""
+    """The oldest opcode that can express all of `request`."""
     if isinstance(request, Create):
         return changes.create_code(request)
     if isinstance(request, GetChildren):

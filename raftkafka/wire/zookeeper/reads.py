@@ -1,4 +1,4 @@
-"""Operations that only look: exists, getData, getChildren in both forms, getACL, getEphemerals, getAllChildrenNumber, sync.
+"""Read operations: exists, getData, getChildren in both forms, getACL, getEphemerals, getAllChildrenNumber, sync.
 
 Layer 2.
 """

@@ -1,4 +1,4 @@
-"""The records that others are made of: Stat, access control lists, connect requests and responses, events. Layer 2."""
+"""Shared records: Stat, access control lists, connect requests and responses, events. Layer 2."""
 
 from __future__ import annotations
 
@@ -131,7 +131,7 @@ def read_event(reader: Reader, zxid: int) -> WatchedEvent:
     try:
         return WatchedEvent(kind=EventType(kind), state=KeeperState(state), path=reader.string(), zxid=zxid)
     except ValueError as error:
-        raise MarshallingError(f"an event of no kind: {error}") from None
+        raise MarshallingError(f"unknown event type: {error}") from None
 
 
 def write_event(event: WatchedEvent) -> bytes:

@@ -1,4 +1,4 @@
-"""The answers to four-letter words, as ZooKeeper 3.8 writes them: pure functions of what is to be shown.
+"""The answers to four-letter words, as ZooKeeper 3.8 writes them: pure functions of the server status.
 
 Layer 2. Clients read some of them: kazoo the version in `envi`, zktop `stat`, exporters `mntr`.
 """
@@ -11,13 +11,13 @@ from typing import Final
 from raftkafka.model.zookeeper.status import ConnectionStatus, SessionStatus, TrafficStatus, TreeStatus
 
 VERSION: Final = "3.8.4-raftkafka"
-"""Of the protocol that is spoken. Tools look at it: from 3.5.7 on they use containers."""
+"""The protocol version. Tools check it: they use containers with 3.5.7 or later."""
 FULL_VERSION: Final = f"{VERSION}, built on 2024-02-12 22:16 UTC"
 NOT_SERVING: Final = "This ZooKeeper instance is not currently serving requests\n"
 
 
 def ruok() -> str:
-    """The process answers: that is all that it says."""
+    """Shows only that the process responds."""
     return "imok"
 
 
@@ -143,7 +143,7 @@ def crst() -> str:
 
 
 def refused(word: str) -> str:
-    """As ZooKeeper says of a word that is not on its list."""
+    """ZooKeeper's reply to a word that is not on its whitelist."""
     return f"{word} is not executed because it is not in the whitelist.\n"
 
 
@@ -171,7 +171,7 @@ def _hex(number: int) -> str:
 
 
 def _line(path: str) -> str:
-    """Paths hold no control characters; whatever else may end a line somewhere is not let through either."""
+    """Sanitize a path for one output line. Paths have no control characters, but may have other line separators."""
     return path if path.isprintable() else path.encode("unicode_escape").decode("ascii")
 
 

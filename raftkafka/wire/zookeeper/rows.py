@@ -1,4 +1,4 @@
-"""What the table of operations holds per operation. Layer 2."""
+"""The row type of the operation table. Layer 2."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from raftkafka.wire.zookeeper.op_codes import OpCode
 
 @frozen
 class Row:
-    """How one operation is read and written. Writers take nothing but the type that stands beside them."""
+    """How one operation is read and written. Each writer accepts only the type listed with it."""
 
     code: OpCode
     request: type[Any]
@@ -25,7 +25,7 @@ class Row:
 
 
 def empty(_: object) -> bytes:
-    """The body of what has none."""
+    """The encoding of a message without a body."""
     return b""
 
 

@@ -1,8 +1,8 @@
 """Both ends of a connection of ZooKeeper's protocol, without a socket: bytes in, values out, and back.
 
-Layer 2, sans-IO. A connection opens with a four-letter word or a connect request; behind that come requests. Invariants: no length
-is believed before it is checked against a limit; nothing but ProtocolError leaves `receive`; a request whose frame is whole has an
-answer, whatever stands in it: MARSHALLINGERROR, or UNIMPLEMENTED for an operation that nobody knows.
+Layer 2, sans-IO. A connection opens with a four-letter word or a connect request, followed by requests. Invariants:
+every length is checked against a limit before use; `receive` raises only ProtocolError; every complete frame gets a
+reply, which is MARSHALLINGERROR if it is malformed and UNIMPLEMENTED for an unknown operation.
 """
 
 from __future__ import annotations
@@ -26,9 +26,9 @@ from raftkafka.wire.zookeeper.rows import Row
 JUTE_MAX_BYTES: Final = 0xFFFFF
 """ZooKeeper's `jute.maxbuffer`: the longest data of a node."""
 FRAME_MAX_BYTES: Final = JUTE_MAX_BYTES + 16 * 1024
-"""A longest node with its path and its access control list around it."""
+"""Room for the largest node data plus its path and access control list."""
 CONNECT_MAX_BYTES: Final = 2_048
-"""Of the first frame, whose sender is a stranger still."""
+"""Maximum size of the first frame, whose sender is not yet known."""
 RESPONSE_MAX_BYTES: Final = 64 << 20
 
 _LENGTH: Final = struct.Struct(">i")
@@ -46,7 +46,7 @@ _STRANGERS: Final = (
 
 
 class Incoming:
-    """One request as it came. `error` is set, and `request` None, where the answer is clear before anybody is asked."""
+    """A received request. If it fails before any handler runs, `error` is set and `request` is None."""
 
     __slots__ = ("bytes", "error", "op_code", "request", "row", "xid")
 
@@ -71,7 +71,7 @@ Opening = Word | ConnectRequest
 
 
 class Received:
-    """`consumed` bytes are done with; `needed` is the size of the unfinished frame behind them, 0 where not yet known."""
+    """`consumed` bytes are processed. `needed` is the size of the next, incomplete frame, or 0 if not yet known."""
 
     __slots__ = ("consumed", "needed", "opening", "requests")
 
@@ -90,7 +90,7 @@ def _frame_length(view: memoryview, at: int, limit: int) -> int:
 
 
 class ServerSession:
-    """The server's end. Connection, password and tree are the caller's to look after."""
+    """The server's end. The caller manages the connection, the password and the tree."""
 
     def __init__(self, *, frame_max_bytes: int = FRAME_MAX_BYTES) -> None:
         self._frame_max_bytes = frame_max_bytes
@@ -99,16 +99,16 @@ class ServerSession:
 
     @property
     def opened(self) -> bool:
-        """True once the connect request, or a word in its place, has come."""
+        """True once the connect request or a four-letter word has arrived."""
         return self._opened
 
     def receive(self, view: memoryview, *, limit: int = 1_000_000) -> Received:
-        """What is complete at the start of `view`: the opening alone, or at most `limit` requests.
+        """The complete messages at the start of `view`: the opening alone, or at most `limit` requests.
 
         A request before a malformed frame is still returned; the next call, which begins with that frame, raises.
 
         Raises:
-            ProtocolError: what stands at the start of `view` is not of this protocol; close the connection.
+            ProtocolError: the start of `view` violates the protocol; close the connection.
         """
         if not self._opened:
             return self._open(view)
@@ -127,7 +127,7 @@ class ServerSession:
             if end > size:
                 needed = 4 + length
                 break
-            # Copied out: data of nodes outlives the receive buffer, and a record is taken apart faster as bytes.
+            # Copy: node data outlives the receive buffer, and bytes decode faster than a view.
             requests.append(_request(bytes(view[consumed + 4 : end])))
             consumed = end
         return Received(None, requests, consumed, needed)
@@ -150,7 +150,7 @@ class ServerSession:
         return Received(request, [], end, 0)
 
     def encode_connect(self, response: ConnectResponse) -> bytes:
-        """In the form that the client's own request had."""
+        """Encode the response in the same protocol variant as the client's request."""
         return _framed(records.write_connect_response(response, knows_read_only=self._knows_read_only))
 
     @staticmethod
@@ -158,7 +158,7 @@ class ServerSession:
         """The frame that answers `incoming`; a failed one is a header alone."""
         answer = reply.answer
         if isinstance(answer, ErrorResult):
-            assert answer.code is not ZkErrorCode.OK, "an error that is none"
+            assert answer.code is not ZkErrorCode.OK, "an error result needs an error code"
             return _LENGTH.pack(_REPLY.size) + _REPLY.pack(incoming.xid, reply.zxid, answer.code)
         row = incoming.row
         assert row is not None, "an unknown operation is answered by an error"
@@ -191,7 +191,7 @@ def _request(frame: bytes) -> Incoming:
 
 
 class Outcome:
-    """What came back for one request."""
+    """The result of one request."""
 
     __slots__ = ("reply", "xid")
 
@@ -213,7 +213,7 @@ class ClientSession:
         return _framed(records.write_connect_request(request))
 
     def encode_request(self, xid: int, request: Request) -> bytes:
-        """The frame of a request; `xid` is the caller's number, but where the protocol has one of its own."""
+        """The frame of a request. It uses `xid` unless the operation has a reserved one."""
         op_code = code_of(request)
         if isinstance(request, Ping):
             xid = op_codes.PING_XID
@@ -226,10 +226,10 @@ class ClientSession:
         return _framed(_REQUEST.pack(xid, op_code) + body)
 
     def receive(self, view: memoryview) -> tuple[list[ConnectResponse | WatchedEvent | Outcome], int]:
-        """What came, in order, and how many bytes of `view` that was.
+        """The received messages in order, and the bytes of `view` consumed.
 
         Raises:
-            ProtocolError: not of this protocol, too large, or not the reply that is due.
+            ProtocolError: malformed, too large, or not the expected reply.
         """
         found: list[ConnectResponse | WatchedEvent | Outcome] = []
         consumed = 0
@@ -250,7 +250,7 @@ class ClientSession:
         if xid == op_codes.NOTIFICATION_XID:
             return records.read_event(reader, zxid)
         if not self._expected or xid != self._expected[0][0]:
-            raise ProtocolError("a reply that nobody waits for")
+            raise ProtocolError("a reply without a pending request")
         _, op_code = self._expected.popleft()
         return Outcome(xid, Reply(zxid=zxid, answer=_answer(op_code, error, reader)))
 
@@ -260,7 +260,7 @@ def _answer(op_code: int, error: int, reader: Reader) -> Answer:
         try:
             return ErrorResult(code=ZkErrorCode(error))
         except ValueError:
-            raise MarshallingError(f"there is no error {error}") from None
+            raise MarshallingError(f"unknown error code {error}") from None
     if op_code not in ROWS:
-        raise MarshallingError("an operation that nobody knows was carried out")
+        raise MarshallingError("the server reports success for an unknown operation")
     return ROWS[op_code].read_answer(reader)

@@ -48,7 +48,7 @@ def _write_set_watches2(request: SetWatches) -> bytes:
 
 
 def set_watches_code(request: SetWatches) -> OpCode:
-    """By which of its two forms it is sent."""
+    """Which of the two setWatches opcodes carries this request."""
     return OpCode.SET_WATCHES2 if request.persistent or request.persistent_recursive else OpCode.SET_WATCHES
 
 

@@ -308,7 +308,7 @@ def test_a_response_out_of_turn_is_refused():
     frames = [b"".join(ours.encode_request(index, "c", ApiVersions())) for index in (1, 2)]
     second = theirs.receive(view(frames[1])).requests[0]
     error = b"".join(theirs.encode_response(second, ApiError(ErrorCode.NOT_CONTROLLER, "x")))
-    with pytest.raises(ProtocolError, match="nobody waits"):
+    with pytest.raises(ProtocolError, match="without a pending request"):
         ours.receive(view(error), stable=True)
 
 

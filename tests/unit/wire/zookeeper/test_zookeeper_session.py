@@ -275,10 +275,10 @@ def test_a_client_refuses_what_it_did_not_ask_for():
     client = connected(server)
     (incoming,) = server.receive(view(ClientSession().encode_request(7, rq.Exists(path="/a")))).requests
     frame = server.encode_reply(incoming, rq.Reply(answer=rq.ExistsResult(stat=Stat())))
-    with pytest.raises(ProtocolError, match="nobody waits"):
+    with pytest.raises(ProtocolError, match="without a pending request"):
         client.receive(view(frame))
     client.encode_request(8, rq.Exists(path="/a"))
-    with pytest.raises(ProtocolError, match="nobody waits"):
+    with pytest.raises(ProtocolError, match="without a pending request"):
         client.receive(view(frame))
 
 
