@@ -1,1 +1,1 @@
-"""Layer 1: transactions of producers - their states, and what each request makes of them. Pure."""
+"""Layer 1: producer transactions, their states and transitions. Pure."""

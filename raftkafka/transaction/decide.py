@@ -1,7 +1,8 @@
-"""What a request makes of a transaction: the next state to store, and the answer once it is stored.
+"""Transaction state transitions: the next state to store, and the response once it is stored.
 
-Layer 1, pure. Kafka's rules (TransactionCoordinator, TransactionMetadata; KIP-98, KIP-360). Invariants: a decided outcome never changes (T4); an epoch
-rises whenever another producer takes over the id, so requests of the earlier one are refused (T5).
+Layer 1, pure. Kafka's rules (TransactionCoordinator, TransactionMetadata; KIP-98, KIP-360). Invariants: a decided
+outcome never changes (T4); an epoch rises whenever another producer takes over the id, so requests of the earlier one
+are refused (T5).
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from raftkafka.model.ids import NO_PRODUCER_ID, NO_TIMESTAMP, ProducerId, Timest
 from raftkafka.transaction.transaction import Place, Transaction, TransactionState
 
 EPOCH_MAX: Final = (1 << 15) - 2
-"""The producer gets another id after it; the one above is left for the time at which the coordinator has to fence the producer."""
+"""After this epoch the producer gets a new id. The highest int16 is reserved for fencing the producer."""
 
 _E = ErrorCode
 _S = TransactionState
@@ -24,7 +25,9 @@ _S = TransactionState
 
 @frozen
 class Decision:
-    """`error` is the answer once `store`, if any, is committed. `needs_id`: nothing is decided, ask again with a new producer id."""
+    """`error` is the response once `store`, if any, is committed. With `needs_id`, the caller must retry with a new
+    producer id.
+    """
 
     error: ErrorCode = ErrorCode.NONE
     store: Transaction | None = None
@@ -63,11 +66,11 @@ def begin(
     if known.state is _S.ONGOING:
         if producer_id != NO_PRODUCER_ID and epoch != known.producer_epoch:
             return Decision(error=_E.PRODUCER_FENCED)
-        # The producer itself may ask for a new start; it is recognized by its last epoch once the transaction is aborted.
+        # The current producer may reinitialize itself. After the abort, its last epoch identifies it.
         last = epoch if producer_id != NO_PRODUCER_ID else -1
         return Decision(error=_E.CONCURRENT_TRANSACTIONS, store=replace(fenced(known, now_ms=now_ms), last_epoch=last))
     if producer_id != NO_PRODUCER_ID and epoch != known.producer_epoch:
-        # The answer with the present epoch was lost: the client hears it again.
+        # The response with the current epoch was lost: send it again.
         return Decision() if epoch == known.last_epoch else Decision(error=_E.PRODUCER_FENCED)
     if known.producer_epoch >= EPOCH_MAX:
         if new_id is None:
@@ -146,7 +149,7 @@ def end(
     raises_epoch: bool = False,
     new_id: ProducerId | None = None,
 ) -> Decision:
-    """EndTxn. A repeated request gets the same answer (T10). With `raises_epoch` the next transaction has another epoch."""
+    """EndTxn. A repeated request gets the same answer (T10). With `raises_epoch` the next transaction has a new epoch."""
     if raises_epoch and known is not None and _is_before(known, producer_id, epoch):
         return Decision(error=_once_more(known, commits=commits, otherwise=_E.PRODUCER_FENCED))
     refusal = _why_not(known, producer_id, epoch)
@@ -187,14 +190,14 @@ def _raised(known: Transaction, new_id: ProducerId | None) -> Decision:
 
 
 def fenced(known: Transaction, *, now_ms: TimestampMs) -> Transaction:
-    """Abort the open transaction, and let its producer write no more."""
+    """Abort the open transaction and fence its producer."""
     return replace(
         known, state=_S.PREPARE_ABORT, producer_epoch=known.producer_epoch + 1, last_epoch=-1, updated_ms=now_ms
     )
 
 
 def left_ms(known: Transaction, *, now_ms: TimestampMs) -> int:
-    """Until the open transaction times out; never more than its time-out, because the clock may have been wrong."""
+    """Time until the open transaction times out, capped at its timeout in case the clock was wrong."""
     assert known.state is _S.ONGOING
     return min(max(known.started_ms + known.timeout_ms - now_ms, 0), known.timeout_ms)
 
@@ -208,7 +211,7 @@ def is_expired(known: Transaction, *, now_ms: TimestampMs, expiration_ms: int) -
 
 
 def completed(known: Transaction, *, now_ms: TimestampMs) -> Transaction:
-    """Every partition has its marker."""
+    """The state after every partition has its marker."""
     assert known.state.is_decided
     done = replace(
         known,

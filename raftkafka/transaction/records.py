@@ -83,14 +83,14 @@ def _encode_value(value: Transaction) -> bytes:
 def _decode_value(transactional_id: str, raw: bytes) -> Transaction:
     reader = Reader(raw)
     if not 0 <= reader.version <= VALUE_VERSION:
-        raise ProtocolError(f"the value has version {reader.version}, known are 0 and 1")
+        raise ProtocolError(f"the value has version {reader.version}, expected 0 or 1")
     if reader.version >= VALUE_VERSION:
         reader = FlexibleReader(raw)
     producer_id, epoch, timeout_ms, state = reader.int64(), reader.int16(), reader.int32(), reader.int8()
     try:
         known = TransactionState(state)
     except ValueError:
-        raise ProtocolError(f"there is no state {state} of a transaction") from None
+        raise ProtocolError(f"unknown transaction state {state}") from None
     partitions: set[Place] = set()
     for _ in range(reader.nullable_count(_TOPIC_MIN_BYTES) or 0):
         topic = reader.string()

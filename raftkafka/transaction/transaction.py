@@ -1,6 +1,7 @@
 """One transactional id as its coordinator knows it.
 
-Layer 1, pure. The states and their numbers are those of Apache Kafka, because they stand in the records of `__transaction_state`.
+Layer 1, pure. The states and their numbers are those of Apache Kafka, because they are stored in the records of
+`__transaction_state`.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ class TransactionState(IntEnum):
 
     @property
     def told(self) -> str:
-        """In Kafka's words, such as PrepareCommit."""
+        """Kafka's name of the state, such as PrepareCommit."""
         return "".join([part.capitalize() for part in self.name.split("_")])
 
     @property
