@@ -1,1 +1,1 @@
-"""Layer 1: logins and rights, as values in and values out."""
+"""Layer 1: authentication and authorization, without I/O."""

@@ -1,7 +1,7 @@
-"""Kafka's access control lists: who may do what to which resource. Layer 1, pure.
+"""Evaluates Kafka's access control lists. Layer 1, pure.
 
-The order of evaluation is that of Kafka's standard authorizer: super users, then any DENY that matches, then any ALLOW, then
-`allow.everyone.if.no.acl.found` for resources without a matching ACL.
+The order of evaluation is that of Kafka's standard authorizer: super users, then any DENY that matches, then any ALLOW,
+then `allow.everyone.if.no.acl.found` for resources without a matching ACL.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ class Caller:
 
 
 class Rights:
-    """All ACLs of a cluster, ready to be asked for each request."""
+    """All ACLs of a cluster, indexed for per-request checks."""
 
     def __init__(
         self, acls: Iterable[AclBinding] = (), *, super_users: Collection[str] = (), allow_without_acls: bool = False
@@ -85,7 +85,7 @@ class Rights:
             return False
         if any(not any(_covers(deny, acl) for deny in denied) for acl in allowed):
             return True
-        # One without an ACL may come into being.
+        # A resource without any ACL could still be created.
         return self._allow_without_acls and self.allows(caller, operation, resource_type, _UNHEARD_OF)
 
     def _all(self, resource_type: int) -> Iterator[AclBinding]:

@@ -1,4 +1,5 @@
-"""An authority of a cluster's own, and the certificates that it issues. Layer 1: keys and times are made here, files are not.
+"""A cluster's own certificate authority and the certificates that it issues. Layer 1: it generates keys and validity
+periods, but writes no files.
 
 Keys are on the curve P-256, which costs a broker a fraction of what RSA does, and which every client library knows.
 """
@@ -21,7 +22,7 @@ from raftkafka.model.frozen import frozen
 
 AUTHORITY_DAYS: Final = 3_650
 _EARLIER: Final = timedelta(minutes=10)
-"""Valid since then, for hosts whose clock is a little behind."""
+"""Certificates are backdated by this much, for hosts whose clock is slightly behind."""
 
 
 @frozen
@@ -43,10 +44,11 @@ def new_authority(name: str, now: datetime) -> Issued:
 
 
 def issue(authority: Issued, name: str, now: datetime, *, hosts: Iterable[str] = (), days: int) -> Issued:
-    """For a node, which serves at `hosts` (names and addresses) and is a client of the other nodes; without hosts, for a client.
+    """Issue a server and client certificate for a node at `hosts` (names and addresses), or a client certificate if
+    there are none.
 
     Raises:
-        ConfigurationError: the authority cannot be read, or a host is none.
+        ConfigurationError: the authority cannot be read, or a host is invalid.
     """
     try:
         signer = load_pem_private_key(authority.key, None)

@@ -1,6 +1,7 @@
-"""Java keystores of type JKS, as older files have it. Layer 1, pure.
+"""Reads Java keystores in the legacy JKS format. Layer 1, pure.
 
-There is no kept library for the format. Its keys are protected by SHA-1 and the password alone, so it is read, and never written.
+There is no maintained library for the format. Its keys are protected by SHA-1 and the password alone, so it is read,
+and never written.
 """
 
 from __future__ import annotations
@@ -19,13 +20,13 @@ _VERSION: Final = 2
 _KEY_ENTRY, _TRUSTED_ENTRY = 1, 2
 _DIGEST_BYTES: Final = 20
 _SALTED: Final = b"Mighty Aphrodite"
-"""What every keystore's checksum has in it."""
+"""A constant that is part of every keystore's checksum."""
 _KEY_PROTECTOR: Final = bytes.fromhex("060a2b060104012a02110101")
 """The object identifier 1.3.6.1.4.1.42.2.17.1.1: Sun's key protector."""
 
 
 class WrongPasswordError(CorruptionError):
-    """The password does not fit the keystore, or the keystore is damaged: its checksum covers both."""
+    """The password is wrong, or the keystore is damaged: its checksum covers both."""
 
 
 @frozen
@@ -75,10 +76,10 @@ class _Reader:
 
 def _entries(reader: _Reader, key_password: bytes) -> Iterator[Entry]:
     if reader.take(4) != MAGIC or reader.number() != _VERSION:
-        raise CorruptionError("no keystore of type JKS, version 2")
+        raise CorruptionError("not a keystore of type JKS, version 2")
     for _ in range(reader.number()):
         kind, alias = reader.number(), reader.text()
-        reader.take(8)  # when it was made
+        reader.take(8)  # creation time
         if kind == _KEY_ENTRY:
             protected = reader.take(reader.number())
             chain = tuple([_certificate(reader) for _ in range(reader.number())])

@@ -1,7 +1,7 @@
 """SCRAM logins (RFC 5802, RFC 7677): both ends of the exchange. Layer 1, sans-IO.
 
-The broker stores no password: `ScramCredential` checks one, but cannot take its place in a login. Invariants: a refused login looks the same for an unknown
-user and for a wrong password; nonces and salts are arguments.
+The broker stores no password: `ScramCredential` can verify one, but cannot be used to log in. Invariants: a refused
+login looks the same for an unknown user and for a wrong password; nonces and salts are arguments.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _SERVER_FINAL: Final = re.compile(rf"(?:v=(?P<signature>{_VALUE})|e=(?P<error>{_
 
 
 def salted_password(mechanism: ScramMechanism, password: str, salt: bytes, iterations: int) -> bytes:
-    """Takes milliseconds on purpose."""
+    """Deliberately slow: takes milliseconds."""
     return hashlib.pbkdf2_hmac(mechanism.digest, password.encode(), salt, iterations)
 
 
@@ -108,7 +108,9 @@ class ScramClient:
         return f"n,,{self._bare}".encode()
 
     def final(self, message: bytes) -> bytes:
-        """Raises ProtocolError: malformed, not an answer to this client, or a number of iterations that only wastes time."""
+        """Raises ProtocolError if the message is malformed, belongs to another exchange, or has an unacceptable
+        iteration count.
+        """
         found = _matched(_SERVER_FIRST, message)
         iterations = int(found["iterations"])
         if not found["nonce"].startswith(self._nonce) or found["nonce"] == self._nonce:
@@ -125,7 +127,7 @@ class ScramClient:
         return f"{signed},p={_encoded(proof)}".encode()
 
     def check(self, message: bytes) -> None:
-        """Raises LoginRefusedError: refused, or not by a broker that knows the password."""
+        """Raises LoginRefusedError if the login was refused or the broker failed to prove that it knows the password."""
         found = _matched(_SERVER_FINAL, message)
         if found["error"] is not None:
             raise LoginRefusedError(found["error"])

@@ -43,7 +43,7 @@ class Store:
 
 
 def read_store(content: bytes, *, source: str, password: str | None = None, key_password: str | None = None) -> Store:
-    """What is in a store; `source` names it in errors.
+    """Parse a store; `source` names it in errors.
 
     Raises:
         ConfigurationError: unreadable, or the password is wrong or missing.
@@ -83,7 +83,7 @@ def _from_pem(content: bytes, password: str | None) -> Store:
     found = _PEM_KEY.search(content)
     key = None
     if found is not None:
-        # Without one a key that is not encrypted refuses a password.
+        # Loading an unencrypted key fails if a password is passed.
         secret = None if password is None or b"ENCRYPTED" not in found[0] else password.encode()
         key = _pem(load_pem_private_key(found[0], secret))
     certificates = tuple(x509.load_pem_x509_certificates(content)) if _PEM_CERTIFICATE in content else ()
