@@ -545,7 +545,7 @@ KEYS: Final = (
         "zookeeper.writable",
         "zookeeper.writable",
         parsers.boolean,
-        "allow ZooKeeper clients to write; default: only if the listener is on loopback",
+        "allow ZooKeeper clients to write; default: true if the listener is on loopback or `authorizer.class.name` is set",
         ours=True,
     ),
     _row(

@@ -190,7 +190,7 @@ class ZooKeeperSettings:
     """Settings of the ZooKeeper port. Only the session timeouts have equivalents in ZooKeeper."""
 
     listener: Listener | None = None  # zookeeper.listener
-    writable: bool | None = None  # zookeeper.writable; None: on loopback
+    writable: bool | None = None  # zookeeper.writable; None: on loopback or with an authorizer
     connections_max: int = 1_000  # zookeeper.max.connections
     sessions_max: int = 5_000  # zookeeper.max.sessions, of the cluster
     watches_max: int = 500_000  # zookeeper.max.watches, of all connections of this node
