@@ -404,7 +404,7 @@ class Partition:
             ApiError: as `check_leader`, POLICY_VIOLATION, OFFSET_OUT_OF_RANGE.
         """
         self.check_leader(NO_EPOCH)
-        if not self.log.config.deletes:
+        if self.log.config.compacts and not self.log.config.deletes:
             raise ApiError(ErrorCode.POLICY_VIOLATION, f"cleanup.policy of {self} does not include delete")
         wanted = self.high_watermark if offset is None else offset
         if not 0 <= wanted <= self.high_watermark:

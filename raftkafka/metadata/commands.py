@@ -355,4 +355,12 @@ Command = (
 
 def level_of(command: Command | type[Command]) -> int:
     """The lowest feature level that allows the command."""
+    if _empties_cleanup_policy(command):
+        return 4  # Older nodes refuse this value in `apply`, so their image would diverge.
     return getattr(command, "since_level", 1)
+
+
+def _empties_cleanup_policy(command: object) -> bool:
+    if isinstance(command, ChangeKafkaNodes):
+        return any(map(_empties_cleanup_policy, command.effects))
+    return isinstance(command, (CreateTopic, AlterTopicConfigs)) and command.configs.get("cleanup.policy") == ""

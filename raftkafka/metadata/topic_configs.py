@@ -112,7 +112,8 @@ def _ratio(value: str) -> str | None:
 
 
 def _cleanup_policy(value: str) -> str | None:
-    policies = [each.strip() for each in value.split(",")]
+    """An empty list is valid, as in Kafka: the log is neither compacted nor subject to retention."""
+    policies = [each.strip() for each in value.split(",")] if value.strip() else []
     fits = all(each in ("compact", "delete") for each in policies) and len(set(policies)) == len(policies)
     return None if fits else "expected compact, delete or both"
 

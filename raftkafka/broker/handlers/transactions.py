@@ -74,10 +74,11 @@ class TransactionsHandler:
 
     async def add_offsets(self, _: RequestContext, request: AddOffsetsToTxn) -> AddOffsetsToTxnResponse:
         """The transaction will write to the partition of the group."""
-        place = self._groups.topic.partition_of(request.group_id)
-        if place is None:
-            return AddOffsetsToTxnResponse(error_code=ErrorCode.COORDINATOR_NOT_AVAILABLE)
         try:
+            # A producer looks up the group coordinator only after this request, so the topic may not exist yet.
+            await self._groups.topic.require(request.group_id)
+            place = self._groups.topic.partition_of(request.group_id)
+            assert place is not None
             code = await self._transactions.shard_of(request.transactional_id).add(
                 AddPartitionsToTxn(
                     transactional_id=request.transactional_id,

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from raftkafka.metadata.commands import AlterTopicConfigs, ChangeKafkaNodes, CreateTopic, level_of
 from raftkafka.metadata.topic_configs import spelled, why_invalid
+from raftkafka.metadata.znodes.commands import ChangeZnodes
+from raftkafka.model.zookeeper.ops import Multi
 
 
 @pytest.mark.parametrize(
@@ -38,7 +41,7 @@ def test_legal(key, value):
     ("key", "value"),
     [
         ("cleanup.policy", "compact,compact"),
-        ("cleanup.policy", ""),
+        ("cleanup.policy", "delete,"),
         ("cleanup.policy", "shred"),
         ("compression.type", "rar"),
         ("min.cleanable.dirty.ratio", "nan"),
@@ -90,3 +93,13 @@ def test_one_spelling_is_stored_and_nothing_without_effect():
         "compression.type": "zstd",
     }
     assert spelled({"retention.ms": None, "compression.zstd.level": None}) == {"retention.ms": None}
+
+
+@pytest.mark.parametrize(("policy", "level"), [("", 4), (" ", 4), ("compact", 1)])
+def test_an_empty_cleanup_policy_needs_a_level_that_excludes_older_nodes(policy, level):
+    assert why_invalid("cleanup.policy", policy) is None
+    configs = spelled({"cleanup.policy": policy})
+    create = CreateTopic(name="t", topic_id=bytes(16), partitions=((1,),), configs=configs)
+    alter = AlterTopicConfigs(topic_id=bytes(16), configs=configs)
+    through_zookeeper = ChangeKafkaNodes(change=ChangeZnodes(operation=Multi(operations=())), effects=(alter,))
+    assert [level_of(each) for each in (create, alter, through_zookeeper)] == [level] * 3

@@ -93,7 +93,7 @@ def test_commands_have_one_spelling_and_nothing_without_effect(cluster):
         ),
         (topic("t", ("retention.ms", 9, "5")), ErrorCode.INVALID_REQUEST, "no operation 9"),
         (topic("t", ("retention.ms", APPEND, "5")), ErrorCode.INVALID_CONFIG, "its type is not LIST"),
-        (topic("t", ("cleanup.policy", SUBTRACT, "delete")), ErrorCode.INVALID_CONFIG, "cleanup.policy"),
+        (topic("t", ("cleanup.policy", APPEND, "archive")), ErrorCode.INVALID_CONFIG, "cleanup.policy"),
         (
             topic("t", ("retention.ms", SET, "5"), ("retention.ms", DELETE, None)),
             ErrorCode.INVALID_REQUEST,
