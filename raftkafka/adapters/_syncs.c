@@ -1,14 +1,14 @@
 /*
- * Threads that wait for the device without Python's lock: see sync_threads.py for who uses them.
+ * Threads that run fdatasync without the GIL. sync_threads.py uses them.
  *
- * Layer 4, optional. A thread of Python takes the interpreter's lock from the loop to begin a sync, and again to tell of its end: four
- * switches between threads that a produce waits for. These never touch an object: a job is an array of descriptors; its `token` is
- * given back by `collect`, on the loop's thread, after the descriptor of events has become readable.
+ * Layer 4, optional, Linux only. A Python thread takes the GIL from the loop to start a sync and again to report its
+ * end, so a produce waits for four thread switches. These threads never touch a Python object: a job is an array of
+ * descriptors. When the eventfd becomes readable, `collect` returns the job's `token` on the loop's thread.
  *
- * Invariant: the lists are touched under `mutex` only, and with it nothing is called that may wait for Python's lock.
+ * Invariant: the queues are accessed only under `mutex`, and code that holds it never waits for the GIL.
  *
- * A forked child has none of the threads. One of them may have held `mutex` or waited for `wake`, so the child touches neither, nor the
- * lists, nor the counter of `events`, which is the parent's as well.
+ * A forked child has none of the threads. One of them may have held `mutex` or waited on `wake`, so the child must not
+ * use those, the queues, or `events`, which it shares with the parent.
  */
 
 #define PY_SSIZE_T_CLEAN
@@ -26,10 +26,10 @@
 typedef struct Job {
     struct Job *next;
     PyObject *token;
-    int error;     /* errno of the first failure, 0 when all went well */
-    Py_ssize_t at; /* which descriptor it was */
+    int error;     /* errno of the first failure, or 0 */
+    Py_ssize_t at; /* index of the failed descriptor */
     Py_ssize_t removed, count;
-    int descriptors[]; /* REMOVED once it was synced and has no name any more */
+    int descriptors[]; /* set to REMOVED if the synced file has been unlinked */
 } Job;
 
 enum { REMOVED = -1 };
@@ -46,7 +46,7 @@ typedef struct {
     Py_ssize_t threads_count, threads_max, under_way;
     Queue waiting, done;
     int ending, events;
-    pid_t process; /* that has the threads */
+    pid_t process; /* the process that owns the threads */
 } Syncs;
 
 static void put(Queue *queue, Job *job)
@@ -72,7 +72,7 @@ static void sync_all(Job *job)
         struct stat file;
         int failed;
         while ((failed = fdatasync(job->descriptors[job->at])) != 0 && errno == EINTR)
-            ; /* interrupted before anything was written: not a failure, which must never be tried again */
+            ; /* EINTR is safe to retry; a real failure must never be retried */
         if (failed || fstat(job->descriptors[job->at], &file) != 0) {
             job->error = errno;
             return;
@@ -101,7 +101,7 @@ static void *work(void *argument)
         put(&self->done, job);
         pthread_mutex_unlock(&self->mutex);
         if (write(self->events, &one, sizeof one) < 0) {
-            /* Its counter is full: then it is readable already. */
+            /* The counter is full, so the descriptor is already readable. */
         }
         pthread_mutex_lock(&self->mutex);
     }
@@ -147,7 +147,7 @@ static PyObject *submit(Syncs *self, PyObject *arguments)
     if (!failed && self->under_way >= self->threads_count && self->threads_count < self->threads_max) {
         failed = start_thread(self);
         if (failed && self->threads_count > 0)
-            failed = 0; /* fewer will do */
+            failed = 0; /* the existing threads will run the job */
     }
     if (failed) {
         PyMem_RawFree(job);
@@ -293,8 +293,8 @@ static void syncs_dealloc(Syncs *self)
 
 static PyMethodDef syncs_methods[] = {
     {"submit", (PyCFunction)submit, METH_VARARGS, "submit(descriptors, token): fdatasync of each, in this order, up to the first that fails."},
-    {"collect", (PyCFunction)collect, METH_NOARGS, "What has ended: (token, errno or 0, which descriptor, those removed) each."},
-    {"finish", (PyCFunction)finish, METH_NOARGS, "Wait for all that was submitted, end the threads, and `collect`."},
+    {"collect", (PyCFunction)collect, METH_NOARGS, "Return (token, errno or 0, failed index, removed indexes) per finished job."},
+    {"finish", (PyCFunction)finish, METH_NOARGS, "Wait for all jobs, stop the threads, and `collect`."},
     {"fileno", (PyCFunction)file_number, METH_NOARGS, "Readable when there is something to collect."},
     {NULL, NULL, 0, NULL},
 };

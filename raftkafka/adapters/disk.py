@@ -1,9 +1,9 @@
-"""`ports.disk` on the operating system's files.
+"""Implements `ports.disk` on the operating system's files.
 
-Layer 4. A write to the page cache is shorter than the hop to a thread, so appends happen on the loop; syncs and reads
-that may wait for the device happen in a few threads. Invariants: no symbolic link is followed, files are 0600
-and directories 0700, and a descriptor is never closed while a thread works on it (its number could be somebody else's).
-A file that lies idle may have no descriptor for a while, see `open_files`.
+Layer 4. A write to the page cache is faster than a switch to a thread, so appends run on the event loop. Syncs and
+reads that may block on the device run in a few threads. Invariants: no symbolic link is followed, files are 0600 and
+directories 0700, and a descriptor is never closed while a thread uses it (its number could be reused). An idle file may
+temporarily have no descriptor; see `open_files`.
 """
 
 from __future__ import annotations
@@ -35,12 +35,12 @@ _T = TypeVar("_T")
 FILE_MODE: Final = 0o600
 DIRECTORY_MODE: Final = 0o700
 CLOSE_OFF_LOOP_BYTES: Final = 8 << 20
-"""Letting go of a removed file frees its blocks, which takes time; for files from this size on a thread does it."""
+"""Closing a removed file frees its blocks, which is slow. A thread closes files of at least this size."""
 
 FILES_SHARE: Final = 4
-"""By default files may use one descriptor in this many that the process may open."""
+"""By default, files may use 1/FILES_SHARE of the process's descriptor limit."""
 SPARE: Final = 8
-"""Descriptors wanted back from idle files when the process has none left."""
+"""The number of descriptors to reclaim from idle files when the process runs out."""
 
 _FULL: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
 _FILE_FLAGS: Final = os.O_RDWR | os.O_APPEND | os.O_NOFOLLOW | os.O_CLOEXEC
@@ -79,7 +79,7 @@ def _failures(action: str, path: str) -> Iterator[None]:
 
 @contextlib.contextmanager
 def _failed_syncs(path: str) -> Iterator[None]:
-    """A full disk is no excuse: what it did not take is gone from the cache as well."""
+    """Treat every error as a failed sync, even a full disk: the unwritten data is lost from the cache too."""
     try:
         yield
     except OSError as error:
@@ -107,11 +107,11 @@ class OsFile:
     def __init__(self, disk: OsDisk, path: str, fd: int, status: os.stat_result, *, new: bool) -> None:
         self._disk = disk
         self._path = path
-        self._fd = fd  # -1 while the file rests
+        self._fd = fd  # -1 while the idle file has no descriptor
         self._inode = (status.st_dev, status.st_ino)
         self._size = self._reserved = status.st_size
         self._cuts = 0
-        self._synced = (status.st_size, 0)  # size and cuts of what is known to be synced, or was there before us
+        self._synced = (status.st_size, 0)  # size and truncation count at the last sync, or at opening
         self._new = new
         self._nowait_works = _KNOWS_NOWAIT
         self._in_use = 0
@@ -136,11 +136,11 @@ class OsFile:
         self._fd = -1
 
     def _opened(self) -> int:
-        """The descriptor of a file that has rested.
+        """Reopen an idle file and return its descriptor.
 
         Raises:
-            NoDescriptorError: there is none left.
-            StorageError: the file is closed, or its name leads to another one now, or nowhere.
+            NoDescriptorError: no descriptor is available.
+            StorageError: the file was closed, replaced or removed.
         """
         if self._closed:
             raise StorageError(f"{self._path} is closed")
@@ -149,7 +149,7 @@ class OsFile:
             status = os.fstat(fd)
         if (status.st_dev, status.st_ino) != self._inode:
             os.close(fd)
-            raise StorageError(f"{self._path} is another file than before: it was replaced")
+            raise StorageError(f"{self._path} was replaced by another file")
         self._fd = fd
         self._disk.open_files.opened(self)
         return fd
@@ -172,7 +172,7 @@ class OsFile:
         self._size += wanted
 
     def _append_rest(self, whole: bytes, written: int) -> None:
-        """A short write is how a filling disk announces itself; the next call says why."""
+        """Complete a short write. If the disk is full, the next write raises the error."""
         rest = memoryview(whole)[written:]
         while rest:
             rest = rest[os.write(self._fd, rest) :]
@@ -182,7 +182,7 @@ class OsFile:
             os.ftruncate(self._fd, self._size)
         except OSError as error:
             raise StorageError(
-                f"cannot write to {self._path} ({cause.strerror or cause}), nor cut off what was written: {error}"
+                f"cannot write to {self._path} ({cause.strerror or cause}), and cannot truncate the partial write: {error}"
             ) from error
 
     def read(self, position: int, count: int) -> bytes:
@@ -215,7 +215,7 @@ class OsFile:
             return None
         except OSError as error:
             if error.errno in _NO_NOWAIT:
-                self._nowait_works = False  # of this file: the next one may be on another file system
+                self._nowait_works = False  # per file: other files may be on other file systems
                 return self.read(position, count)
             raise StorageError(f"cannot read {self._path}: {error.strerror or error}") from error
         return memoryview(buffer).toreadonly() if got == count else None
@@ -226,7 +226,7 @@ class OsFile:
             before = os.fstat(fd)
             os.ftruncate(fd, size)
             if before.st_size == size:
-                # Only reserved space was given back. The file keeps its time: retention goes by it where records have none.
+                # Only reserved space was released. Keep the mtime: retention uses it for records without timestamps.
                 os.utime(fd, ns=(before.st_atime_ns, before.st_mtime_ns))
         self._size = self._reserved = size
         self._cuts += 1
@@ -235,7 +235,7 @@ class OsFile:
         if size <= self._reserved or _fallocate is None:
             return
         fd = self._fd if self._fd >= 0 else self._opened()
-        # A refusal (no space, not supported) is no error: a later call asks for this range, too.
+        # Ignore a failure (no space, not supported): the next call requests this range again.
         if _fallocate(fd, _FALLOC_FL_KEEP_SIZE, self._reserved, size - self._reserved) == 0:
             self._reserved = size
 
@@ -252,7 +252,7 @@ class OsFile:
             self._disk.close_descriptor(fd, self._size)
 
     def hold(self) -> int:
-        """The descriptor, kept open until `let_go`; loop's thread only."""
+        """Return the descriptor and keep it open until `let_go`. Call only on the loop's thread."""
         if self._closed:
             raise StorageError(f"{self._path} is closed")
         fd = self._fd if self._fd >= 0 else self._opened()
@@ -265,7 +265,7 @@ class OsFile:
             self._let_go_for_good()
 
     def state(self) -> tuple[int, int]:
-        """What a sync that begins now covers, for `note_synced`."""
+        """Return the state that a sync started now would cover, to pass to `note_synced`."""
         return self._size, self._cuts
 
     def note_synced(self, state: tuple[int, int]) -> None:
@@ -285,7 +285,7 @@ class OsFile:
 
 
 class OsLock:
-    """A lock file under flock; the lock ends with the process at the latest."""
+    """A file locked with flock. The kernel releases the lock when the process exits."""
 
     def __init__(self, fd: int) -> None:
         self._fd = fd
@@ -297,8 +297,9 @@ class OsLock:
 
 
 class OsDisk:
-    """The real disk. `threads` bounds how many syncs run at once, and how many cold reads beside them; `files_max` how many
-    files have a descriptor, as far as enough of them are idle."""
+    """The real disk. `threads` limits concurrent syncs and, separately, concurrent cold reads. `files_max` limits open
+    descriptors; idle files are closed to stay within it.
+    """
 
     def __init__(self, *, threads: int = 4, files_max: int | None = None) -> None:
         if files_max is None:
@@ -316,11 +317,11 @@ class OsDisk:
         return ThreadPoolExecutor(max_workers=self._threads, thread_name_prefix="disk")
 
     def forget(self) -> None:
-        """The threads of the pool are the parent's; those for syncs forget by themselves."""
+        """Replace the parent's thread pool after a fork. `SyncThreads` resets itself."""
         self._pool = self._new_pool()
 
     def open_descriptor(self, path: str, flags: int) -> int:
-        """For a file that stays open; idle ones have to make room for it."""
+        """Open a long-lived descriptor, closing idle files if necessary."""
         self.open_files.make_room()
         try:
             return os.open(path, flags, FILE_MODE)
@@ -375,7 +376,7 @@ class OsDisk:
             if os.stat(path, follow_symlinks=False).st_size < CLOSE_OFF_LOOP_BYTES:
                 os.unlink(path)
                 return
-            # An open descriptor keeps the blocks when the name goes; the thread that closes it frees them.
+            # An open descriptor keeps the blocks allocated after the unlink; the thread that closes it frees them.
             fd = os.open(path, _HOLD_FLAGS)
             try:
                 os.unlink(path)
@@ -521,7 +522,7 @@ class OsDisk:
             file.let_go()
 
     def close(self) -> None:
-        """End the threads; whatever they were doing is finished first."""
+        """Stop the threads after they finish their work."""
         self._syncs.close()
         self._pool.shutdown()
         self.spare.close()
@@ -533,7 +534,7 @@ class OsDisk:
             os.close(fd)
 
     def _directories_to_sync(self, paths: Iterable[str]) -> list[str]:
-        """The directories whose entries lead to new files: the parent, and its parents as far as they are new too."""
+        """Return the directories to sync for new files: each file's parent, and the parent of each new directory."""
         wanted: dict[str, None] = {}
         for path in paths:
             directory = os.path.dirname(os.path.abspath(path))
@@ -545,7 +546,7 @@ class OsDisk:
         return list(wanted)
 
     async def _run(self, call: Callable[[], _T]) -> _T:
-        """Run `call` in the pool. A cancelled caller waits for the thread first: it works on descriptors."""
+        """Run `call` in the pool. A cancelled caller still waits for the thread, which may be using descriptors."""
         future = asyncio.get_running_loop().run_in_executor(self._pool, call)
         try:
             return await asyncio.shield(future)
@@ -557,7 +558,7 @@ class OsDisk:
 
 
 def _open_anew(path: str, _flags: int) -> int:
-    """A leftover may be a planted link: remove the name and insist on making the file."""
+    """Remove any leftover file, which could be a planted link, and create the file exclusively."""
     with contextlib.suppress(FileNotFoundError):
         os.unlink(path)
     return os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC, FILE_MODE)
@@ -565,7 +566,7 @@ def _open_anew(path: str, _flags: int) -> int:
 
 @contextlib.contextmanager
 def _removed_on_failure(path: str) -> Iterator[None]:
-    """Half a file takes the room that a full disk has left."""
+    """Remove a partly written file, which would waste space on a full disk."""
     try:
         yield
     except OSError:
@@ -575,11 +576,11 @@ def _removed_on_failure(path: str) -> Iterator[None]:
 
 
 def _held(files: Sequence[OsFile]) -> list[tuple[int, OsFile]]:
-    """The files with their descriptors, all of them held, or none where one cannot be."""
+    """Hold all files and return them with their descriptors. On failure, hold none."""
     held: list[tuple[int, OsFile]] = []
     try:
         for file in files:
-            held.append((file.hold(), file))  # noqa: PERF401 - what was held before a failure has to be let go
+            held.append((file.hold(), file))  # noqa: PERF401 - a failure must release the files held so far
     except StorageError:
         for _, file in held:
             file.let_go()

@@ -1,7 +1,7 @@
-"""Prometheus' text format, version 0.0.4, of what a node counts and is: written by hand, a family at a time.
+"""Renders a node's metrics in the Prometheus text format 0.0.4, one family at a time.
 
-Layer 4. The client library's general way holds the event loop ten times as long, and cannot be taken in pieces. Invariant: what
-belongs to one metric is one piece, in the order of the table, as the format demands.
+Layer 4. The client library's renderer blocks the event loop ten times as long and cannot be interrupted. Invariant: the
+lines of a metric are contiguous, as the format requires, and metrics follow the order of the table.
 """
 
 from __future__ import annotations
@@ -26,10 +26,10 @@ from raftkafka.ports.probe import (
 )
 
 PARTITIONS_WITH_SERIES_MAX: Final = 2000
-"""Twelve series each: beyond it a scrape would be megabytes, and keep the event loop busy."""
+"""Each partition has twelve series. With more partitions, a scrape would take megabytes and keep the event loop busy."""
 
 Sample = tuple[tuple[str, ...], float]
-"""The labels' values, in the order of the table, and the number."""
+"""The label values, in the order of the table, and the sample value."""
 
 _READERS: Final = {
     "raftkafka_partition_is_leader": attrgetter("is_leader"),
@@ -73,7 +73,7 @@ def histograms(metric: Metric, samples: Iterable[tuple[tuple[str, ...], Histogra
 
 
 def states(statistics: BrokerStatistics) -> Iterator[str]:
-    """Everything that is read at scrape time."""
+    """Render the metrics that are read at scrape time."""
     partitions = statistics.partitions
     yield family(table.NODE_INFO, [((statistics.cluster_id, str(statistics.node_id)), 1)])
     yield value(table.CLOCK, statistics.time_ms / 1000)
@@ -167,7 +167,7 @@ def _transactions(transactions: TransactionStatistics) -> Iterator[str]:
 
 
 def _zookeeper(port: ZooKeeperStatistics | None) -> Iterator[str]:
-    """No series where there is no port."""
+    """Yield no series if the node has no ZooKeeper port."""
     yield family(table.ZOOKEEPER_OUTSTANDING, [((), port.outstanding)] if port else [])
     yield family(table.ZOOKEEPER_WATCHES, [((), port.watches)] if port else [])
     yield family(table.ZOOKEEPER_SESSIONS, [((), port.sessions)] if port else [])
@@ -177,7 +177,7 @@ def _zookeeper(port: ZooKeeperStatistics | None) -> Iterator[str]:
 
 
 def _traces(traces: TraceStatistics | None) -> Iterator[str]:
-    """No series where none are exported."""
+    """Yield no series if tracing is off."""
     yield family(table.SPANS_EXPORTED, [((), traces.exported)] if traces else [])
     dropped = [(("collector",), traces.refused), (("queue",), traces.overflowed)] if traces else []
     yield family(table.SPANS_DROPPED, dropped)

@@ -1,4 +1,4 @@
-"""What a forked child has to forget: threads, which a fork does not copy, and what they were doing. Layer 4."""
+"""Resets objects that own threads in a forked child, because a fork does not copy threads. Layer 4."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from weakref import WeakSet
 
 class Forgets(Protocol):
     def forget(self) -> None:
-        """Called in the child, before anything else runs there. Start again from nothing, and wait for no thread of the parent."""
+        """Reset the object without waiting for the parent's threads. Called in the child right after the fork."""
         ...
 
 
@@ -17,7 +17,7 @@ _known: WeakSet[Forgets] = WeakSet()
 
 
 def forget_in_child(each: Forgets) -> None:
-    """Have `each.forget` called in every process that is forked from now on, as long as `each` lives."""
+    """Call `each.forget` in every child that is forked while `each` is alive."""
     _known.add(each)
 
 

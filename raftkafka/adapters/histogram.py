@@ -1,6 +1,6 @@
-"""A histogram that costs 0.2 µs per observation, for paths where prometheus_client's own (0.9 to 1.9 µs) is too dear.
+"""A histogram for hot paths: an observation costs 0.2 µs, against 0.9 to 1.9 µs with prometheus_client.
 
-Layer 4. No lock: all observations come from the one event loop of the node, and so does the scrape.
+Layer 4. It needs no lock, because observations and scrapes all run on the node's event loop.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from itertools import accumulate
 
 
 class Histogram:
-    """Counts per bucket; `bounds` are the inclusive upper ends, rising, without +Inf."""
+    """Counts per bucket. `bounds` are the inclusive upper bounds in ascending order, without +Inf."""
 
     __slots__ = ("_bounds", "_counts", "_sum")
 
@@ -30,10 +30,10 @@ class Histogram:
 
     @property
     def counts(self) -> tuple[int, ...]:
-        """Per bucket, the unbounded one last."""
+        """The count of each bucket, with the unbounded bucket last."""
         return tuple(self._counts)
 
     def buckets(self) -> list[tuple[str, float]]:
-        """Cumulative counts by upper bound, `+Inf` last: what Prometheus wants."""
+        """Cumulative counts by upper bound, with `+Inf` last, as Prometheus expects."""
         ends = [*(format(bound, "g") for bound in self._bounds), "+Inf"]
         return [(end, float(count)) for end, count in zip(ends, accumulate(self._counts), strict=True)]

@@ -1,9 +1,9 @@
-"""The log of a service: records with their fields to the journal of systemd, in its native protocol.
+"""Sends structured log records to the systemd journal, using its native protocol.
 
-Layer 4. A record is one datagram to `/run/systemd/journal/socket`; one that is too large goes as a sealed file in memory, as
-sd_journal_send(3) does it. Where the journal does not read, the first record waits WAIT_MAX_S and the next ones not at all: they are
-counted and left out, and the one that gets through says how many. So a journal that is stuck does not hold up the event loop.
-Where there is no journal to talk to, lines go to stderr with the `<N>` of sd-daemon(3).
+Layer 4. Each record is one datagram to `/run/systemd/journal/socket`. An oversized record is passed as a sealed memory
+file, as in sd_journal_send(3). A stalled journal must not block the event loop: the first record waits WAIT_MAX_S,
+later ones are dropped without waiting, and the next delivered record reports the number dropped. If the journal is
+unreachable, lines go to stderr with the `<N>` prefix of sd-daemon(3).
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _EXTRAS: Final = {"topic": "RAFTKAFKA_TOPIC", "partition": "RAFTKAFKA_PARTITION"
 
 
 def goes_to_journal(environment: Mapping[str, str], descriptor: int) -> bool:
-    """Whether what is written to `descriptor` ends in the journal: `$JOURNAL_STREAM` names its device and inode."""
+    """Whether `descriptor` is connected to the journal, that is, `$JOURNAL_STREAM` names its device and inode."""
     device, colon, inode = environment.get("JOURNAL_STREAM", "").partition(":")
     if not colon:
         return False
@@ -55,7 +55,7 @@ class JournalHandler(logging.Handler):
     def emit(self, record: logging.LogRecord) -> None:
         try:
             self._send_or_print(record)
-        except Exception:  # noqa: BLE001 - as every handler of logging: a bad log call must not end what it reports of
+        except Exception:  # noqa: BLE001 - as in every logging handler, a bad log call must not fail the caller
             self.handleError(record)
 
     def close(self) -> None:
@@ -65,14 +65,14 @@ class JournalHandler(logging.Handler):
     def _send_or_print(self, record: logging.LogRecord) -> None:
         message = self.format(record)
         if self._left_out:
-            message += f" (and {self._left_out} records before this one, which the journal did not take in time)"
+            message += f" (and {self._left_out} records before this one were dropped because the journal was too slow)"
         datagram = b"".join(_fields(_of(record, message, self.node_id)))
         try:
             self._send(datagram)
         except BlockingIOError:
             self._left_out += 1
         except OSError:
-            # No journal any more, or not yet again.
+            # The journal has stopped or is restarting.
             self._print(record, message)
         else:
             self._left_out = 0
@@ -135,7 +135,7 @@ def _of(record: logging.LogRecord, message: str, node_id: int | None) -> Iterato
 
 
 def _places(record: logging.LogRecord) -> Iterator[tuple[str, str]]:
-    """What a record is about: the partitions among its arguments, and what was given as `extra`."""
+    """Yield the topic, partition and group fields of a record, taken from its arguments and from `extra`."""
     for argument in record.args if isinstance(record.args, tuple) else ():
         if isinstance(argument, Partition):
             yield "RAFTKAFKA_TOPIC", argument.topic
@@ -149,7 +149,7 @@ def _places(record: logging.LogRecord) -> Iterator[tuple[str, str]]:
 
 
 def _fields(fields: Iterator[tuple[str, str]]) -> Iterator[bytes]:
-    """A value with a line feed in it goes with its length, so that no value can pass for another field."""
+    """Encode the fields. A value that contains a line feed gets a length prefix, so it cannot inject another field."""
     for name, value in fields:
         content = value.encode("utf-8", "backslashreplace")
         if b"\n" in content:

@@ -1,7 +1,7 @@
-"""Every metric with its type, labels and meaning: the one table behind `/metrics` and `docs/metrics.md`.
+"""The type, labels and meaning of every metric. `/metrics` and `docs/metrics.md` are generated from this table.
 
-Layer 4. Names are part of the public interface: one that was released is not renamed. Labels never carry keys, principals or
-client ids, so that nobody outside can make the number of series grow; topics and groups, which clients name, have a cap.
+Layer 4. Names are part of the public interface and never change after a release. Labels never contain keys, principals
+or client ids, so clients cannot inflate the number of series. Series for topics and groups are capped.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ class Metric:
 
     @property
     def unit(self) -> str:
-        """By the end of the name, as Prometheus wants it; `1` for plain counts, as UCUM has it."""
+        """The unit, taken from the name's suffix by Prometheus convention; `1` for plain counts, as in UCUM."""
         name = self.name.removesuffix("_total")
         return next((unit for end, unit in _UNITS if name.endswith(end)), "1")
 
@@ -59,15 +59,18 @@ def _row(name: str, kind: Literal["counter", "gauge", "histogram"], meaning: str
 CLOCK: Final = _row(
     "clock_seconds",
     "gauge",
-    "this node's wall clock, in seconds since the epoch: less `timestamp()` of it, how far it is off Prometheus' clock",
+    "this node's wall clock, in seconds since the epoch; subtract its `timestamp()` to get the skew against Prometheus",
 )
-BUILD_INFO: Final = _row("build_info", "gauge", "always 1; the version that runs", "version")
-NODE_INFO: Final = _row("node_info", "gauge", "always 1; who this node is", "cluster_id", "node_id")
+BUILD_INFO: Final = _row("build_info", "gauge", "always 1; the labels give the running version", "version")
+NODE_INFO: Final = _row("node_info", "gauge", "always 1; the labels identify this node", "cluster_id", "node_id")
 
 REQUEST_SECONDS: Final = _row(
-    "request_duration_seconds", "histogram", "from a request's last byte read to its answer handed to the socket", "api"
+    "request_duration_seconds",
+    "histogram",
+    "time from reading the last byte of a request to writing its response to the socket",
+    "api",
 )
-REQUEST_ERRORS: Final = _row("request_errors_total", "counter", "answers with an error code", "api", "error")
+REQUEST_ERRORS: Final = _row("request_errors_total", "counter", "responses with an error code", "api", "error")
 WAITING_REQUESTS: Final = _row("waiting_requests", "gauge", "requests that wait for replicas or for new records")
 
 CONNECTIONS: Final = _row("connections", "gauge", "open connections", "listener")
@@ -75,51 +78,54 @@ CONNECTIONS_OPENED: Final = _row("connections_opened_total", "counter", "connect
 KAFKA_CONNECTIONS: Final = _row(
     "kafka_connections", "gauge", "open connections of clients that use Kafka's protocol", "listener"
 )
-KAFKA_REQUESTS: Final = _row("kafka_requests_total", "counter", "requests by Kafka's protocol", "api")
+KAFKA_REQUESTS: Final = _row("kafka_requests_total", "counter", "requests received over Kafka's protocol", "api")
 MALFORMED_FRAMES: Final = _row(
-    "malformed_frames_total", "counter", "connections closed because of bytes that are no request", "listener"
+    "malformed_frames_total", "counter", "connections closed because of a malformed request", "listener"
 )
 
-LOGIN_FAILURES: Final = _row("login_failures_total", "counter", "clients that did not prove who they are", "listener")
+LOGIN_FAILURES: Final = _row("login_failures_total", "counter", "failed client authentications", "listener")
 CERTIFICATE_EXPIRY: Final = _row(
-    "certificate_expiry_timestamp_seconds", "gauge", "when a listener's certificate ends, since the epoch", "listener"
+    "certificate_expiry_timestamp_seconds",
+    "gauge",
+    "expiry time of a listener's certificate, in seconds since the epoch",
+    "listener",
 )
 
-LOG_SYNC_SECONDS: Final = _row("log_sync_seconds", "histogram", "one sync of partition logs to disk")
-LOG_SYNCED_FILES: Final = _row("log_synced_files_total", "counter", "files synced to disk by those")
+LOG_SYNC_SECONDS: Final = _row("log_sync_seconds", "histogram", "duration of a sync of partition logs to disk")
+LOG_SYNCED_FILES: Final = _row("log_synced_files_total", "counter", "partition log files synced to disk")
 LOOP_DELAY_SECONDS: Final = _row(
-    "event_loop_delay_seconds", "histogram", "how late a timer fired: the longest step taken on the event loop"
+    "event_loop_delay_seconds", "histogram", "how late a timer fired, which shows how long the event loop was blocked"
 )
 
-RAFT_COMMIT_SECONDS: Final = _row("raft_commit_seconds", "histogram", "from a proposal made here to its result")
-RAFT_SYNC_SECONDS: Final = _row("raft_sync_seconds", "histogram", "one sync of the Raft journal to disk")
+RAFT_COMMIT_SECONDS: Final = _row(
+    "raft_commit_seconds", "histogram", "time from a Raft proposal on this node to its result"
+)
+RAFT_SYNC_SECONDS: Final = _row("raft_sync_seconds", "histogram", "duration of a sync of the Raft journal to disk")
 RAFT_TERM: Final = _row("raft_term", "gauge", "Raft's current term")
-RAFT_IS_LEADER: Final = _row("raft_is_leader", "gauge", "1 on the node that leads Raft and so is the controller")
+RAFT_IS_LEADER: Final = _row("raft_is_leader", "gauge", "1 on the Raft leader, which is also the controller")
 RAFT_LEADER_ID: Final = _row("raft_leader_id", "gauge", "node id of the Raft leader; -1 when none is known")
 RAFT_COMMIT_INDEX: Final = _row("raft_commit_index", "gauge", "last Raft index known to be committed")
 RAFT_APPLIED_INDEX: Final = _row("raft_applied_index", "gauge", "last Raft index applied to the metadata image")
 
 RAFT_LAST_INDEX: Final = _row("raft_last_index", "gauge", "Raft index of the newest entry in this node's log")
 RAFT_HAS_QUORUM: Final = _row(
-    "raft_has_quorum", "gauge", "1 while this node leads Raft with a majority behind it, or hears who does"
+    "raft_has_quorum",
+    "gauge",
+    "1 while this node is a Raft leader in contact with a majority, or is in contact with the leader",
 )
 RAFT_LEADER_SILENCE: Final = _row(
-    "raft_leader_silence_seconds", "gauge", "since the Raft leader was heard last; 0 on the leader itself"
+    "raft_leader_silence_seconds", "gauge", "time since the last message from the Raft leader; 0 on the leader"
 )
-RAFT_LEADER_CHANGES: Final = _row(
-    "raft_leader_changes_total", "counter", "elections of a Raft leader that this node has heard the result of"
-)
-RAFT_VOTERS: Final = _row("raft_voters", "gauge", "voters in the set in force, by this node's log")
+RAFT_LEADER_CHANGES: Final = _row("raft_leader_changes_total", "counter", "Raft leader changes seen by this node")
+RAFT_VOTERS: Final = _row("raft_voters", "gauge", "size of the current voter set, according to this node's log")
 RAFT_VOTER_HAS_VOTE: Final = _row(
     "raft_voter_has_vote",
     "gauge",
-    "1 while the vote of this voter counts: it is connected, with the Raft files that the voters name; on the Raft leader only",
+    "1 while this voter's vote counts: it is connected and has its registered Raft directory; on the Raft leader only",
     "voter",
 )
-RAFT_OBSERVERS: Final = _row("raft_observers", "gauge", "nodes without a vote that are connected to this one")
-RAFT_PEER_CONNECTED: Final = _row(
-    "raft_peer_connected", "gauge", "1 while there is a link to this voter or observer", "peer"
-)
+RAFT_OBSERVERS: Final = _row("raft_observers", "gauge", "non-voting nodes connected to this node")
+RAFT_PEER_CONNECTED: Final = _row("raft_peer_connected", "gauge", "1 while this voter or observer is connected", "peer")
 RAFT_PEER_BEHIND: Final = _row(
     "raft_peer_entries_behind", "gauge", "entries that this peer has not acknowledged; on the Raft leader only", "peer"
 )
@@ -128,37 +134,41 @@ CLUSTER_BROKERS: Final = _row("cluster_brokers", "gauge", "registered brokers; o
 CLUSTER_TOPICS: Final = _row("cluster_topics", "gauge", "topics; on the controller only")
 CLUSTER_PARTITIONS: Final = _row("cluster_partitions", "gauge", "partitions of all topics; on the controller only")
 CLUSTER_LEADERLESS: Final = _row(
-    "cluster_partitions_without_leader", "gauge", "partitions that nobody leads; on the controller only"
+    "cluster_partitions_without_leader", "gauge", "partitions without a leader; on the controller only"
 )
 CLUSTER_MOVED: Final = _row(
     "cluster_partitions_off_preferred_leader",
     "gauge",
-    "partitions led by another replica than the first one; on the controller only",
+    "partitions whose leader is not the preferred (first) replica; on the controller only",
 )
 
 LOG_DIRECTORY_ONLINE: Final = _row(
     "log_directory_online",
     "gauge",
-    "0 from the first failure of this log directory until the node is started again, and while it cannot be found",
+    "1 while this log directory is usable; 0 if it is missing or has failed since the node started",
     "directory",
 )
-LOG_DIRECTORY_SIZE: Final = _row("log_directory_size_bytes", "gauge", "size of the logs in it", "directory")
-LOG_DIRECTORY_FREE: Final = _row(
-    "log_directory_free_bytes", "gauge", "what its file system has left for this process", "directory"
+LOG_DIRECTORY_SIZE: Final = _row(
+    "log_directory_size_bytes", "gauge", "size of the logs in this log directory", "directory"
 )
-LOG_DIRECTORY_CAPACITY: Final = _row("log_directory_capacity_bytes", "gauge", "size of its file system", "directory")
+LOG_DIRECTORY_FREE: Final = _row(
+    "log_directory_free_bytes", "gauge", "space available to the node on this log directory's file system", "directory"
+)
+LOG_DIRECTORY_CAPACITY: Final = _row(
+    "log_directory_capacity_bytes", "gauge", "size of this log directory's file system", "directory"
+)
 OFFLINE_LOG_DIRECTORIES: Final = _row("offline_log_directories", "gauge", "log directories that are not online")
 
 LEADER_ELECTIONS: Final = _row("leader_elections_total", "counter", "partition leaders chosen by this controller")
-ISR_SHRINKS: Final = _row("isr_shrinks_total", "counter", "replicas taken out of an ISR by this leader")
-ISR_EXPANDS: Final = _row("isr_expands_total", "counter", "replicas taken back into an ISR by this leader")
+ISR_SHRINKS: Final = _row("isr_shrinks_total", "counter", "replicas removed from an ISR by this leader")
+ISR_EXPANDS: Final = _row("isr_expands_total", "counter", "replicas added to an ISR by this leader")
 
-QUOTA_THROTTLES: Final = _row("quota_throttles_total", "counter", "requests that went beyond a client quota", "quota")
+QUOTA_THROTTLES: Final = _row("quota_throttles_total", "counter", "requests that exceeded a client quota", "quota")
 QUOTA_THROTTLE_SECONDS: Final = _row(
-    "quota_throttle_seconds_total", "counter", "how long connections were not listened to because of those", "quota"
+    "quota_throttle_seconds_total", "counter", "time for which connections were throttled by client quotas", "quota"
 )
 
-FENCED: Final = _row("broker_fenced", "gauge", "1 while the controller does not let this broker lead")
+FENCED: Final = _row("broker_fenced", "gauge", "1 while this broker is fenced and cannot lead partitions")
 PARTITIONS: Final = _row("partitions", "gauge", "replicas on this node")
 LEADER_PARTITIONS: Final = _row("leader_partitions", "gauge", "partitions that this node leads")
 UNDER_REPLICATED: Final = _row(
@@ -170,52 +180,56 @@ UNDER_MIN_ISR: Final = _row(
     "partitions led by this node with fewer replicas in sync than `min.insync.replicas`: acks=all is refused",
 )
 LEADERLESS: Final = _row(
-    "partitions_without_leader", "gauge", "replicas on this node whose partition nobody leads, by its metadata"
+    "partitions_without_leader",
+    "gauge",
+    "replicas on this node whose partition has no leader, according to this node's metadata",
 )
-OFFLINE_REPLICAS: Final = _row("offline_replicas", "gauge", "replicas on this node that a failure took out of service")
+OFFLINE_REPLICAS: Final = _row("offline_replicas", "gauge", "replicas on this node that are offline after a failure")
 UNEXPORTED: Final = _row(
     "partitions_without_series", "gauge", "replicas beyond the first 2000, which the partition metrics leave out"
 )
 
 GROUPS: Final = _row("groups", "gauge", "consumer groups that this node coordinates", "state")
 GROUPS_LOADING: Final = _row(
-    "group_partitions_loading", "gauge", "partitions of groups that this node reads to take over"
+    "group_partitions_loading",
+    "gauge",
+    "partitions of `__consumer_offsets` that this node is loading as their new coordinator",
 )
 GROUP_MEMBERS: Final = _row("group_members", "gauge", "members of all groups that this node coordinates")
-GROUP_REBALANCES: Final = _row("group_rebalances_total", "counter", "generations of groups decided by this node")
+GROUP_REBALANCES: Final = _row("group_rebalances_total", "counter", "group rebalances completed by this coordinator")
 OFFSET_COMMITS: Final = _row(
-    "offset_commits_total", "counter", "offsets committed through this node, partition by partition"
+    "offset_commits_total", "counter", "offsets committed through this node, counted once per partition"
 )
 
 GROUP_OFFSETS_UNEXPORTED: Final = _row(
     "group_offsets_without_series",
     "gauge",
-    "committed offsets beyond the first 2000, or of groups with ids of more than 255 characters, which the next two leave out",
+    "committed offsets without offset and lag series: the limit of 2000 is reached, or the group id exceeds 255 characters",
 )
 COMMITTED_OFFSET: Final = _row(
     "group_committed_offset",
     "gauge",
-    "offset that the group has committed, on its coordinator",
+    "the group's committed offset; on its coordinator only",
     *("group", "topic", "partition"),
 )
 GROUP_LAG: Final = _row(
     "group_lag_records",
     "gauge",
-    "records from the committed offset to the high watermark, where the coordinator has a replica of the partition",
+    "records between the committed offset and the high watermark; only if the coordinator has a replica of the partition",
     *("group", "topic", "partition"),
 )
 
-OPEN_TRANSACTIONS: Final = _row(
-    "open_transactions", "gauge", "transactions that are open, among those that this node coordinates"
-)
+OPEN_TRANSACTIONS: Final = _row("open_transactions", "gauge", "open transactions that this node coordinates")
 OLDEST_TRANSACTION: Final = _row(
-    "oldest_open_transaction_seconds", "gauge", "how long the oldest of those is open; 0 without one"
+    "oldest_open_transaction_seconds",
+    "gauge",
+    "age of the oldest open transaction that this node coordinates; 0 if there is none",
 )
 HANGING_TRANSACTIONS: Final = _row(
     "partitions_with_hanging_transaction",
     "gauge",
-    "partitions led by this node with a transaction that is open for longer than `transaction.max.timeout.ms` and some seconds: "
-    "no coordinator ends it",
+    "partitions led by this node with a hanging transaction: one that is still open several seconds after "
+    "`transaction.max.timeout.ms`",
 )
 TRANSACTIONS_ENDED: Final = _row(
     "transactions_ended_total",
@@ -224,36 +238,34 @@ TRANSACTIONS_ENDED: Final = _row(
     "outcome",
 )
 
-# Of nodes with a ZooKeeper port. Its connections are those of the listener ZOOKEEPER.
+# Only on nodes with a ZooKeeper port. Its connections are counted under the listener ZOOKEEPER.
 ZOOKEEPER_REQUEST_SECONDS: Final = _row(
     "zookeeper_request_duration_seconds",
     "histogram",
-    "from a request of a ZooKeeper client taken up to its answer handed to the socket",
+    "time from starting a ZooKeeper request to writing its response to the socket",
     "operation",
 )
 ZOOKEEPER_REQUEST_ERRORS: Final = _row(
-    "zookeeper_request_errors_total", "counter", "answers to ZooKeeper clients with an error", "operation", "error"
+    "zookeeper_request_errors_total", "counter", "error responses to ZooKeeper clients", "operation", "error"
 )
 ZOOKEEPER_EXPIRED: Final = _row(
-    "zookeeper_sessions_expired_total", "counter", "sessions ended by this controller because nobody was heard in time"
+    "zookeeper_sessions_expired_total", "counter", "ZooKeeper sessions that this controller expired after their timeout"
 )
 ZOOKEEPER_OUTSTANDING: Final = _row(
-    "zookeeper_outstanding_requests", "gauge", "requests of ZooKeeper clients of this node that wait for their answer"
+    "zookeeper_outstanding_requests", "gauge", "ZooKeeper requests on this node that are waiting for a response"
 )
-ZOOKEEPER_WATCHES: Final = _row("zookeeper_watches", "gauge", "paths watched, counted for each connection of this node")
-ZOOKEEPER_SESSIONS: Final = _row(
-    "zookeeper_sessions", "gauge", "sessions in the cluster, at whatever node their clients are"
+ZOOKEEPER_WATCHES: Final = _row(
+    "zookeeper_watches", "gauge", "watched paths, summed over this node's ZooKeeper connections"
 )
-ZOOKEEPER_NODES: Final = _row(
-    "zookeeper_nodes", "gauge", "stored nodes of the tree, those that the cluster itself writes included"
-)
-ZOOKEEPER_EPHEMERALS: Final = _row("zookeeper_ephemeral_nodes", "gauge", "ephemeral nodes among those")
-ZOOKEEPER_BYTES: Final = _row("zookeeper_tree_bytes", "gauge", "what the stored nodes take of their 64 MiB")
-SPANS_EXPORTED: Final = _row("trace_spans_exported_total", "counter", "spans that the collector of traces has taken")
+ZOOKEEPER_SESSIONS: Final = _row("zookeeper_sessions", "gauge", "ZooKeeper sessions in the whole cluster")
+ZOOKEEPER_NODES: Final = _row("zookeeper_nodes", "gauge", "stored znodes, including the cluster's own")
+ZOOKEEPER_EPHEMERALS: Final = _row("zookeeper_ephemeral_nodes", "gauge", "ephemeral znodes")
+ZOOKEEPER_BYTES: Final = _row("zookeeper_tree_bytes", "gauge", "size of the stored znodes; the limit is 64 MiB")
+SPANS_EXPORTED: Final = _row("trace_spans_exported_total", "counter", "spans accepted by the trace collector")
 SPANS_DROPPED: Final = _row(
     "trace_spans_dropped_total",
     "counter",
-    "spans that never arrived: refused by the collector, or by the full queue before it",
+    "spans dropped because the export failed or the export queue was full",
     "reason",
 )
 OF_ZOOKEEPER: Final = (
@@ -269,17 +281,35 @@ OF_ZOOKEEPER: Final = (
 )
 
 OF_PARTITIONS: Final = (
-    _row("partition_is_leader", "gauge", "1 where this node leads the partition", "topic", "partition"),
-    _row("partition_log_start_offset", "gauge", "first offset that is kept", "topic", "partition"),
+    _row("partition_is_leader", "gauge", "1 if this node leads the partition", "topic", "partition"),
+    _row("partition_log_start_offset", "gauge", "first retained offset", "topic", "partition"),
     _row("partition_high_watermark", "gauge", "offset below which consumers may read", "topic", "partition"),
     _row("partition_log_end_offset", "gauge", "offset that the next record gets", "topic", "partition"),
     _row("partition_size_bytes", "gauge", "size of the segments on disk", "topic", "partition"),
     _row("partition_replicas", "gauge", "replicas assigned", "topic", "partition"),
-    _row("partition_isr_size", "gauge", "replicas in sync, as this node knows it", "topic", "partition"),
-    _row("partition_under_replicated", "gauge", "1 on the leader while replicas are missing", "topic", "partition"),
+    _row("partition_isr_size", "gauge", "in-sync replicas, as seen by this node", "topic", "partition"),
+    _row(
+        "partition_under_replicated",
+        "gauge",
+        "1 on the leader while the ISR is smaller than the replica set",
+        "topic",
+        "partition",
+    ),
     _row("partition_under_min_isr", "gauge", "1 on the leader while acks=all is refused", "topic", "partition"),
-    _row("partition_bytes_in_total", "counter", "bytes appended here since the start", "topic", "partition"),
-    _row("partition_records_in_total", "counter", "records appended here since the start", "topic", "partition"),
+    _row(
+        "partition_bytes_in_total",
+        "counter",
+        "bytes appended to this replica since the node started",
+        "topic",
+        "partition",
+    ),
+    _row(
+        "partition_records_in_total",
+        "counter",
+        "records appended to this replica since the node started",
+        "topic",
+        "partition",
+    ),
     _row("partition_bytes_out_total", "counter", "bytes served to consumers and followers", "topic", "partition"),
 )
 
@@ -360,18 +390,13 @@ METRICS: Final = (
 _PREAMBLE: Final = """\
 # Metrics
 
-Every node serves these at `GET /metrics` of its `http.listener` (default `http://127.0.0.1:9644/metrics`), in Prometheus'
-text format. Counters start at 0 with the process. The process itself is described
-by the usual `process_*` metrics of the Prometheus client (resident memory, file descriptors, CPU time, start time).
-Scrape configuration, rules, alerts and dashboards: [ops](../ops/README.md).
+Every node serves these metrics in the Prometheus text format, by default at `http://127.0.0.1:9644/metrics` (`http.listener`).
+It also serves the standard `process_*` metrics. Counters reset when the node restarts. [ops](../ops/README.md) has alerts and dashboards.
 
-The number of series of a node is bounded: at most 2000 partitions and 2000 committed offsets have some of their own, and
-`raftkafka_partitions_without_series` and `raftkafka_group_offsets_without_series` say how many were left out. Series of a topic or
-a group that was deleted are gone with the next scrape. All other labels have values that only the program or the settings give: never
-client ids, principals, keys, or names that a client sent.
+A node exports series for at most 2000 partitions and 2000 committed offsets. The `*_without_series` metrics count the rest.
+The series of a deleted topic or group disappear at the next scrape. No other label contains client input, such as a client id or a principal.
 
-This page is generated from `raftkafka/adapters/metric_table.py`; a test keeps it current. To write it anew:
-`python -m raftkafka.adapters.metric_table > docs/metrics.md`.
+This page is generated: `python -m raftkafka.adapters.metric_table > docs/metrics.md`.
 
 | metric | type | unit | labels | meaning |
 |---|---|---|---|---|

@@ -1,7 +1,7 @@
-"""Checks tokens of OAUTHBEARER with the keys of their issuer (KIP-768). Layer 4.
+"""Verifies OAUTHBEARER tokens with the issuer's keys (KIP-768). Layer 4.
 
-The keys come from a file or an address in the settings, and are read in a thread. Only asymmetric signatures count: with a shared secret, or
-with none, a reader of one token could make another.
+A thread reads the keys from the configured file or URL. Only asymmetric signatures are accepted: unsigned tokens and
+tokens signed with a shared secret could be forged.
 """
 
 from __future__ import annotations
@@ -78,7 +78,7 @@ class TokenCheck:
 
 
 def _parsed(content: bytes) -> dict[str | None, Any]:
-    """The keys by their ids. A single key also counts for tokens that name none."""
+    """Return the keys by id. If there is only one key, it also applies to tokens without a key id."""
     keys = jwt.PyJWKSet.from_dict(json.loads(content)).keys
     found: dict[str | None, Any] = {each.key_id: each for each in keys}
     return found | ({None: keys[0]} if len(keys) == 1 else {})

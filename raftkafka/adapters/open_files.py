@@ -1,8 +1,8 @@
-"""The descriptor budget of a disk: files that lie idle give their descriptor back and open it again when they are used.
+"""The descriptor budget of a disk: idle files are closed, and reopened on their next use.
 
-Layer 4. A node may hold more logs than it may open files. Invariants: a file with bytes that no sync has covered keeps its
-descriptor, because the kernel reports a failed write only to those who had the file open; files never take the descriptors
-that syncs of directories and checkpoints need, since the failure of one takes a log directory offline.
+Layer 4. A node may have more logs than descriptors. Invariants: a file with unsynced bytes keeps its descriptor,
+because the kernel reports a failed write only on descriptors that were open at the time. Files never take the
+descriptors needed for directory syncs and checkpoints, because a failure there takes a log directory offline.
 """
 
 from __future__ import annotations
@@ -23,15 +23,15 @@ _log = logging.getLogger("raftkafka.log")
 _T = TypeVar("_T")
 
 LOOKS: Final = 16
-"""Files looked at for each descriptor that is wanted back, before all of them are."""
+"""The number of files to examine per descriptor to reclaim, before falling back to a full scan."""
 PATIENCE_S: Final = 10.0
-"""How long short work waits for a descriptor that others have taken in the moment in which it was free."""
+"""How long a short operation waits if another thread takes the spare descriptor while it is released."""
 NO_DESCRIPTOR: Final = frozenset({errno.EMFILE, errno.ENFILE})
 REMEDY: Final = "raise ulimit -n, or LimitNOFILE= of the unit"
 
 
 class Rests(Protocol):
-    """An open file, as far as this budget cares."""
+    """The part of an open file that the budget uses."""
 
     @property
     def size(self) -> int: ...
@@ -52,7 +52,7 @@ class OpenFiles:
     def __init__(self, limit: int) -> None:
         self._limit = max(1, limit)
         self._sizes: dict[Rests, int] = {}
-        """The size of each when it was last looked at: one that has grown since then is not the one to close."""
+        """The size of each file at its last check. A file that has grown since then stays open."""
         self._all_in_use = False
         self._told = False
 
@@ -60,10 +60,10 @@ class OpenFiles:
         return len(self._sizes)
 
     def make_room(self) -> None:
-        """A file is about to get a descriptor.
+        """Make room for one more descriptor.
 
         Raises:
-            NoDescriptorError: so many are being written that none can be closed; a sync changes that.
+            NoDescriptorError: every open file is being written; a sync will make some of them idle.
         """
         excess = len(self._sizes) - self._limit + 1
         if excess <= 0:
@@ -71,7 +71,7 @@ class OpenFiles:
         if not self._all_in_use and not self.give_back(excess):
             self._all_in_use = not self.give_back(excess, looks=2 * len(self._sizes))
         if self._all_in_use:
-            refusal = f"{self._limit} files are being written, more may not be open at once ({REMEDY})"
+            refusal = f"{self._limit} files are being written, which is the limit on open files ({REMEDY})"
             if not self._told:
                 self._told = True
                 _log.warning("%s", refusal)
@@ -85,13 +85,13 @@ class OpenFiles:
         self._all_in_use = False
 
     def synced(self) -> None:
-        """Some files may have become idle."""
+        """Note that some files may have become idle."""
         self._all_in_use = False
 
     def give_back(self, count: int, *, looks: int | None = None) -> bool:
-        """Close `count` descriptors of files that lie idle, those opened first before others; False when none was."""
+        """Close up to `count` idle files, oldest first. Return False if none was closed."""
         sizes, left = self._sizes, count
-        # Twice round at most: the first look may only find that a file has grown since it was opened.
+        # At most two passes: the first may only find that a file has grown since it was opened.
         for _ in range(min(2 * len(sizes), LOOKS * count) if looks is None else looks):
             if not left or not sizes:
                 break
@@ -106,7 +106,7 @@ class OpenFiles:
 
 
 class SpareDescriptor:
-    """Kept for short work that must not fail for want of a descriptor. For any thread."""
+    """A descriptor reserved for short operations that must not fail at the descriptor limit. Thread-safe."""
 
     def __init__(self) -> None:
         self._lock = Lock()
@@ -117,7 +117,7 @@ class SpareDescriptor:
         self._give()
 
     def for_a_moment(self, call: Callable[[], _T]) -> _T:
-        """`call`, which opens something and closes it soon; with this descriptor where no other one is left."""
+        """Run `call`, which briefly opens a file. Release the spare descriptor for it if no other is available."""
         try:
             return call()
         except OSError as error:

@@ -1,7 +1,7 @@
-"""The `OTEL_*` variables as OpenTelemetry's specification has them: one that is set and empty counts as not set. Layer 4.
+"""Treats empty `OTEL_*` variables as unset, as the OpenTelemetry specification requires. Layer 4.
 
-The SDK for Python takes an empty value for a number, a name or an address, and logs an error or fails. Service files and
-templates of containers set such variables.
+The Python SDK parses an empty value as a number, name or address, and then logs an error or fails. Unit files and
+container templates often set empty variables.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ PREFIX: Final = "OTEL_"
 
 @contextmanager
 def otel_environment() -> Iterator[None]:
-    """Within the block these variables have no spaces around their values, and the empty ones are missing.
+    """Strip whitespace from the `OTEL_*` variables and remove the empty ones; restore them after the block.
 
-    The SDK reads them when it is imported and when its parts are made; the environment of the process is as before afterwards.
+    The SDK reads the variables on import and when its objects are created.
     """
     before = {
         name: value

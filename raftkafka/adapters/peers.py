@@ -1,7 +1,7 @@
-"""`ports.peer.Peers` over the native protocol: this node's requests to the other nodes.
+"""Implements `ports.peer.Peers`: sends this node's requests to other nodes over the native protocol.
 
-Layer 4. Invariants: one connection per node and peer, authenticated in both directions before anything is asked; callers
-that come while it is being opened share that attempt; a node that does not answer costs its callers a bounded wait.
+Layer 4. Invariants: there is one connection per node and purpose, mutually authenticated before the first request;
+concurrent callers share one connection attempt; the wait for an unresponsive node is bounded.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ BACKOFF_MAX_S: Final = 0.5
 
 
 class _PeerConnection:
-    """The connection to one node for one purpose, and how it is faring."""
+    """The connection to one node for one purpose, and its state."""
 
     __slots__ = ("address", "connection", "failures", "not_before", "opening")
 
@@ -81,7 +81,7 @@ class NodePeers:
                     return await connection.request(request, timeout_s=timeout_s)
                 except (asyncio.CancelledError, RequestTimedOutError):
                     if connection.last_received_at < sent_at and self._overdue(sent_at, timeout_s):
-                        # Not a byte since: the node may be stopped. A new connection will show.
+                        # No byte has arrived since the request, so the node may be suspended. Reconnect to find out.
                         connection.abort()
                     raise
         except TimeoutError as error:
@@ -94,9 +94,9 @@ class NodePeers:
         return asyncio.get_running_loop().time() - sent_at >= timeout_s / 2
 
     async def probe(self, node_id: NodeId, *, timeout_s: float) -> bool:
-        """True when the node answers ApiVersions on a new connection in time.
+        """Return True if the node answers ApiVersions on a new connection in time.
 
-        An accepted connection alone says nothing: the kernel accepts for a process that is stopped.
+        A successful connect is not enough: the kernel accepts connections for a suspended process.
         """
         address = self._resolve(node_id)
         if address is None:
@@ -141,9 +141,9 @@ class NodePeers:
             return connection
         if peer.opening is None:
             peer.opening = asyncio.create_task(self._open(peer, node_id, address))
-            # Retrieved here as well: all callers may have run out of time before it fails.
+            # Retrieve the exception here too: every caller may time out before the attempt fails.
             peer.opening.add_done_callback(lambda task: task.cancelled() or task.exception())
-        # Shielded: one caller's timeout must not end the attempt of the others.
+        # Shield the attempt: one caller's timeout must not cancel it for the others.
         opening = peer.opening
         try:
             return await asyncio.shield(opening)

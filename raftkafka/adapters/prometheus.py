@@ -1,8 +1,7 @@
-"""The probe that keeps what Prometheus will ask for, and the text it is answered with.
+"""Collects a node's metrics and renders them for Prometheus.
 
-Layer 4. All of it runs on the node's event loop. Events are counted as they happen in plain numbers; states are read from a
-`BrokerStatistics` at scrape time. One node's numbers never mix with another's in the same process: each probe has a
-registry of its own.
+Layer 4. Everything runs on the node's event loop. Events are counted in plain numbers as they happen; gauges are read
+from `BrokerStatistics` at scrape time. Each probe has its own registry, so nodes in one process stay separate.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ from raftkafka.model.zookeeper.errors import ZkErrorCode
 from raftkafka.ports.probe import ReadStatistics
 
 _NONE: Final = ErrorCode.NONE
-"""To look a member up in its enum costs ten times what a global does."""
+"""An enum member lookup costs ten times as much as a global lookup."""
 
 LATENCY_BOUNDS_S: Final = (
     0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0,
@@ -31,11 +30,11 @@ PIECE_BYTES: Final = 64 << 10
 
 
 class PrometheusProbe:
-    """Implements `ports.probe.Probe`. `expose` renders everything; `watch` says where the states come from."""
+    """Implements `ports.probe.Probe`. `expose` renders all metrics; `watch` sets the source of the gauges."""
 
     def __init__(self) -> None:
         self.registry = CollectorRegistry()
-        """The process itself; an embedding program may add collectors of its own."""
+        """The process metrics. An embedding program may add its own collectors."""
         ProcessCollector(registry=self.registry)
         self._read: ReadStatistics | None = None
         self._requests: defaultdict[str, Histogram] = defaultdict(_latency)
@@ -61,7 +60,7 @@ class PrometheusProbe:
         self._zookeeper_expired = 0
 
     def watch(self, read: ReadStatistics) -> None:
-        """Ask `read` for the states at each scrape from now on."""
+        """Call `read` at each scrape to get the gauges."""
         self._read = read
 
     def expose(self) -> bytes:
@@ -69,8 +68,9 @@ class PrometheusProbe:
         return b"".join(self.pieces())
 
     def pieces(self) -> Iterator[bytes]:
-        """`expose` in parts of about PIECE_BYTES, each of which costs a millisecond or two: who serves it on the event loop
-        lets others have a turn in between. The states are those of the first one."""
+        """Yield the output of `expose` in pieces of about PIECE_BYTES, each taking 1 to 2 ms, so that the caller can
+        yield to the event loop in between. The gauges are read once, for the first piece.
+        """
         text: list[str] = []
         size = 0
         for lines in self._families():
@@ -83,15 +83,15 @@ class PrometheusProbe:
         if text:
             yield "".join(text).encode()
 
-    # What the console draws
+    # Data for the console's charts
 
     @property
     def bounds(self) -> tuple[float, ...]:
-        """Upper ends of the buckets in seconds, without the last one."""
+        """The upper bounds of the buckets in seconds, without +Inf."""
         return LATENCY_BOUNDS_S
 
     def requests(self) -> dict[str, tuple[int, ...]]:
-        """Counts per bucket of the durations of requests, by API."""
+        """The bucket counts of request durations, by API."""
         return {api: seen.counts for api, seen in self._requests.items()}
 
     def loop_delays(self) -> tuple[int, ...]:
@@ -164,7 +164,7 @@ class PrometheusProbe:
             yield from states(self._read())
 
     def _events(self) -> Iterator[str]:
-        """What was counted as it happened."""
+        """Render the metrics that are counted as events happen."""
         yield histograms(table.REQUEST_SECONDS, [((api,), seen) for api, seen in sorted(self._requests.items())])
         errors = sorted(self._errors.items())
         yield family(table.REQUEST_ERRORS, [((api, code.name), count) for (api, code), count in errors])

@@ -1,10 +1,11 @@
-"""The threads that wait for the device while a sync is under way, one queue and one wake-up of the loop per sync.
+"""The threads that run syncs, at the cost of one queue operation and one wake-up of the loop per sync.
 
-Layer 4. A pool of `concurrent.futures` costs a lock, two futures and three turns of the loop for every call; under
-`log.flush.policy=group` each produce pays for it. What is nothing but a sync of open files goes to threads without Python's lock, where
-the package was built with a compiler (`_syncs.c`): else loop and thread wait for each other's lock twice. Invariant: what was begun is finished, whoever stops waiting for it.
+Layer 4. A `concurrent.futures` pool costs a lock, two futures and three loop turns per call, which every produce would
+pay with `log.flush.policy=group`. If `_syncs.c` is compiled, plain file syncs run in its threads, which never take the
+GIL; otherwise the loop and the thread contend for it twice. Invariant: started work finishes even if the caller stops
+waiting.
 
-A forked child has none of these threads: what is under way stays the parent's, and the child starts threads of its own when it syncs.
+A forked child inherits none of the threads. Pending work stays with the parent, and the child starts its own threads.
 """
 
 from __future__ import annotations
@@ -27,14 +28,15 @@ try:
     from raftkafka.adapters._syncs import Syncs
 
     IS_COMPILED: Final = True
-except ImportError:  # no compiler was there, or none for this interpreter
+except ImportError:  # not compiled for this interpreter or system
     IS_COMPILED: Final = False  # type: ignore[misc]
 
 
 class ThreadWork(asyncio.Future[None]):
-    """What a thread is doing. It cannot be called back, so a cancelled caller waits for its end as well.
+    """Work that runs in a thread. It cannot be cancelled, so a cancelled caller still waits for it.
 
-    A failure counts more than the cancellation: nobody may take a failed sync for one that was not begun.
+    A failure takes precedence over the cancellation, so that a failed sync is never mistaken for one that did not
+    start.
     """
 
     def cancel(self, msg: Any | None = None) -> bool:
@@ -56,10 +58,10 @@ class ThreadWork(asyncio.Future[None]):
 
 
 Done = Callable[[BaseException | None], None]
-"""Told on the loop: why it failed, or None."""
+"""Called on the loop with the failure, or with None on success."""
 
 REMOVED: Final = "it was removed"
-"""What we remove is closed first; what somebody else removed goes with the process, however often it is synced."""
+"""The node closes files before it removes them. A file that another process removed is lost at exit, despite any sync."""
 
 
 class Syncable(Protocol):
@@ -75,10 +77,10 @@ _Job = tuple[asyncio.AbstractEventLoop, Callable[[], None], Callable[[BaseExcept
 
 
 class SyncThreads:
-    """At most `threads`, started when there is work for them. All methods are for the loop's thread."""
+    """Up to `threads` threads, started on demand. Call all methods on the loop's thread."""
 
     def __init__(self, threads: int, *, compiled: bool = True) -> None:
-        """`compiled` False: threads of Python for everything."""
+        """With `compiled=False`, all work runs in Python threads."""
         self._threads_max = threads
         self._threads: list[Thread] = []
         self._jobs: SimpleQueue[_Job | None] = SimpleQueue()
@@ -88,14 +90,14 @@ class SyncThreads:
         forget_in_child(self)
 
     def forget(self) -> None:
-        """Leave threads, work and loop to the parent. Its loop is not told: both processes have the same epoll instance."""
+        """Reset after a fork. The reader stays registered with the loop, because the parent shares its epoll instance."""
         self._threads, self._jobs, self._under_way = [], SimpleQueue(), 0
         self._listening = None
         if self._syncs is not None:
             self._syncs = Syncs(self._threads_max)
 
     def sync(self, descriptors: Descriptors, done: Done, then: Done | None) -> ThreadWork:
-        """`fdatasync` of each. As `run`; the failure is a `SyncFailedError`."""
+        """Sync the content of each file. Works like `run`; a failure is a `SyncFailedError`."""
         if self._syncs is None:
             return self.run(lambda: sync_files(descriptors), done, then)
         loop = asyncio.get_running_loop()
@@ -117,16 +119,16 @@ class SyncThreads:
         assert self._syncs is not None
         assert self._listening is not None
         ended = self._syncs.collect()
-        # In turns of their own: a fault of who hears of one must not keep the others from hearing of theirs.
+        # Use separate callbacks, so that an exception in one does not prevent the others.
         for each in ended[1:]:
             self._listening.call_soon(_synced, *each)
         for each in ended[:1]:
             _synced(*each)
 
     def run(self, call: Callable[[], None], done: Done, then: Done | None = None) -> ThreadWork:
-        """Run `call` in a thread. On the loop `done` hears of its end first, with the failure or None.
+        """Run `call` in a thread, then call `done` on the loop with the failure or None.
 
-        `then` hears of it next, in the same turn, and is told nothing twice: with it, a failure is nobody else's to retrieve.
+        `then` is called next, in the same turn. If it is given, the future's exception counts as retrieved.
         """
         loop = asyncio.get_running_loop()
         work = ThreadWork(loop=loop)
@@ -137,7 +139,7 @@ class SyncThreads:
 
         self._under_way += 1
         if self._under_way > len(self._threads) and len(self._threads) < self._threads_max:
-            # Not waited for at the end of the process: `close` does that for whoever stops in order.
+            # A daemon thread does not delay the exit. In a clean shutdown, `close` joins it.
             thread = Thread(target=_work, args=(self._jobs,), name=f"sync_{len(self._threads)}", daemon=True)
             self._threads.append(thread)
             thread.start()
@@ -145,7 +147,7 @@ class SyncThreads:
         return work
 
     def close(self) -> None:
-        """Whatever was begun is finished first."""
+        """Stop the threads after they finish all submitted work."""
         threads, self._threads = self._threads, []
         for _ in threads:
             self._jobs.put(None)
@@ -176,15 +178,15 @@ def _finish(work: ThreadWork, failure: BaseException | None, done: Done, then: D
     else:
         work.set_exception(failure)
     if then is not None:
-        work.exception()  # retrieved: `then` is who was waiting
+        work.exception()  # mark it as retrieved: `then` handles it
         then(failure)
 
 
 def sync_files(descriptors: Descriptors) -> None:
-    """`fdatasync` of each, in this order.
+    """Sync the content of each file, in order.
 
     Raises:
-        SyncFailedError: the first failure; those behind it are not tried.
+        SyncFailedError: a sync failed; the remaining files are not synced.
     """
     for descriptor, file in descriptors:
         try:
@@ -206,9 +208,9 @@ def _work(jobs: SimpleQueue[_Job | None]) -> None:
         failure: BaseException | None = None
         try:
             call()
-        except BaseException as error:  # noqa: BLE001 - whatever it is, it belongs to who asked
+        except BaseException as error:  # noqa: BLE001 - every exception is passed to the caller
             failure = error
-        # A loop that was closed meanwhile has nobody left who could be told.
+        # If the loop has been closed, no caller is waiting.
         with contextlib.suppress(RuntimeError):
             loop.call_soon_threadsafe(finished, failure)
         # An idle thread must not keep files and errors alive.

@@ -1,7 +1,7 @@
-"""TLS of one listener: its certificate, the clients that it trusts, and the users that their certificates name. Layer 4.
+"""TLS for one listener: its certificate, its trusted clients, and the mapping from certificates to users. Layer 4.
 
-Stores are read again when their files change, so certificates are exchanged without a restart: connections that are open keep theirs, each new
-handshake takes the present one. A store that cannot be read is reported, and the last good one goes on.
+Stores are reloaded when their files change, so certificates can be rotated without a restart. Open connections keep the
+old certificate, and new handshakes use the new one. An unreadable store is logged, and the last good one stays in use.
 """
 
 from __future__ import annotations
@@ -32,10 +32,10 @@ _VERIFY: Final = {
 
 
 def server_context(settings: TlsSettings) -> ssl.SSLContext:
-    """For a listener.
+    """Build the TLS context of a listener.
 
     Raises:
-        ConfigurationError: names the store and what is wrong with it.
+        ConfigurationError: a store is unusable; the message names it and gives the reason.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     restrict(context, settings)
@@ -53,7 +53,7 @@ def server_context(settings: TlsSettings) -> ssl.SSLContext:
 
 
 def peer_name(connection: ssl.SSLObject | ssl.SSLSocket) -> str | None:
-    """The distinguished name in the certificate of the other side (RFC 2253, as Java writes it); None if it showed none."""
+    """The distinguished name in the peer's certificate (RFC 2253, as in Java), or None without a certificate."""
     certificate = connection.getpeercert(binary_form=True)
     return None if certificate is None else x509.load_der_x509_certificate(certificate).subject.rfc4514_string()
 
@@ -62,10 +62,10 @@ _Stamp = tuple[tuple[int, int, int] | None, ...]
 
 
 class ListenerTls:
-    """`context` is what the listener is opened with; `client_context` is for connections to such listeners of other nodes.
+    """`context` is the listener's context. `client_context` is for connections to the same listener on other nodes.
 
     Raises:
-        ConfigurationError: as `server_context`.
+        ConfigurationError: see `server_context`.
     """
 
     def __init__(self, name: str, settings: TlsSettings) -> None:
@@ -77,7 +77,7 @@ class ListenerTls:
         self._client: ssl.SSLContext | None = None
         self._expires_at = _expiry(settings)
         self.context = self._server
-        # Called with every handshake, also without a server name.
+        # Called for every handshake, even without a server name.
         self.context.sni_callback = self._choose
 
     def _choose(self, connection: ssl.SSLObject | ssl.SSLSocket, name: str | None, context: ssl.SSLContext) -> None:
@@ -95,7 +95,7 @@ class ListenerTls:
         refused: Callable[[str, str], None],
         delay_s: Callable[[str], float] = lambda address: 0.0,
     ) -> TlsServer:
-        """Listen; the protocol of a connection is made after its handshake. `refused` is told address and cause. Raises OSError."""
+        """Listen, and call `factory` after each handshake, or `refused` with the address and cause. Raises OSError."""
         return TlsServer(
             bound_sockets(host, port, backlog),
             factory,
@@ -113,7 +113,7 @@ class ListenerTls:
 
     @property
     def expires_at(self) -> float:
-        """When the certificate ends, in seconds since the epoch."""
+        """The expiry time of the certificate, in seconds since the epoch."""
         self.renew()
         return self._expires_at
 
@@ -130,14 +130,14 @@ class ListenerTls:
             _log.error("%s keeps its certificate, because the new one cannot be used: %s", self._name, error)
         else:
             self._client = None
-            _log.info("%s uses the certificates that have changed", self._name)
+            _log.info("%s has reloaded its certificates", self._name)
 
     def _look(self) -> _Stamp:
         stores = (self._settings.keystore, self._settings.truststore)
         return tuple([_stamp_of(each.location) for each in stores])
 
     def principal_of(self, transport: asyncio.Transport) -> str | None:
-        """ANONYMOUS for a client without a certificate; None where no mapping rule fits."""
+        """Return ANONYMOUS for a client without a certificate, and None if no mapping rule matches."""
         name = peer_name(transport.get_extra_info("ssl_object"))
         return ANONYMOUS if name is None else principal_of(name, self._rules)
 

@@ -1,7 +1,7 @@
 """A listening socket whose connections begin with a TLS handshake. Layer 4.
 
-Connections are accepted here and not by the event loop, because it neither bounds handshakes nor says why one has failed. Invariant: an address
-has at most HANDSHAKES_PER_ADDRESS_MAX of them under way, so that half-open ones of one host keep no other host out.
+This module accepts connections itself, because the event loop neither limits handshakes nor reports why one failed.
+Invariant: an address has at most HANDSHAKES_PER_ADDRESS_MAX handshakes in progress, so one host cannot lock out others.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ HANDSHAKES_MAX: Final = 1_024
 HANDSHAKES_PER_ADDRESS_MAX: Final = 128
 ACCEPTS_PER_TURN: Final = 64
 _PAUSE_S: Final = 0.1
-"""After an accept that failed: the process has no file descriptor left."""
+"""The pause after a failed accept, which means that the process is out of descriptors."""
 
 Factory = Callable[[], asyncio.BaseProtocol]
 
@@ -47,13 +47,13 @@ def why_failed(error: BaseException) -> str:
     if isinstance(error, ssl.SSLError):
         return _REASONS.get(error.reason or "", f"TLS handshake failed: {error.reason or error}")
     if isinstance(error, TimeoutError) or "taking longer" in str(error):
-        # The words of the event loop, which has no other sign for it.
+        # The event loop identifies a handshake timeout only by its message.
         return "no TLS handshake in time"
     return "it closed the connection during the handshake"
 
 
 class TlsServer:
-    """As much of `asyncio.Server` as listeners need. `refused` is told the address and the cause of each failed handshake."""
+    """The subset of `asyncio.Server` that listeners use. `refused` gets the address and cause of a failed handshake."""
 
     def __init__(
         self,
@@ -91,7 +91,7 @@ class TlsServer:
             address = str(peer[0])
             if len(self._handshakes) >= HANDSHAKES_MAX or self._addresses[address] >= HANDSHAKES_PER_ADDRESS_MAX:
                 connection.close()
-                self._refused(address, f"{self._addresses[address]} TLS handshakes are under way from there")
+                self._refused(address, f"{self._addresses[address]} TLS handshakes from this address are in progress")
                 continue
             connection.setblocking(False)
             self._addresses[address] += 1
@@ -124,7 +124,7 @@ class TlsServer:
                 del self._addresses[address]
 
     def close(self) -> None:
-        """Stop listening, and end the handshakes that are under way; connections stay."""
+        """Stop listening and abort pending handshakes. Established connections stay open."""
         for each in self.sockets:
             self._loop.remove_reader(each)
             each.close()
@@ -136,7 +136,9 @@ class TlsServer:
 
 
 class _Handshake(asyncio.Protocol):
-    """Makes the real protocol once the handshake is done: before that a client costs no buffer, and the listener does not know of it."""
+    """Creates the real protocol after the handshake. Until then, the client has no buffer and is unknown to the
+    listener.
+    """
 
     def __init__(self, factory: Factory) -> None:
         self._factory = factory
@@ -148,7 +150,7 @@ class _Handshake(asyncio.Protocol):
 
 
 def bound_sockets(host: str | None, port: int, backlog: int) -> list[socket.socket]:
-    """Listening sockets for every address of the host, None for every interface. Raises OSError."""
+    """Listen on every address of `host`, or on all interfaces if it is None. Raises OSError."""
     found = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
     sockets: list[socket.socket] = []
     try:

@@ -1,8 +1,8 @@
-"""Traces by OpenTelemetry: the tracer, and for a node the way of its spans to a collector (OTLP over HTTP).
+"""OpenTelemetry tracing: the tracer, and the export of a node's spans to a collector (OTLP over HTTP).
 
-Layer 4. OpenTelemetry is an extra (`raftkafka[otel]`), imported when somebody traces. Spans leave from a thread of the SDK
-with a bounded queue before it; what finds it full, or what the collector does not take, is dropped and counted. Nothing waits
-for a collector, and a node that stops does so for STOP_MAX_S at most.
+Layer 4. OpenTelemetry is an extra (`raftkafka[otel]`) and is imported only if tracing is on. An SDK thread exports
+spans from a bounded queue. Spans are dropped and counted if the queue is full or the export fails. The node waits for
+the collector only at shutdown, for at most STOP_MAX_S.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ class OpenTelemetrySpan:
 
 
 class OpenTelemetryTracer:
-    """Implements `ports.tracer.Tracer` by a tracer of OpenTelemetry's: the global one, where none is given.
+    """Implements `ports.tracer.Tracer` with an OpenTelemetry tracer, by default the global one.
 
     Raises:
         ConfigurationError: OpenTelemetry is not installed.
@@ -98,7 +98,7 @@ class OpenTelemetryTracer:
 
 
 class Tracing:
-    """A node's traces: `tracer` makes them, `statistics` tells what became of them, `stop` sends what is left."""
+    """A node's tracing: `tracer` creates spans, `statistics` counts exports and drops, and `stop` flushes the queue."""
 
     def __init__(self, pipeline: Pipeline) -> None:
         self._pipeline = pipeline
@@ -106,10 +106,10 @@ class Tracing:
 
     @classmethod
     def to_collector(cls, settings: TracingSettings, *, node_id: NodeId) -> Tracing:
-        """By the settings, and by the `OTEL_*` variables for everything that these do not say.
+        """Configure the export from the settings, with the `OTEL_*` variables as the fallback.
 
         Raises:
-            ConfigurationError: the extra is not installed, or a variable cannot be used.
+            ConfigurationError: the extra is not installed, or a variable is invalid.
         """
         try:
             with otel_environment():
@@ -126,20 +126,20 @@ class Tracing:
         return self._pipeline.statistics()
 
     async def stop(self) -> None:
-        """Send what is queued, if the collector takes it in time."""
+        """Flush the queued spans, waiting at most STOP_MAX_S."""
         stopped = threading.Event()
 
         def shut_down() -> None:
             self._pipeline.provider.shutdown()
             stopped.set()
 
-        # A thread of its own: those of the loop's pool are waited for at the end of the process.
+        # Use a daemon thread: a thread of the loop's pool would delay the exit of the process.
         threading.Thread(target=shut_down, name="end of traces", daemon=True).start()
         loop = asyncio.get_running_loop()
         deadline = loop.time() + STOP_MAX_S
         while not stopped.is_set():
             if loop.time() >= deadline:
-                _log.warning("the collector of traces does not answer: what was not sent yet is lost")
+                _log.warning("the trace collector does not answer: unsent spans are lost")
                 self._pipeline.give_up()
                 return
             await asyncio.sleep(STOP_POLL_S)

@@ -1,8 +1,8 @@
-"""The way of a node's spans to a collector: sampled, queued within bounds, sent by a thread of OpenTelemetry's SDK, counted.
+"""The export pipeline: samples a node's spans, queues them, sends them from an SDK thread and counts them.
 
-Layer 4. Imported by `tracing` alone, where traces are on: it needs the extra. Invariant: a span that is not exported is counted,
-whether the queue was full or the collector did not take it; and the SDK's own queue, which would drop without saying so to
-anybody, never fills up.
+Layer 4. This module needs the extra, so only `tracing` imports it, and only if tracing is on. Invariants: every dropped
+span is counted, whether the queue was full or the export failed; the SDK's own queue, which drops silently, never
+fills.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from raftkafka.ports.probe import TraceStatistics
 _log = logging.getLogger("raftkafka.tracing")
 
 QUEUE_MAX: Final = 2_048
-"""OpenTelemetry's default; `OTEL_BSP_MAX_QUEUE_SIZE` is another number."""
+"""OpenTelemetry's default. `OTEL_BSP_MAX_QUEUE_SIZE` overrides it."""
 
 
 class Pipeline:
@@ -42,12 +42,12 @@ class Pipeline:
         )
 
     def give_up(self) -> None:
-        """Let the exporter's thread end without what it has still to send."""
+        """Let the exporter's thread exit without sending the remaining spans."""
         self._exporter.shutdown()
 
 
 class CountingExporter(SpanExporter):
-    """Counts what becomes of spans, and says once when the collector stops taking them, and once when it takes them again."""
+    """Counts exported and dropped spans. Logs once when exports start to fail, and once when they recover."""
 
     def __init__(self, inner: SpanExporter) -> None:
         self._inner = inner
@@ -60,7 +60,7 @@ class CountingExporter(SpanExporter):
         self.taken += len(spans)
         try:
             result = self._inner.export(spans)
-        except Exception as error:  # noqa: BLE001 - an exporter's fault must not end its thread, and is counted as any other
+        except Exception as error:  # noqa: BLE001 - counted as a failed export; it must not stop the thread
             _log.debug("exporting spans: %r", error)
             result = SpanExportResult.FAILURE
         failed = result is not SpanExportResult.SUCCESS
@@ -81,7 +81,7 @@ class CountingExporter(SpanExporter):
 
 
 class BoundedQueue(SpanProcessor):
-    """Lets spans into the SDK's queue as long as there is room. `on_end` is for one thread, the loop's."""
+    """Passes spans to the SDK's queue while it has room. Call `on_end` only on the loop's thread."""
 
     def __init__(self, inner: BatchSpanProcessor, exporter: CountingExporter, queue_max: int) -> None:
         self._inner = inner
@@ -107,25 +107,25 @@ class BoundedQueue(SpanProcessor):
 
 
 def pipeline(inner: SpanExporter, *, sampled: float, node_id: NodeId) -> Pipeline:
-    """From a provider to any exporter. `sampled`: the share of traces that begin here and are kept, unless
-    `OTEL_TRACES_SAMPLER` says it.
+    """Build a pipeline that ends in `inner`. `sampled` is the sampling ratio for traces that start on this node;
+    `OTEL_TRACES_SAMPLER` overrides it.
 
     Raises:
-        ValueError: a number in an `OTEL_BSP_*` variable cannot be used.
+        ValueError: an `OTEL_BSP_*` variable contains an invalid number.
     """
     exporter = CountingExporter(inner)
     queue_max = int(os.environ.get("OTEL_BSP_MAX_QUEUE_SIZE", QUEUE_MAX))
     queue = BoundedQueue(BatchSpanProcessor(exporter, max_queue_size=queue_max), exporter, queue_max)
     sampler: Sampler | None = None if "OTEL_TRACES_SAMPLER" in os.environ else ParentBased(TraceIdRatioBased(sampled))
-    # Its `stop` is the node's to call, at the time that suits it.
+    # The node shuts the provider down itself.
     provider = TracerProvider(sampler=sampler, resource=_resource(node_id), shutdown_on_exit=False)
     provider.add_span_processor(queue)
     return Pipeline(provider, queue, exporter)
 
 
 def otlp_exporter(endpoint: str) -> SpanExporter:
-    """To `<endpoint>/v1/traces`; where it is empty, to where `OTEL_EXPORTER_OTLP_*` says, or port 4318 here."""
-    # What it says of each batch that fails is counted, and told once (`CountingExporter`).
+    """Export to `<endpoint>/v1/traces`. Without an endpoint, use `OTEL_EXPORTER_OTLP_*` or local port 4318."""
+    # Silence the SDK's line for each failed batch: `CountingExporter` counts failures and logs them once.
     logging.getLogger("opentelemetry.exporter").setLevel(logging.CRITICAL)
     return OTLPSpanExporter(endpoint=f"{endpoint.rstrip('/')}/v1/traces" if endpoint else None)
 

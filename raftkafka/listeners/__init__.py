@@ -1,1 +1,1 @@
-"""Layer 4: one connection shell that drives any session; HTTP for metrics and health."""
+"""Layer 4: the listeners for clients, HTTP and ZooKeeper's protocol, and their connections."""

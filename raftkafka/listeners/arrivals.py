@@ -1,6 +1,7 @@
-"""How fast new connections are taken: `max.connection.creation.rate`, and the quotas of addresses. Layer 4.
+"""Limits the rate of new connections: `max.connection.creation.rate` and per-address quotas. Layer 4.
 
-One that comes too soon is taken all the same, but not listened to before its time: its sender waits, as with Apache Kafka, which accepts it later.
+A connection above the rate is accepted, but not read until it is due. The client waits, as it does with Apache Kafka,
+which delays the accept.
 """
 
 from __future__ import annotations
@@ -10,12 +11,14 @@ from collections.abc import Callable
 from typing import Final
 
 BURST_S: Final = 10.0
-"""After a quiet time so many seconds' worth may come at once."""
+"""After an idle period, this many seconds' worth of connections may arrive at once."""
 ADDRESSES_MAX: Final = 10_000
 
 
 class Arrivals:
-    """`rate` is of the listener, `rate_of` of an address (None: no limit), both in connections per second. `now` is the loop's clock."""
+    """`rate` limits the listener and `rate_of` an address, in connections per second (None: no limit). `now` is the
+    loop's clock.
+    """
 
     def __init__(self, *, rate: float, rate_of: Callable[[str], float | None], now: Callable[[], float]) -> None:
         self._rate = rate
@@ -23,10 +26,10 @@ class Arrivals:
         self._now = now
         self._next = float("-inf")
         self._next_of: OrderedDict[str, float] = OrderedDict()
-        """When the next one would be due at a steady pace; those that were touched last stand last."""
+        """When each address's next connection is due at a steady rate. The most recently used address is last."""
 
     def delay_s(self, address: str) -> float:
-        """Count a new connection; how long it has to wait."""
+        """Count a new connection and return how long it must wait."""
         now = self._now()
         self._next = _following(self._next, self._rate, now)
         rate = self._rate_of(address)

@@ -1,7 +1,7 @@
-"""What all connections of a listener together hold of this process's memory, and who goes when it is too much.
+"""Limits the total memory that the connections of a listener hold.
 
-Layer 4. Each connection has limits of its own, but a stranger may open as many as he likes: twenty that ask for 55 MB and
-never read would be a gigabyte. Invariant: above `max_bytes` the connection that holds most is cut, until it is less.
+Layer 4. Each connection has its own limits, but a client can open many: twenty that request 55 MB and never read would
+hold a gigabyte. Invariant: while the total exceeds `max_bytes`, the connection that holds the most is closed.
 """
 
 from __future__ import annotations
@@ -10,22 +10,22 @@ from typing import Final, Protocol
 
 HELD_MAX_BYTES: Final = 1 << 30
 LIGHT_BYTES: Final = 256 << 10
-"""Who holds less is not counted: `max.connections` bounds that."""
+"""Connections that hold less are not counted; `max.connections` bounds their total."""
 
 
 class Holder(Protocol):
     @property
     def held_bytes(self) -> int:
-        """Received but not yet handed out, and answered but not yet sent."""
+        """The bytes received but not yet dispatched, plus the response bytes not yet sent."""
         ...
 
     def cut(self, reason: str) -> None:
-        """Close at once and hold nothing any more."""
+        """Close immediately and release all buffers."""
         ...
 
 
 class HeldBytes:
-    """The sum is of what was last reported; it is taken anew before anybody is cut."""
+    """Sums the last reported values, and measures them again before it closes a connection."""
 
     def __init__(self, max_bytes: int = HELD_MAX_BYTES) -> None:
         self._max_bytes = max_bytes
@@ -37,7 +37,7 @@ class HeldBytes:
         return self._total
 
     def report(self, holder: Holder, held: int) -> None:
-        """`holder` holds so much now."""
+        """Record that `holder` now holds `held` bytes."""
         self._total += held - self._of.get(holder, 0)
         if held < LIGHT_BYTES:
             self._total -= held

@@ -1,7 +1,7 @@
-"""One listening socket: who may come in by it, who is in, and how all leave.
+"""One listening socket: admits, tracks and closes its connections.
 
-Layer 4. Invariant: no more connections than the limits say, in total and per address; one above them is closed before anything of it is
-read. Shared by the servers of the native protocol and of the ZooKeeper port.
+Layer 4. Invariant: connections never exceed the total or per-address limit; an excess connection is closed before it is
+read. The servers of the native protocol and of the ZooKeeper port both use this class.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ EVERY_IPV4: Final = "0.0.0.0"
 
 
 class Visitor(Protocol):
-    """What a connection has to offer so that it can be shown out."""
+    """The methods that the socket needs to close a connection."""
 
     def close(self) -> None: ...
     def abort(self) -> None: ...
@@ -41,7 +41,7 @@ V = TypeVar("V", bound=Visitor)
 
 
 class ListeningSocket(Generic[V]):
-    """`log` hears of connections that are refused, one line per episode; `setting` is named where it cannot listen."""
+    """`log` gets one line per burst of refused connections. `setting` is named in the error if listening fails."""
 
     def __init__(self, *, listener: Listener, limits: Limits, log: logging.Logger, setting: str = "") -> None:
         self._listener = listener
@@ -64,15 +64,16 @@ class ListeningSocket(Generic[V]):
         handshake_timeout_s: float = 10,
         delay_s: Callable[[str], float] = lambda address: 0.0,
     ) -> None:
-        """Listen; `make` makes the protocol of a connection, which begins after the handshake of `tls`.
-        `delay_s` says how long an address has to wait for that handshake.
+        """Listen. `make` creates the protocol of a connection, after the handshake if `tls` is given. `delay_s` returns
+        how long an address must wait for that handshake.
 
         Raises:
-            StartupError: the port is in use, or the address is not ours.
+            StartupError: the port is in use, or the address is not local.
         """
         self._closing = False
         port = self._listener.port
-        # No host is every interface, IPv6 and IPv4; with a free port those would be two ports, so IPv4 alone then.
+        # An empty host means all IPv4 and IPv6 interfaces. With port 0 they would get different ports, so use only
+        # IPv4.
         host = self._listener.host or (None if port else EVERY_IPV4)
         loop = asyncio.get_running_loop()
         try:
@@ -101,7 +102,7 @@ class ListeningSocket(Generic[V]):
 
     @property
     def port(self) -> int:
-        """The port in force, also where the listener asked for port 0."""
+        """The bound port, which the system chooses if the configured port is 0."""
         assert self._server is not None, "the server has not been started"
         return int(self._server.sockets[0].getsockname()[1])
 
@@ -113,7 +114,7 @@ class ListeningSocket(Generic[V]):
         return len(self._inside)
 
     async def close(self) -> None:
-        """Let nobody in any more, send what is ready, close all connections; returns within about a second."""
+        """Stop accepting, flush ready responses and close all connections. Returns within about a second."""
         if self._server is None:
             return
         self._closing = True
@@ -131,12 +132,12 @@ class ListeningSocket(Generic[V]):
         self._server = None
 
     def admit(self, visitor: V, address: str) -> bool:
-        """Whether the connection from `address` may stay; `left` has to be called for it then."""
+        """Whether the connection from `address` is admitted. If so, the caller must call `left` when it closes."""
         if self._closing:
             return False  # accepted before `close`, made after it
         total, mine = len(self._inside), self._per_address[address]
         if total >= self._limits.connections_max or mine >= self._limits.connections_per_ip_max:
-            # A flood of connections must not become a flood of lines.
+            # A flood of connections must not flood the log.
             if not self._full_logged:
                 self._full_logged = True
                 self._log.warning(

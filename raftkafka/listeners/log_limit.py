@@ -1,6 +1,6 @@
-"""Says what is wrong with connections, but not more often than a disk for logs can stand.
+"""Rate-limits log lines about bad connections.
 
-Layer 4. Who connects chooses what he is refused for and how often, so lines are counted, not kinds of them.
+Layer 4. Clients control both the reason and the frequency, so the limit applies to all lines together.
 """
 
 from __future__ import annotations
@@ -9,12 +9,12 @@ import logging
 from typing import Final
 
 LINES_MAX: Final = 20
-"""In a row; then one more for each EVERY_S seconds that pass."""
+"""The burst size. After a burst, one line is allowed every EVERY_S seconds."""
 EVERY_S: Final = 3.0
 
 
 class LimitedLog:
-    """`log` gets LINES_MAX lines at once and one per EVERY_S seconds from then on; the next one says how many were left out."""
+    """Logs a burst of LINES_MAX lines, then one per EVERY_S seconds. Each line reports how many were suppressed."""
 
     def __init__(self, log: logging.Logger) -> None:
         self._log = log
@@ -30,6 +30,6 @@ class LimitedLog:
             self._kept_back += 1
             return
         self._left -= 1
-        more = f" (and {self._kept_back} connections more, of which nothing was said)" if self._kept_back else ""
+        more = f" (and {self._kept_back} more connections that were not logged)" if self._kept_back else ""
         self._kept_back = 0
         self._log.log(level, "%s%s", message, more)

@@ -1,7 +1,8 @@
-"""The bytes of one connection between the socket and the session, without a copy per frame.
+"""The receive buffer of one connection, which passes frames to the session without copying them.
 
-Layer 4. An anonymous mapping instead of a bytearray: its pages are lazy, so an idle connection costs next to nothing, and
-so does a peer that announces a large frame and never sends it. Invariant: unread bytes lie in one piece.
+Layer 4. It is an anonymous mapping rather than a bytearray, because its pages are allocated lazily. An idle connection
+costs almost nothing, and so does a peer that announces a large frame and never sends it. Invariant: unread bytes are
+contiguous.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ import mmap
 class ReceiveRing:
     """`unread()` is valid until the next `writable()`, which may move the tail to the front.
 
-    `unread_bytes` is for reading: an attribute, because it is asked for several times for every request.
+    `unread_bytes` is read-only. It is a plain attribute because every request reads it several times.
     """
 
     __slots__ = ("_end", "_ring", "_start", "_view", "unread_bytes")
@@ -28,7 +29,7 @@ class ReceiveRing:
         return self._view[self._start : self._end]
 
     def writable(self) -> memoryview:
-        """Room for what the socket has; empty only when the ring is full of bytes that nobody has consumed."""
+        """The free space to receive into. It is empty only when the ring is full of unconsumed bytes."""
         if self._start and len(self._view) - self._end < len(self._view) >> 2:
             self._to_front()
         return self._view[self._end :]
@@ -41,7 +42,7 @@ class ReceiveRing:
         self._start += count
         self.unread_bytes -= count
         if not self.unread_bytes:
-            # A small ping-pong stays in the first page; a frame's own buffer is dropped.
+            # Rewind, so that small requests stay in the first page, and drop the buffer of a large frame.
             self._start = self._end = 0
             self._view = self._ring
 

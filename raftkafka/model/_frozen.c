@@ -1,14 +1,14 @@
 /*
- * Makes frozen values without running Python code: see frozen.py for what they are.
+ * Creates frozen values without running Python code. frozen.py describes them.
  *
- * Layer 0, optional. `quicken` gives a class a vectorcall of its own, which Python takes where the class is called, instead of
- * `__new__` and `__init__` (or the `__new__` of a named tuple, a Python function as well). The result is the same object; what is not
- * plain (an argument too many, too few or unknown, a name that is not interned) is left to the general way, which knows the right error.
+ * Layer 0, optional. `quicken` gives a class its own vectorcall, which replaces `__new__` and `__init__` (or the Python
+ * `__new__` of a named tuple) and creates the same object. Unusual calls (extra, missing or unknown arguments, or a
+ * name that is not interned) fall back to the generic path, which raises the right error.
  *
- * Invariant: the class's own `__init__` or `__new__` does nothing but store its arguments; who calls `quicken` answers for that.
+ * Invariant: the class's `__init__` or `__new__` only stores its arguments. The caller of `quicken` must ensure that.
  *
- * An object made here is what `type(...)` of these versions makes of the same arguments, field by field. Another version may keep more
- * in an object (a tuple of 3.14 has its hash in it), so it is refused until somebody has looked: the extension is optional.
+ * Objects are filled field by field, which depends on CPython's object layout. A new version may add fields, as 3.14
+ * added a cached hash to tuples, so check the layout before raising the version limit here and in interpreter.py.
  */
 
 #define PY_SSIZE_T_CLEAN
@@ -20,14 +20,14 @@
 #error "this optional module needs CPython 3.11 to 3.15 with the GIL"
 #endif
 
-/* ---- Where the fields of a class lie ---- */
+/* ---- The field layout of a class ---- */
 
 typedef struct {
     Py_ssize_t count;      /* fields */
-    Py_ssize_t positional; /* how many of them may be given without their names */
-    Py_ssize_t items;      /* what the allocator has to be told: the length of a tuple, 0 for slots */
+    Py_ssize_t positional; /* how many may be passed by position */
+    Py_ssize_t items;      /* the item count for tp_alloc: the length of a tuple, 0 for slots */
     PyObject *names;       /* a tuple of interned str */
-    PyObject *defaults;    /* a tuple; `missing` where there is none */
+    PyObject *defaults;    /* a tuple; `missing` marks a field without a default */
     PyObject *missing;
     Py_ssize_t offsets[]; /* of each field, in bytes from the start of the object */
 } Layout;
@@ -53,7 +53,7 @@ static PyObject **field_of(PyObject *self, const Layout *layout, Py_ssize_t at)
     return (PyObject **)((char *)self + layout->offsets[at]);
 }
 
-/* ---- Making one ---- */
+/* ---- Creating an instance ---- */
 
 static PyObject *make_generally(PyObject *type, PyObject *const *arguments, Py_ssize_t given, PyObject *names)
 {
@@ -76,7 +76,7 @@ done:
     return made;
 }
 
-/* The field of this name, looked for from `from` on: names mostly come in the order of the fields. -1: there is none. */
+/* The index of the named field, or -1. The search starts at `from`, because keywords are usually in field order. */
 static Py_ssize_t find_field(const Layout *layout, PyObject *name, Py_ssize_t from)
 {
     for (Py_ssize_t at = from; at < layout->count; at++)
@@ -113,7 +113,7 @@ static int fill(PyObject *self, const Layout *layout, PyObject *const *arguments
     return 1;
 }
 
-/* NULL without an error: leave it to the general way. */
+/* Returns NULL without an exception to fall back to the generic path. */
 static PyObject *make_plainly(PyTypeObject *type, const Layout *layout, PyObject *const *arguments, Py_ssize_t given, PyObject *names)
 {
     if (given > layout->positional)
@@ -137,7 +137,7 @@ static PyObject *make(PyObject *called, PyObject *const *arguments, size_t flags
         const Layout *layout = PyCapsule_GetPointer(capsule, LAYOUT);
         if (layout == NULL)
             return NULL;
-        /* Held: making room may run the collector, and that anything, even what takes the capsule from the class. */
+        /* Hold a reference: allocation may run the garbage collector, and a finalizer could remove the capsule. */
         Py_INCREF(capsule);
         made = make_plainly(type, layout, arguments, given, names);
         Py_DECREF(capsule);
@@ -145,7 +145,7 @@ static PyObject *make(PyObject *called, PyObject *const *arguments, size_t flags
     return made != NULL || PyErr_Occurred() ? made : make_generally(called, arguments, given, names);
 }
 
-/* ---- Taking a class in ---- */
+/* ---- Registering a class ---- */
 
 static int find_offsets(PyTypeObject *type, Layout *layout)
 {
@@ -229,7 +229,7 @@ static PyMethodDef methods[] = {
 static struct PyModuleDef definition = {
     PyModuleDef_HEAD_INIT,
     .m_name = "raftkafka.model._frozen",
-    .m_doc = "The compiled making of frozen values; see frozen.py.",
+    .m_doc = "Compiled constructors for frozen values; see frozen.py.",
     .m_size = -1,
     .m_methods = methods,
 };

@@ -1,4 +1,4 @@
-"""`python -m raftkafka.node server.properties`: one node in the foreground, with nothing loaded that a node does not need."""
+"""`python -m raftkafka.node server.properties`: runs one node in the foreground, with minimal imports."""
 
 from __future__ import annotations
 

@@ -1,8 +1,7 @@
-"""The log that takes in the batches of Kafka, until it is whole on the disk and has been read back.
+"""Writes the batches of a Kafka log to a new log, syncs it and reads it back.
 
-Layer 5, for a node that does not run. It is written like the log of a follower, so a node opens it like any other. Invariant: the
-offsets between its first and its last one are all accounted for; where no batch is left at the end of the log, an empty one says
-where it ends.
+Layer 5, for a stopped node. The log is written like a follower's, so a node opens it like any other. Invariant: the log
+covers the whole offset range; if no batch remains at its end, an empty batch marks the end offset.
 """
 
 from __future__ import annotations
@@ -37,20 +36,20 @@ from raftkafka.storage.segment import base_offsets, file_name
 _CHUNK_BYTES: Final = 1 << 20
 _SEGMENT_BYTES_MAX: Final = (1 << 31) - 1
 _NO_TIME: Final = TimestampMs(0)
-"""Segments end where those of Kafka do, and a node that opens them goes by the times of their records."""
+"""No time is needed: segments roll where Kafka's do, and a node later uses the timestamps of their records."""
 _COMPARED: Final = Struct(">qihqqi")
 
 
 @dataclass(slots=True)
 class Tally:
-    """Counts and a checksum over records with their offsets and times; equal for the same records at the same places."""
+    """Counts and a checksum over records, offsets and timestamps. Equal tallies mean equal records at equal offsets."""
 
     batches: int = 0
     records: int = 0
     checksum: int = 0
 
     def note(self, header: BatchHeader, batch: Buffer) -> None:
-        """Take in a batch. What adopting changes in it does not count: its epoch, its producer, its transaction."""
+        """Add a batch, ignoring the fields that adoption changes: epoch, producer and transaction."""
         self.batches += 1
         self.records += header.records_count
         compared = _COMPARED.pack(
@@ -65,7 +64,7 @@ class Tally:
 
 
 class AdoptedLog:
-    """To be written in order: `add`, then `finish`. Whatever fails in between leaves a directory that is to be removed."""
+    """Call `add` in offset order, then `finish`. After a failure, the caller must remove the directory."""
 
     def __init__(self, disk: Disk, directory: str, log: Log, config: LogConfig) -> None:
         self._disk = disk
@@ -94,26 +93,26 @@ class AdoptedLog:
         return cls(disk, directory, log, config)
 
     async def add(self, batch: Buffer, header: BatchHeader, *, begins_segment: bool) -> None:
-        """Append a batch as it is, in leader epoch 0; `header` is its own."""
+        """Append a batch of leader epoch 0 unchanged. `header` is its parsed header."""
         too_far = header.last_offset - self._log.log_end_offset > RELATIVE_MAX
         if begins_segment or too_far or len(self._chunk) + len(batch) > _CHUNK_BYTES:
             await self._write()
         if begins_segment:
             self._begin_segment()
         if header.last_offset - self._log.log_end_offset > RELATIVE_MAX:
-            # No index reaches so far: compaction has left a gap of two billion offsets.
+            # Compaction has left a gap of two billion offsets, more than an index can span.
             await self.fill(header.base_offset)
         self._chunk += batch
 
     async def fill(self, end: int) -> None:
-        """Let the log reach up to `end`, by batches without records."""
+        """Extend the log to `end` with empty batches."""
         await self._write()
         while (begin := self._log.log_end_offset) < end:
             self._chunk += _empty_batch(begin, min(end - 1, begin + RELATIVE_MAX))
             await self._write()
 
     def _begin_segment(self) -> None:
-        """Let the next append go to a new segment, unless there has been none yet."""
+        """Start a new segment at the next append, unless the log is still empty."""
         self._log.reconfigure(replace(self._config, segment_bytes=0))
 
     async def _write(self) -> None:
@@ -131,10 +130,10 @@ class AdoptedLog:
         self._log.mark_flushed(end, files)
 
     async def finish(self) -> Tally:
-        """Make everything durable and read it back from the device.
+        """Sync the log and read it back from the device.
 
         Raises:
-            StartupError: what is there now is not what was written.
+            StartupError: the content differs from what was written.
         """
         await self._write()
         await self._sync()
@@ -167,7 +166,7 @@ class AdoptedLog:
 
 
 def _empty_batch(first_offset: int, last_offset: int) -> bytearray:
-    """A batch that takes offsets and holds no record, as compaction leaves it."""
+    """A batch that covers offsets but has no records, like one that compaction has emptied."""
     header = BatchHeader(
         base_offset=first_offset,
         batch_length=0,

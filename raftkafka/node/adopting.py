@@ -1,11 +1,13 @@
-"""Kafka's segments as the log of an empty partition: the same records at the same offsets.
+"""Adopts Kafka's segments as the log of an empty partition, with the same records at the same offsets.
 
-Layer 5, for a node that does not run. What a batch says of the cluster that wrote it is removed: its leader epoch, which belongs to
-another history (0 is older than any that leads here), and its producer, because the same id will be given to another one here, whose
-records would then pass for repetitions. Transactions keep their records and markers, under other producer ids (`kafka_transactions`), so the log
-written here has its own producer snapshots and indexes of aborted transactions, and an open one can still be ended. Deleted records are left out.
-Invariants: a log that has records is never touched; the new one is in place as a whole or not at all,
-and before that, its records have been read back and compared with Kafka's; whatever is damaged or missing is refused.
+Layer 5, for a stopped node. Fields that refer to the old cluster are reset. The leader epoch becomes 0, which is older
+than any epoch here. The producer id is removed, because this cluster will assign it to another producer, whose records
+would look like duplicates. Transactions keep their records and markers under new producer ids (`kafka_transactions`),
+so the new log has its own producer snapshots and abort indexes, and an open transaction can still end. Deleted records
+are skipped.
+
+Invariants: a log with records is never modified; the new log is installed completely or not at all, after its records
+have been read back and compared with Kafka's; damaged or incomplete sources are refused.
 """
 
 from __future__ import annotations
@@ -43,11 +45,11 @@ _REPLACED: Final = ".replaced"
 
 @frozen
 class Adopted:
-    """What a partition holds now: offsets from `first_offset` to below `next_offset`, not all of them with a record.
+    """The result for one partition: offsets from `first_offset` up to `next_offset` (exclusive), possibly with gaps.
 
-    `path` is None where nothing was taken over, and `left_out` says why. `records` counts those of transactions as well; of these,
-    `aborted_records` were aborted, and `open_records` wait for the end of their transaction. `hanging`: where transactions begin that no coordinator
-    will end, as it was in Kafka.
+    `path` is None if nothing was adopted, and `left_out` gives the reason. `records` includes transactional records, of
+    which `aborted_records` were aborted and `open_records` are in open transactions. `hanging` has the first offsets of
+    transactions that were already hanging in Kafka.
     """
 
     partition: str
@@ -64,18 +66,18 @@ class Adopted:
 
 @frozen
 class Refused:
-    """A directory that was not taken over; the partition is as it was."""
+    """A directory that was not adopted. The partition is unchanged."""
 
     source: str
     error: RaftKafkaError
 
 
 async def adopt(settings: Settings, sources: Iterable[str]) -> list[Adopted]:
-    """Take over the partition directories `sources` (`.../topic-0`) of a Kafka broker that was stopped, up to the first refusal.
+    """Adopt the partition directories `sources` (`.../topic-0`) of a stopped Kafka broker. Stop at the first refusal.
 
     Raises:
-        ConfigurationError: a source is no partition directory, or has no segments.
-        StartupError: the node runs, a partition has records already, or a source cannot be taken over as it is.
+        ConfigurationError: a source is not a partition directory, or has no segments.
+        StartupError: the node is running, a partition already has records, or a source cannot be adopted.
     """
     adopted = []
     async with aclosing(adopt_each(settings, sources)) as results:
@@ -87,10 +89,10 @@ async def adopt(settings: Settings, sources: Iterable[str]) -> list[Adopted]:
 
 
 async def adopt_each(settings: Settings, sources: Iterable[str]) -> AsyncGenerator[Adopted | Refused, None]:
-    """As `adopt`, but what is refused does not keep the others from being taken over.
+    """Like `adopt`, but continue after a refusal.
 
     Raises:
-        StartupError: the node runs.
+        StartupError: the node is running.
     """
     with stopped(settings) as disk:
         paths = list(map(os.path.abspath, sources))
@@ -103,7 +105,7 @@ async def adopt_each(settings: Settings, sources: Iterable[str]) -> AsyncGenerat
 
 
 class _Node:
-    """The node that takes over `sources`, and what it knows of its cluster."""
+    """The node that adopts `sources`, and its view of the cluster."""
 
     def __init__(self, disk: OsDisk, settings: Settings, sources: Sequence[str]) -> None:
         self.disk = disk
@@ -113,26 +115,30 @@ class _Node:
 
     @cached_property
     def unfinished(self) -> UnfinishedTransactions:
-        """What the coordinators here will end: nothing, while this cluster has no `__transaction_state` that could be taken over."""
+        """The transactions that this cluster's coordinators will end; none if it has no `__transaction_state` to adopt
+        into.
+        """
         partitions = self.partitions(TRANSACTIONS_TOPIC)
         return UnfinishedTransactions(self._sources if partitions or not self.image.topics else (), partitions)
 
     @cached_property
     def image(self) -> Image:
-        """The metadata that this node has seen last."""
+        """The latest metadata on this node."""
         found = with_raft_files(self.settings, self.disk)
         return read(self.disk, found[0]).image if found else Image.empty()
 
     def partitions(self, topic: str) -> int:
-        """How many the topic has; 0 if this node has not heard of it."""
+        """The topic's partition count, or 0 if this node does not know the topic."""
         known = self.image.topic_by_name(topic)
         return 0 if known is None else len(known.partitions)
 
     def check_others(self, log: KafkaLog) -> None:
-        """Refuse a log that would be cut to an empty one on another node, or whose coordinator would end transactions in empty ones."""
+        """Refuse a log that would be truncated to match an empty replica, or whose transactions would end in empty
+        logs.
+        """
         if running := self._others.running(log.topic, log.partition):
             raise StartupError(
-                f"{log.name} has replicas on nodes {_listed(running)} as well, and they run: an empty one would lead, and this "
+                f"{log.name} has replicas on nodes {_listed(running)} as well, and they are running: an empty replica would lead, and this "
                 "log would be cut to it. Create the topic with one replica and add the others later, or stop these nodes and take the log "
                 "over on each of them"
             )
@@ -141,7 +147,7 @@ class _Node:
                 if running := self._others.running(*place):
                     raise StartupError(
                         f"{log.name}: {transaction.transactional_id!r} has a transaction that is still open in {place[0]}-{place[1]}, and nodes "
-                        f"{_listed(running)} with that partition run: it would end before its records are there. Stop all nodes, take the logs "
+                        f"{_listed(running)} with that partition are running: it would end before its records are there. Stop all nodes, take the logs "
                         "over on each of them, then start them"
                     )
 
@@ -190,7 +196,7 @@ async def _adopt(node: _Node, source: str) -> Adopted:
 async def _written(
     disk: OsDisk, kept: KeptBatches, records: CoordinatorRecords, directory: str, *, index_interval_bytes: int
 ) -> Tally:
-    """Write the batches to a log in `directory`, read them back and compare; their tally."""
+    """Write the batches to a log in `directory`, verify it by reading it back, and return the tally."""
     wanted, found = Tally(), chain.from_iterable(map(records.taken_over, kept))
     first = next(found, None)
     start = kept.log.log_start_offset
@@ -215,14 +221,14 @@ async def _written(
 
 
 def _has_replica(disk: OsDisk, path: str) -> bool:
-    """Whether the directory of a partition is there; one that an interruption has left under its other name is put back."""
+    """Whether the partition directory exists. Restores a directory that an interrupted adoption left renamed."""
     if not disk.exists(path) and disk.exists(path + _REPLACED):
         disk.rename(path + _REPLACED, path)
     return disk.exists(path)
 
 
 async def _forget_checkpoints(disk: OsDisk, directory: str, log: KafkaLog) -> None:
-    """Let the checkpoints of the node say where the log starts, and nothing else that was true of the empty one."""
+    """Checkpoint the new log start offset, and remove the other checkpoint entries of the empty log."""
     for file in (checkpoint.RECOVERY_POINT_FILE, checkpoint.HIGH_WATERMARK_FILE, checkpoint.CLEANER_FILE):
         offsets = dict(checkpoint.read(disk, f"{directory}/{file}"))
         if offsets.pop((log.topic, log.partition), None) is not None:
@@ -246,7 +252,9 @@ def _remove(disk: OsDisk, path: str) -> None:
 
 
 def restamped(header: BatchHeader, batch: bytes) -> bytes:
-    """The batch in leader epoch 0, from a producer of Kafka's in a transaction, else from one without an id; its records are what they were."""
+    """Return the batch with leader epoch 0 and the same records. Its producer id is remapped in a transaction, else
+    removed.
+    """
     changed = bytearray(batch)
     stamp(changed, 0, header.base_offset, leader_epoch=0)
     if header.is_transactional and header.producer_id != NO_PRODUCER_ID:

@@ -1,9 +1,8 @@
-"""Keeps the collector of reference cycles from stopping the event loop: what has lived through a long collection is looked at no more.
+"""Keeps the garbage collector from stalling the event loop, by freezing objects that survive a slow collection.
 
-Layer 5. A full collection looks at every object that is alive, and ten thousand partitions are a million of them: a fifth of a
-second each time that the process has grown by a quarter. What such a collection leaves is alive for long, so it is set aside
-(`gc.freeze`). Invariant: a cycle among what was set aside is collected after all, once what was set aside is looked at again:
-every THAW_INTERVAL_S, if something was.
+Layer 5. A full collection visits every live object. Ten thousand partitions are a million objects, which takes 0.2 s
+each time the process grows by a quarter. The survivors are long-lived, so they are frozen (`gc.freeze`). Invariant:
+cycles among frozen objects are collected eventually, because the objects are unfrozen after THAW_INTERVAL_S.
 """
 
 from __future__ import annotations
@@ -15,12 +14,12 @@ from collections.abc import Callable
 from typing import Any, Final
 
 LONG_S: Final = 0.01
-"""A full collection that takes longer is not to be repeated for the same objects."""
+"""A full collection that takes longer than this freezes its survivors."""
 THAW_INTERVAL_S: Final = 3_600.0
 
 
 class Collector:
-    """`start` in a running loop; `now` in seconds, by any clock."""
+    """Call `start` in a running loop. `now` is any clock in seconds."""
 
     def __init__(self, *, now: Callable[[], float] = time.perf_counter) -> None:
         self._now = now
@@ -29,7 +28,7 @@ class Collector:
         self._timer: asyncio.TimerHandle | None = None
 
     def start(self) -> None:
-        """What is alive now is set aside at once."""
+        """Freeze all live objects and start watching collections."""
         self._loop = asyncio.get_running_loop()
         gc.collect()
         gc.freeze()
@@ -52,6 +51,6 @@ class Collector:
                 self._timer = self._loop.call_later(THAW_INTERVAL_S, self._thaw)
 
     def _thaw(self) -> None:
-        """The next full collection, which comes soon after, looks at everything."""
+        """Unfreeze all objects for the next full collection, which follows soon."""
         self._timer = None
         gc.unfreeze()

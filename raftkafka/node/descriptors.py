@@ -1,8 +1,8 @@
-"""How the descriptors that the system grants are shared out: clients must not take those that the logs and replication need.
+"""Divides the descriptor limit, so that clients cannot take the descriptors that logs and replication need.
 
-Layer 5. Half are for connections of clients and nodes, three eighths for the files of logs, which open on demand (closed segments
-take at most two of the three); the rest is for Raft, other nodes, HTTP, and what the interpreter has open. Where that is less
-than is configured, the configured number gives way.
+Layer 5. Half are for incoming connections and three eighths for log files, which open on demand (closed segments take
+at most two of those three). The rest is for Raft, connections to other nodes, HTTP and the interpreter. A setting that
+exceeds its share is lowered.
 """
 
 from __future__ import annotations
@@ -17,11 +17,11 @@ from raftkafka.model.settings.values import Settings
 _log = logging.getLogger("raftkafka.node")
 
 DESCRIPTORS_MAX: Final = 1 << 20
-"""More are not asked for, whatever the system would give."""
+"""The highest limit that the node requests."""
 
 
 def raise_limit() -> int:
-    """Raise the soft limit to the hard one, as far as it is allowed; the limit in force."""
+    """Raise the soft limit as close to the hard limit as the system allows, and return the effective limit."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     wanted = DESCRIPTORS_MAX if hard == resource.RLIM_INFINITY else min(hard, DESCRIPTORS_MAX)
     while soft != resource.RLIM_INFINITY and soft < wanted:
@@ -35,12 +35,12 @@ def raise_limit() -> int:
 
 
 def files_within(descriptors: int) -> int:
-    """How many files of logs may have a descriptor at once."""
+    """How many log files may be open at once."""
     return max(1, descriptors * 3 // 8)
 
 
 def within_limit(settings: Settings, descriptors: int) -> Settings:
-    """`settings` with no more connections and open segments than so many descriptors allow."""
+    """Return `settings` with connections and open segments capped to their share of `descriptors`."""
     network, log = settings.network, settings.log
     connections = min(network.connections_max, max(1, descriptors // 2))
     segments = min(log.open_segments_max, max(1, descriptors // 4))

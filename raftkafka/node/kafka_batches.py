@@ -20,7 +20,7 @@ _MAGIC_AT: Final = 16
 
 
 class Found(NamedTuple):
-    """A sound batch and its bytes. `segment` is the place of its segment in the log."""
+    """A valid batch and its bytes. `segment` is the index of its segment in the log."""
 
     segment: int
     position: int
@@ -48,7 +48,7 @@ def batches(segments: Sequence[KafkaSegment], *, first: int = 0) -> Iterator[Fou
 
 
 def _misplaced(header: BatchHeader, segment: KafkaSegment) -> str | None:
-    """What is wrong with offsets that no checksum covers."""
+    """Describe a problem with the batch's offsets, which the checksum does not cover; None if there is none."""
     if segment.next_base is not None and header.next_offset > segment.next_base:
         return f"offset {header.last_offset} where the next segment begins at offset {segment.next_base}"
     if header.last_offset - segment.base_offset > RELATIVE_MAX:
@@ -63,11 +63,11 @@ def _explained(content: memoryview, damage: inspection.Damage) -> str:
             "messages in the format of Kafka before 0.11: let a consumer and a producer copy them to a new topic of Kafka, and "
             "take over that one"
         )
-    return f"{damage.problem}: this is the log of a broker that runs or was killed: {RESTART}"
+    return f"{damage.problem}: this is the log of a broker that is running or was killed: {RESTART}"
 
 
 def mapped(path: str) -> memoryview:
-    """The bytes of a file, which may be larger than the memory; they stay mapped as long as a view of them is in use."""
+    """Map a file, which may be larger than memory. The mapping lasts as long as any view of it."""
     with open(path, "rb") as file:
         if not os.fstat(file.fileno()).st_size:
             return memoryview(b"")

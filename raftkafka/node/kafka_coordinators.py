@@ -1,6 +1,7 @@
-"""What Kafka's coordinators have written, in terms of the cluster that takes it over.
+"""Translates the records of Kafka's coordinators for the adopting cluster.
 
-Layer 5, reads only. Invariant: a transaction stays open only where the coordinators of this cluster will know it, so none is open for ever.
+Layer 5, reads only. Invariant: a transaction stays open only if this cluster's coordinators will know it, so none stays
+open forever.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ _UNFINISHED = frozenset({TransactionState.ONGOING, TransactionState.PREPARE_COMM
 
 
 def unfinished(log: KafkaLog) -> list[Transaction]:
-    """The transactions in a partition of `__transaction_state` that wait for their end.
+    """Return the unfinished transactions in a partition of `__transaction_state`.
 
     Raises:
         StartupError: the log is damaged.
@@ -45,20 +46,22 @@ def unfinished(log: KafkaLog) -> list[Transaction]:
 
 
 class UnfinishedTransactions:
-    """Those of the `__transaction_state` directories among `sources`, which are read when they are first needed."""
+    """The unfinished transactions in the `__transaction_state` directories among `sources`, read on first use."""
 
     def __init__(self, sources: Iterable[str], partitions: int) -> None:
-        """`partitions` is how many that topic has here, 0 where that is not known."""
+        """`partitions` is that topic's partition count in this cluster, or 0 if unknown."""
         self._sources = {each for each in sources if os.path.basename(each).rpartition("-")[0] == TRANSACTIONS_TOPIC}
         self._partitions = partitions
 
     def has(self, producer_id: int, place: Place) -> bool:
-        """Whether a coordinator will end the transaction of this producer of Kafka's in the partition `place`."""
+        """Whether a coordinator will end this Kafka producer's transaction in the partition `place`."""
         return (producer_id, place) in self._places
 
     @property
     def are_all(self) -> bool:
-        """Whether every partition of the topic is there: then a transaction that is not among them has no coordinator in Kafka either."""
+        """Whether the sources include every partition of the topic. If so, any other transaction was hanging in Kafka
+        too.
+        """
         return len({os.path.basename(each) for each in self._sources}) >= max(self._partitions, 1)
 
     @cached_property
@@ -74,19 +77,19 @@ class UnfinishedTransactions:
 
 
 class CoordinatorRecords:
-    """The records of `__consumer_offsets` or `__transaction_state` in terms of this cluster; those of other topics are what they are."""
+    """Translates records of `__consumer_offsets` and `__transaction_state`. Records of other topics pass unchanged."""
 
     def __init__(self, log: KafkaLog, partitions: int) -> None:
-        """`partitions` is how many the topic has here, 0 where that is not known."""
+        """`partitions` is the topic's partition count in this cluster, or 0 if unknown."""
         self._log = log
         self._partitions = partitions
         self._place = cache(partition_of)
 
     def taken_over(self, found: Found) -> Iterator[Found]:
-        """The batch with the ids that producers have here.
+        """Yield the batch with remapped producer ids.
 
         Raises:
-            StartupError: its records belong to another partition here, or cannot be read.
+            StartupError: its records belong to another partition in this cluster, or cannot be read.
         """
         try:
             if found.header.is_control:
@@ -106,7 +109,7 @@ class CoordinatorRecords:
             raise _unreadable(self._log, found, error) from error
 
     def _state(self, found: Found, record: Record) -> Found:
-        """A batch of its own for each record, because their sizes change."""
+        """Put each record in its own batch, because its size changes."""
         key, value = record.key or b"", record.value
         state = transaction_records.decode(key, value)
         if state is not None:

@@ -1,8 +1,8 @@
-"""A partition directory of a stopped Kafka broker: which segments it has, and what the files beside them promise.
+"""Reads a partition directory of a stopped Kafka broker: its segments and the files that describe them.
 
-Layer 5, reads only. Segments may leave gaps between their offsets, because compaction removes batches, so a gap alone does not
-tell a lost segment from a compacted one. Invariant: whatever Kafka has noted elsewhere (indexes, snapshots, epochs, checkpoints)
-and the segments do not hold makes the directory refused, never adopted in part.
+Layer 5, reads only. Compaction leaves gaps between offsets, so a gap alone does not prove that a segment is lost.
+Invariant: if Kafka's indexes, snapshots, epochs or checkpoints refer to data that the segments lack, the directory is
+refused, never partly adopted.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from raftkafka.storage.segment import ABORT_INDEX_SUFFIX, INDEX_SUFFIX, LOG_SUFF
 
 _PARTITION: Final = re.compile(r"(?P<topic>[A-Za-z0-9._-]{1,249})-(?P<partition>0|[1-9][0-9]{0,9})")
 _NOT_IN_USE: Final = re.compile(r".+-(delete|future|stray)")
-"""Kafka's names for a log that it deletes, one that it is moving here, and one that belongs to no topic."""
+"""Kafka's suffixes for a log that is being deleted, is being moved here, or belongs to no topic."""
 _FILE: Final = re.compile(r"([0-9]{20})(\.[a-z]+)")
 _CHECKPOINTS: Final = (
     checkpoint.LOG_START_FILE,
@@ -48,11 +48,12 @@ class KafkaSegment:
 
 @frozen
 class KafkaLog:
-    """What is known of a log before its batches are read.
+    """The facts about a log that are known before its batches are read.
 
-    `log_start_offset`: records below it have been deleted, although the first segment may still hold them. `doubtful_below`: so
-    may those below this offset, as the checkpoint that tells is missing. `end_min`: the log reached this offset once. `was_cleaned`:
-    whether Kafka's cleaner knows this log; None where its checkpoint is missing. `producers`: as of the newest snapshot; None where there is none.
+    Records below `log_start_offset` are deleted, although the first segment may still contain them. Records below
+    `doubtful_below` may be deleted too; the checkpoint that would tell is missing. The log once reached the offset
+    `end_min`. `was_cleaned` tells whether Kafka's cleaner knows the log (None without its checkpoint). `producers`
+    comes from the newest snapshot (None without one).
     """
 
     topic: str
@@ -75,15 +76,15 @@ def is_in_use(directory: str) -> bool:
 
 
 def read_log(directory: str) -> KafkaLog:
-    """What the partition directory `directory` (`.../topic-0`) holds. Batches are not looked at.
+    """Describe a partition directory (`.../topic-0`) without reading its batches.
 
     Raises:
         ConfigurationError: this is not a partition directory, or it has no segments.
-        StartupError: Kafka runs or was killed, or files are missing or damaged. The message says what to do.
+        StartupError: Kafka is running or was killed, or files are missing or damaged. The message says what to do.
     """
     match = _PARTITION.fullmatch(os.path.basename(directory))
     if match is None or not os.path.isdir(directory):
-        raise ConfigurationError(f"{directory}: is no directory of a partition, TOPIC-NUMBER")
+        raise ConfigurationError(f"{directory}: is not a partition directory (TOPIC-NUMBER)")
     files = _offsets_by_suffix(directory)
     bases = files.get(LOG_SUFFIX, [])
     if not bases:
@@ -133,7 +134,7 @@ def _producers(directory: str, snapshots: Sequence[int]) -> ProducerTable | None
 
 
 def _log_directory(directory: str) -> str:
-    """Where the checkpoints are: beside the partition directory, or beside the one that it links to."""
+    """The directory with the checkpoints: the parent of the partition directory, or of its link target."""
     parent = os.path.dirname(directory)
     return (
         parent
@@ -143,7 +144,7 @@ def _log_directory(directory: str) -> str:
 
 
 def _offsets_by_suffix(directory: str) -> dict[str, list[int]]:
-    """The offsets in the names of a partition's files, rising; files that wait for their removal (`.deleted`) do not count."""
+    """The offsets in a partition's file names, in ascending order. `.deleted` files are ignored."""
     found: dict[str, list[int]] = {}
     for name in sorted(os.listdir(directory)):
         if match := _FILE.fullmatch(name):
@@ -157,14 +158,16 @@ def _segments(directory: str, bases: Sequence[int]) -> Iterator[KafkaSegment]:
 
 
 def _check_stopped(parent: str) -> None:
-    """Refuse the log directory of a broker that runs or was killed. A copy of partition directories alone does not tell."""
+    """Refuse the log directory of a running or killed broker. A copy of only the partition directories cannot be
+    checked.
+    """
     if not os.path.exists(f"{parent}/{META_FILE}"):
         return
     if _is_locked(f"{parent}/{LOCK_FILE}"):
         raise StartupError(f"{parent} is in use by a running broker: stop it first")
     if not os.path.exists(f"{parent}/{CLEAN_SHUTDOWN_FILE}"):
         raise StartupError(
-            f"{parent} was not closed in order, {CLEAN_SHUTDOWN_FILE} is missing: {RESTART}; of a copy, copy that file as well"
+            f"{parent} was not closed in order, {CLEAN_SHUTDOWN_FILE} is missing: {RESTART}; if this is a copy, copy that file as well"
         )
 
 
@@ -187,7 +190,7 @@ def _is_locked(path: str) -> bool:
 
 
 def _checkpoint(path: str) -> checkpoint.Offsets | None:
-    """The offsets in one of Kafka's checkpoints; None where there is no such file. A new one is empty."""
+    """The offsets in a Kafka checkpoint, or None if the file is missing. A newly created file is empty."""
     if not os.path.exists(path):
         return None
     with open(path, "rb") as file:
@@ -199,7 +202,7 @@ def _checkpoint(path: str) -> checkpoint.Offsets | None:
 
 
 def _epochs_start(directory: str, first_base: int) -> int:
-    """The offset where the oldest leader epoch begins, 0 where none is known. Kafka lets it rise with the log start."""
+    """The start offset of the oldest leader epoch, or 0 if unknown. Kafka advances it with the log start offset."""
     path = f"{directory}/{EPOCHS_FILE}"
     if not os.path.exists(path) or not os.path.getsize(path):
         return 0

@@ -1,8 +1,9 @@
-"""How the transactions of a Kafka log have ended, and what is known of them in terms of the cluster that takes them over.
+"""Finds the outcomes of the transactions in a Kafka log, and translates them for the adopting cluster.
 
-Layer 5, reads only. This cluster gives the same producer ids to other producers, and its coordinators start with their own epochs. So the ids of Kafka's
-producers move to a range of their own, and its markers get coordinator epoch 0. Invariant: a producer of Kafka has the same new id in every log, so
-that the records of `__transaction_state` decide what is open in the others.
+Layer 5, reads only. This cluster assigns the same producer ids to other producers, and its coordinators have their own
+epochs. Kafka's producer ids therefore move to a separate range, and its markers get coordinator epoch 0. Invariant: a
+Kafka producer gets the same new id in every log, so that `__transaction_state` determines which transactions are open
+in the other logs.
 """
 
 from __future__ import annotations
@@ -21,10 +22,10 @@ from raftkafka.record.iterate import decode_pairs
 from raftkafka.record.markers import read_marker
 
 PRODUCER_IDS_FROM: Final = 1 << 52
-"""Ids are given out from 0 on, in Kafka as here, and none gets that far. JSON readers still have the sums exactly."""
+"""Both clusters assign ids from 0 and never reach this. The remapped ids are still exact as JSON numbers."""
 
 _EPOCH_IN_VALUE: Final = 2
-"""Where the coordinator epoch stands in the value of a marker."""
+"""The position of the coordinator epoch in the value of a marker."""
 
 
 class Outcome(Enum):
@@ -34,12 +35,13 @@ class Outcome(Enum):
     """Kafka was stopped before the transaction had a marker here."""
     COMMITTED_UNMARKED = auto()
     ABORTED_UNMARKED = auto()
-    """The transaction has ended, as the files beside the log say, and compaction has removed its marker."""
+    """Kafka's auxiliary files show that the transaction has ended, but compaction has removed its marker."""
 
 
 class Transactions:
-    """Tells how the transaction of a batch has ended. The markers are in the log itself: they are looked for ahead of the reader, and only while there
-    are transactions."""
+    """Finds the outcome of a batch's transaction by scanning ahead for its marker. It scans only when it meets a
+    transaction.
+    """
 
     def __init__(self, log: KafkaLog) -> None:
         self._log = log
@@ -47,10 +49,10 @@ class Transactions:
         self._reached = 0
         self._end = log.segments[-1].base_offset
         self._ends: dict[int, deque[tuple[int, bool]]] = {}
-        """Markers that were read and are still ahead, by producer id: their offset, and whether they commit."""
+        """The markers found ahead of the reader, by producer id: the offset, and whether it is a commit."""
 
     def outcome(self, found: Found) -> Outcome:
-        """How the transaction that `found` was written in has ended; to be asked in the order of the log."""
+        """Return the outcome of the transaction that contains `found`. Call this in log order."""
         header = found.header
         self._reached = header.base_offset
         ends = self._ends_of(header.producer_id)
@@ -96,17 +98,17 @@ class Transactions:
 
 
 def producer_here(producer_id: int) -> ProducerId:
-    """The id that a producer of Kafka has in this cluster; none stays none."""
+    """Map a Kafka producer id to its id in this cluster. An absent id stays absent."""
     return NO_PRODUCER_ID if producer_id == NO_PRODUCER_ID else ProducerId(PRODUCER_IDS_FROM + producer_id)
 
 
 def of_any_coordinator(marker: Found) -> Found:
-    """The marker with the coordinator epoch 0: the coordinators of this cluster may follow it."""
+    """Return the marker with coordinator epoch 0, so that it does not fence this cluster's coordinators."""
     before = read_marker(marker.content)
     if before is None:
         raise StartupError(f"the control record at offset {marker.header.base_offset} is of an unknown type")
     ((_, _, value),) = decode_pairs(marker.content, check_crc=False)
-    # The value stands at the end, only the number of headers follows it: none.
+    # The value is at the end of the batch, followed only by a header count of zero.
     epoch_at = len(marker.content) - 1 - len(value or b"") + _EPOCH_IN_VALUE
     changed = bytearray(marker.content)
     changed[epoch_at : epoch_at + 4] = bytes(4)

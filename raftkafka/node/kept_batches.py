@@ -1,6 +1,7 @@
-"""Which batches of a Kafka log are taken over.
+"""Selects the batches of a Kafka log to adopt.
 
-Layer 5, reads only. Invariant: what Kafka's consumers see is there, under either isolation level; what Kafka has deleted is not.
+Layer 5, reads only. Invariant: every record that Kafka's consumers see at either isolation level is kept; deleted
+records are not.
 """
 
 from __future__ import annotations
@@ -21,14 +22,15 @@ from raftkafka.storage.epoch_file import EPOCHS_FILE
 
 
 class KeptBatches:
-    """The batches with records that were not deleted, and the markers of transactions, in order.
+    """Iterates in order over the transaction markers and the batches with records that are not deleted.
 
-    When all of them have been read, `end_offset` is the offset that Kafka would have given next, `hidden_records` counts the deleted ones that share
-    a batch with the log start, and `aborted_records` and `open_records` those that consumers with `read_committed` do not see.
+    After the iteration, `end_offset` is the offset that Kafka would have assigned next, and `hidden_records` counts the
+    deleted records in the batch at the log start. `aborted_records` and `open_records` count the records that
+    `read_committed` consumers do not see.
     """
 
     def __init__(self, log: KafkaLog, unfinished: UnfinishedTransactions) -> None:
-        """`unfinished`: what the coordinators of this cluster will end."""
+        """`unfinished` has the transactions that this cluster's coordinators will end."""
         self.log = log
         self._unfinished = unfinished
         self.end_offset = log.segments[0].base_offset
@@ -39,7 +41,7 @@ class KeptBatches:
         self._hole: tuple[int, int] | None = None
 
     def __iter__(self) -> Iterator[Found]:
-        """Raises StartupError as `batches` and `Transactions` do, and where records are missing."""
+        """Raises StartupError if records are missing, or if `batches` or `Transactions` raises it."""
         log, transactions = self.log, Transactions(self.log)
         for found in batches(log.segments):
             header = found.header

@@ -1,7 +1,6 @@
-"""Measures how late a timer fires: the longest step that anybody took on the event loop.
+"""Measures how late a timer fires, which shows how long the event loop was blocked.
 
-Layer 5. Raft elections and fail-over live on the same loop as the data path, so this is the first figure to look at when
-either is slow.
+Layer 5. Raft elections and failover share the loop with the data path, so check this figure first when either is slow.
 """
 
 from __future__ import annotations

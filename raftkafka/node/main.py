@@ -1,7 +1,8 @@
-"""Running one node in the foreground, as systemd does: settings, logging, event loop, signals, exit code.
+"""Runs one node in the foreground, as under systemd: settings, logging, event loop, signals and exit code.
 
-Layer 5. What an operator can repair (a wrong setting, a port in use, a damaged journal) ends in clear lines on stderr, never in a
-traceback. The exit code is 78 if only an edit of the settings helps, so that systemd does not start the node again, else 1.
+Layer 5. A problem that an operator can fix (a wrong setting, a port in use, a damaged journal) produces clear lines on
+stderr, never a traceback. The exit code is 78 if the settings must be edited, so that systemd does not restart the
+node, and otherwise 1.
 """
 
 from __future__ import annotations
@@ -39,15 +40,15 @@ from raftkafka.node.supervision import Supervision
 _log = logging.getLogger("raftkafka.node")
 
 CONFIGURATION_EXIT: Final = 78
-"""EX_CONFIG of sysexits.h, which the unit for systemd does not answer with a new start."""
+"""EX_CONFIG of sysexits.h. The systemd unit does not restart a node that exits with it."""
 _STDERR: Final = 2
 
 
 def load_settings(path: str, overrides: Mapping[str, str] = MappingProxyType({})) -> Settings:
-    """The settings in a `server.properties`, some of them overridden, with the cluster secret read from its file.
+    """Load a `server.properties`, apply the overrides, and read the cluster secret from its file.
 
     Raises:
-        ConfigurationError: the message names the file, and the line where there is one.
+        ConfigurationError: the message names the file and, if known, the line.
     """
     try:
         content = Path(path).read_bytes()
@@ -85,7 +86,7 @@ def _secret(key: str, path: Path) -> bytes:
 
 
 def run_broker(path: str, overrides: Mapping[str, str] = MappingProxyType({})) -> int:
-    """Run the node that the file at `path` describes until SIGTERM or SIGINT; the exit code. `overrides` go before the file."""
+    """Run the node configured in `path` until SIGTERM or SIGINT, and return the exit code. `overrides` take precedence."""
     _configure_logging()
     try:
         settings = load_settings(path, overrides)
@@ -95,15 +96,16 @@ def run_broker(path: str, overrides: Mapping[str, str] = MappingProxyType({})) -
 
 
 def run_settings(settings: Settings) -> int:
-    """Run one node until SIGTERM or SIGINT; the exit code: 0 after a clean stop, 78 when the settings cannot be used, 1 when it
-    could not start or go on for another reason."""
+    """Run one node until SIGTERM or SIGINT. Return 0 after a clean stop, 78 for unusable settings, and 1 for other
+    failures.
+    """
     _configure_logging()
     for handler in logging.getLogger().handlers:
         if isinstance(handler, JournalHandler):
             handler.node_id = settings.node_id
     _open_audit_log(settings.audit_log_file)
     if not faulthandler.is_enabled():
-        # The watchdog of systemd ends a loop that is stuck with SIGABRT: this says where it was.
+        # systemd's watchdog kills a stuck loop with SIGABRT; this prints where it was stuck.
         faulthandler.enable()
     manager = ServiceManager.from_environment(os.environ, process_id=os.getpid())
     supervision = Supervision(manager)
@@ -120,13 +122,13 @@ def run_settings(settings: Settings) -> int:
 
 
 def _open_audit_log(path: Path | None) -> None:
-    """A file of its own, which a tool that rotates logs may move away at any time."""
+    """Write the audit log to a separate file, which log rotation may move at any time."""
     if path is None:
         return
     try:
         handler = WatchedFileHandler(path, encoding="utf-8")
     except OSError as error:
-        _log.error("audit.log.file %s: cannot be opened: %s; the node's log has its lines", path, error.strerror)
+        _log.error("audit.log.file %s: cannot be opened: %s; audit lines go to the node's log", path, error.strerror)
         return
     handler.setFormatter(logging.Formatter("%(message)s"))
     AUDIT_LOG.addHandler(handler)
@@ -154,7 +156,7 @@ async def _run(settings: Settings, disk: OsDisk, supervision: Supervision) -> No
     def on_exception(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
         loop.default_exception_handler(context)
         if DUTY in context:
-            # A broker without its fetcher or its heartbeats is worse than none: stop, and be started again.
+            # A broker without its fetcher or heartbeats is worse than a stopped one, so exit and get restarted.
             node.fail(InvariantViolationError(f"{context[DUTY]} has stopped: {context['exception']!r}"))
 
     loop.set_exception_handler(on_exception)
@@ -189,7 +191,7 @@ def _configure_logging() -> None:
     if logging.getLogger().handlers:
         return
     if goes_to_journal(os.environ, _STDERR):
-        # The journal notes time and level by itself.
+        # The journal records the time and the level itself.
         logging.basicConfig(level=logging.INFO, handlers=[JournalHandler()], format="%(message)s")
         return
     logging.basicConfig(

@@ -1,6 +1,7 @@
-"""Whether other nodes with a replica of a partition run, as far as a stopped node can tell.
+"""Checks, from a stopped node, whether other replicas of a partition are running.
 
-Layer 5. An empty replica that runs leads the partition, and the log that a stopped node has taken over would be cut to it.
+Layer 5. A running empty replica leads the partition, so the log that the stopped node adopts would be truncated to
+match it.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ class OtherReplicas:
         self._up: dict[NodeId, bool] = {}
 
     def running(self, topic: str, partition: int) -> list[NodeId]:
-        """The other nodes with a replica of this partition that can be reached, rising."""
+        """Return the other reachable nodes with a replica of this partition, in ascending order."""
         image = self._image = self._image or self._read()
         known = image.topic_by_name(topic)
         state = None if known is None else known.partition(partition)

@@ -1,6 +1,6 @@
-"""What the Raft files of a stopped node say: the metadata at their end, and who votes by them.
+"""Reads the latest metadata and voter set from the Raft files of a stopped node.
 
-Layer 5, reads only. Entries that were never committed count as well: of several copies the newest has every decision.
+Layer 5, reads only. Uncommitted entries are included, so the newest of several copies contains every decision.
 """
 
 from __future__ import annotations
@@ -19,8 +19,9 @@ from raftkafka.ports.disk import Disk
 
 @frozen
 class RaftContents:
-    """`term`: the one that the node was in, which may be beyond that of its newest entry. `voters_index`: of the entry that names
-    `voters`; 0 where none does, and `voters` is empty."""
+    """`term` is the node's current term, which may exceed that of its newest entry. `voters_index` is the index of the
+    entry that set `voters`; without such an entry it is 0, and `voters` is empty.
+    """
 
     image: Image
     last_term: int
@@ -62,9 +63,9 @@ def read(disk: Disk, path: str) -> RaftContents:
 
 
 def _check_joint(path: str, snapshot: Snapshot | None, loaded: Loaded) -> None:
-    """A journal without its beginning, and one that does not go on where the snapshot ends, say too little."""
+    """Refuse a journal that neither starts at the first entry nor continues from the snapshot."""
     if not loaded.entries:
         raise StartupError(f"there is no Raft journal in {path}")
     first = loaded.entries[0][1]
     if first > (1 if snapshot is None else snapshot.previous[1]):
-        raise StartupError(f"the Raft journal in {path} begins at entry {first}, and what was before it is missing")
+        raise StartupError(f"the Raft journal in {path} begins at entry {first}, and the earlier entries are missing")

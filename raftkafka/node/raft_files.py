@@ -1,8 +1,8 @@
-"""Where the Raft files of a node are: found in any of its directories, never begun anew beside the logs of a cluster.
+"""Locates a node's Raft files in its directories, and refuses to recreate them next to the logs of a cluster.
 
-Layer 5, reads only. A vote belongs to the files that promised it (docs/adr/0009), so a node that begins with new ones has lost
-its vote. Invariants: a voter begins new Raft files only where its log directories have taken part in no cluster; of two
-directories with Raft files, what they say decides, never the order of `log.dirs`.
+Layer 5, reads only. A vote is tied to the Raft files that recorded it (docs/adr/0009), so a node with new files has
+lost its vote. Invariants: a voter creates new Raft files only if its log directories have never belonged to a cluster;
+if two directories have Raft files, their contents decide, never the order of `log.dirs`.
 """
 
 from __future__ import annotations
@@ -25,15 +25,15 @@ from raftkafka.storage.directory import META_FILE
 _log = logging.getLogger("raftkafka.raft")
 
 DIRECTORY_NAME: Final = "__cluster_metadata"
-"""Of the Raft files within a log directory."""
+"""The name of the Raft directory within a log directory."""
 
 
 def raft_path(settings: Settings, disk: Disk) -> str:
-    """The directory with this node's Raft files; where there are none yet, the one to make.
+    """Return the directory with this node's Raft files, or the one to create if there are none yet.
 
     Raises:
-        StartupError: they are missing although the node has taken part in a cluster, `metadata.log.dir` names another
-            directory than theirs, or two directories have some. The message says what to do.
+        StartupError: the files are missing although the node has been in a cluster, are not in `metadata.log.dir`, or
+            exist in two directories. The message says what to do.
     """
     try:
         found, default = with_raft_files(settings, disk), default_path(settings)
@@ -55,14 +55,14 @@ def raft_path(settings: Settings, disk: Disk) -> str:
 
 
 def default_path(settings: Settings) -> str:
-    """Where a node that has no Raft files makes them."""
+    """The directory in which a node creates new Raft files."""
     if settings.metadata_log_dir is not None:
         return str(settings.metadata_log_dir.resolve())
     return f"{settings.log_dirs[0].resolve()}/{DIRECTORY_NAME}"
 
 
 def with_raft_files(settings: Settings, disk: Disk) -> list[str]:
-    """The directories with Raft files among those that the settings name; that of `metadata.log.dir` comes first."""
+    """The configured directories that contain Raft files, with `metadata.log.dir` first."""
     places = [f"{path.resolve()}/{DIRECTORY_NAME}" for path in settings.log_dirs]
     if settings.metadata_log_dir is not None:
         places = [*_named(default_path(settings)), *places]
@@ -70,7 +70,7 @@ def with_raft_files(settings: Settings, disk: Disk) -> list[str]:
 
 
 def cluster_of_logs(settings: Settings, disk: Disk) -> str:
-    """The id of the cluster in which this broker's log directories have taken part; empty where there is none."""
+    """The id of the cluster that this broker's log directories belong to, or an empty string."""
     for directory in settings.log_dirs:
         path = f"{directory.resolve()}/{META_FILE}"
         if disk.exists(path):
@@ -82,20 +82,21 @@ def cluster_of_logs(settings: Settings, disk: Disk) -> str:
 
 
 def _named(metadata_log_dir: str) -> tuple[str, str]:
-    """Our key names the directory of the Raft files; Kafka's names the log directory that contains it."""
+    """Return both readings of `metadata.log.dir`: the Raft directory itself (ours) or its parent (Kafka's)."""
     return metadata_log_dir, f"{metadata_log_dir}/{DIRECTORY_NAME}"
 
 
 def remove_raft_files(disk: Disk, path: str) -> None:
-    """Remove these and nothing else: `metadata.log.dir` may be a log directory. Journals go first and the id last, so that a
-    start with what is left is refused."""
+    """Remove only the Raft files, because `metadata.log.dir` may be a log directory. Journals go first and the id last,
+    so that the node refuses to start after a partial removal.
+    """
     for name in _raft_files(disk, path):
         disk.remove(f"{path}/{name}")
     disk.sync_dir(path)
 
 
 def _has_raft_files(disk: Disk, path: str) -> bool:
-    """A lock alone does not count: a start that was refused leaves one."""
+    """A lock file alone does not count, because a refused start leaves one behind."""
     return disk.exists(path) and bool(_raft_files(disk, path))
 
 
@@ -120,7 +121,7 @@ def _check_may_begin(settings: Settings, disk: Disk, path: str) -> None:
     )
 
 
-# Which of several
+# Choosing among several directories
 
 
 def _chosen(settings: Settings, disk: Disk, paths: Sequence[str]) -> str:
@@ -128,7 +129,7 @@ def _chosen(settings: Settings, disk: Disk, paths: Sequence[str]) -> str:
         return paths[0]
     found = {path: _contents(disk, path) for path in paths}
     cluster_id = cluster_of_logs(settings, disk)
-    # Files of another cluster, or of none, were begun by a start that did not find the others.
+    # Files of another cluster, or of no cluster, come from a start that did not find the real ones.
     own = {path: each for path, each in found.items() if each is not None and each.image.cluster_id == cluster_id}
     if len(own) > 1:
         newest = max(own.values(), key=lambda each: each.voters_index)
@@ -146,7 +147,7 @@ def _chosen(settings: Settings, disk: Disk, paths: Sequence[str]) -> str:
 
 
 def _contents(disk: Disk, path: str) -> RaftContents | None:
-    """None for files that no entry has reached."""
+    """Return None if the files contain no entry."""
     return read(disk, path) if disk.exists(f"{path}/{SNAPSHOT_FILE}") or load(disk, path).entries else None
 
 

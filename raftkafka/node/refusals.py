@@ -1,7 +1,7 @@
-"""Whether a start that failed can succeed later with the same settings.
+"""Decides whether a failed start can succeed later with the same settings.
 
-Layer 5. A port or a directory in use becomes free, a disk is mounted, an address is assigned: systemd may try again. A directory of another
-broker or cluster stays what it is.
+Layer 5. A port or directory can become free, a disk can be mounted and an address can be assigned, so systemd may
+retry. A directory that belongs to another broker or cluster is a permanent error.
 """
 
 from __future__ import annotations
@@ -12,16 +12,16 @@ from typing import Final
 from raftkafka.model.errors import ConfigurationError, RaftKafkaError, StartupError, UnfitSettingsError
 
 _TOO_MUCH: Final = re.compile(r"refuses this broker: .*(is longer than|listeners are needed|directories are possible)")
-"""The registration asks for more than a cluster takes; Kafka's protocol has the same error code for an address that is taken."""
+"""Matches a registration that exceeds the cluster's limits. An address conflict has the same Kafka error code."""
 
 
 def blames_settings(error: RaftKafkaError) -> bool:
-    """True if only an edit of the settings helps, or of the files that they name."""
+    """True if the settings, or the files that they name, must be edited."""
     if isinstance(error, ConfigurationError | UnfitSettingsError):
         return True
     if not isinstance(error, StartupError):
         return False
     if _TOO_MUCH.search(str(error)):
         return True
-    # The direct cause is that of a port, such as one below 1024. Directories that cannot be opened have a StorageError there.
+    # A direct PermissionError comes from a port, such as one below 1024. For directories, the cause is a StorageError.
     return isinstance(error.__cause__, PermissionError)

@@ -1,10 +1,11 @@
-"""A cluster anew from copies of its nodes' directories: one copy says what the metadata is, the others bring their logs.
+"""Builds a new cluster from copies of the nodes' directories. One copy supplies the metadata, the others only their
+logs.
 
-Layer 5, for nodes that do not run. Copies were made one after the other, so as voters they would have forgotten votes and entries
-that others rely on: two leaders of one term, and different entries under one index (docs/adr/0027). Invariants: what a copy promised to the old
-cluster counts nowhere (the one that begins gets a new directory id and is the only voter, the others lose their Raft files); the new
-cluster has an id of its own, so that no node of the old one, and no older copy, is ever let in; whatever step is the last one that
-is done, a start either goes on as the old cluster or is refused.
+Layer 5, for stopped nodes. The copies were taken at different times, so as voters they would lack votes and entries
+that others rely on. That allows two leaders in one term and different entries at one index (docs/adr/0027). Invariants:
+no vote or acknowledgement from the old cluster counts (the first node gets a new directory id and is the only voter;
+the others lose their Raft files). The new cluster has a new id, so it admits no old node and no older copy. After an
+interruption at any step, the node either starts as part of the old cluster or refuses to start.
 """
 
 from __future__ import annotations
@@ -36,10 +37,10 @@ from raftkafka.storage.directory import CLEAN_SHUTDOWN_FILE, LOCK_FILE, META_FIL
 
 @frozen
 class Copy:
-    """What the directories of a stopped node say. `term` and `index` are those of its newest Raft entry: of several copies, the one
-    whose pair is the greatest has every decision that the cluster had made before the first copy was begun.
+    """The state in a stopped node's directories. `term` and `index` identify its newest Raft entry. The copy with the
+    greatest pair has every decision that the cluster made before the first copy was started.
 
-    `voters` is empty where no entry names them: they are those of the settings. `in_order`: the node was stopped, not killed.
+    `voters` is empty if no entry names them; the settings apply then. `in_order` is True after a clean shutdown.
     """
 
     node_id: NodeId
@@ -52,7 +53,7 @@ class Copy:
 
 
 def look(settings: Settings) -> Copy:
-    """Raises StartupError where a node runs on the directories, or they cannot be used."""
+    """Raises StartupError if the directories are in use by a node or unusable."""
     with stopped(settings) as disk:
         found = read(disk, raft_path(settings, disk))
         return Copy(
@@ -67,12 +68,12 @@ def look(settings: Settings) -> Copy:
 
 
 async def begin(settings: Settings, *, cluster_id: str, directory_id: bytes) -> Copy:
-    """Make this node the only voter of a new cluster with everything that its metadata says. What the new ids are is the caller's
-    chance: 32 hexadecimal digits, and 16 bytes.
+    """Make this node the only voter of a new cluster that has all of its metadata. The caller generates the random ids:
+    32 hexadecimal digits for the cluster, and 16 bytes for the directory.
 
     Raises:
-        ConfigurationError: the settings do not say where the node listens for Raft.
-        StartupError: a node runs on the directories, or they cannot be used.
+        ConfigurationError: the settings give no Raft address for the node.
+        StartupError: the directories are in use by a node or unusable.
     """
     own = _own_voter(settings, directory_id)
     with stopped(settings) as disk:
@@ -90,7 +91,8 @@ async def begin(settings: Settings, *, cluster_id: str, directory_id: bytes) -> 
             state=b"".join(image_snapshot.pieces(image)),
             voters=voters,
         )
-        # The disk gives up its vote first, and the log directories their cluster: until the snapshot is there, a start is refused.
+        # Change the directory id and the cluster id first, so that the node refuses to start until the snapshot is
+        # written.
         disk.write_atomic(f"{path}/{raft_directory.FILE_NAME}", directory_id.hex().encode("ascii") + b"\n")
         _name_cluster(disk, settings, cluster_id)
         await _raise_term(disk, path, term)
@@ -99,11 +101,12 @@ async def begin(settings: Settings, *, cluster_id: str, directory_id: bytes) -> 
 
 
 def join(settings: Settings, *, cluster_id: str) -> None:
-    """Let this node's logs take part in the cluster that `begin` has made: without its Raft files it follows without a vote.
+    """Move this node's logs into the cluster that `begin` created. The node loses its Raft files and becomes an
+    observer.
 
     Raises:
-        ConfigurationError: the settings name this node as a voter: without its Raft files it would begin a cluster with others.
-        StartupError: a node runs on the directories, or they cannot be used.
+        ConfigurationError: the settings name this node as a voter, so it could bootstrap a separate cluster.
+        StartupError: the directories are in use by a node or unusable.
     """
     if not settings.voters or any(each.node_id == settings.node_id for each in settings.voters):
         raise ConfigurationError(
@@ -111,18 +114,20 @@ def join(settings: Settings, *, cluster_id: str) -> None:
             "which gets its vote by rk cluster add-voter"
         )
     with stopped(settings) as disk:
-        # In this order: with its logs alone, a node of the old cluster is refused by the new one.
+        # Remove the Raft files first. If interrupted, the logs still have the old cluster id, and the new cluster
+        # refuses them.
         for path in with_raft_files(settings, disk):
             remove_raft_files(disk, path)
         _name_cluster(disk, settings, cluster_id)
 
 
 def follow(settings: Settings) -> str:
-    """Let a voter whose Raft files are lost start with new ones, which have no vote until it is added anew. Their directory.
+    """Let a voter that lost its Raft files start with new ones, and return their directory. It cannot vote until
+    re-added.
 
     Raises:
-        ConfigurationError: the settings name no other voter, so there is nobody to follow.
-        StartupError: a node runs on the directories, they cannot be used, or there are Raft files.
+        ConfigurationError: the settings name no other voter to follow.
+        StartupError: the directories are in use by a node or unusable, or Raft files exist.
     """
     if all(each.node_id == settings.node_id for each in settings.voters):
         raise ConfigurationError(
@@ -133,7 +138,7 @@ def follow(settings: Settings) -> str:
     with ExitStack() as stack:
         stack.callback(disk.close)
         for path in log_paths(settings):
-            # A new disk in the place of the one that was lost is still empty.
+            # A replacement for a lost disk is still empty.
             if disk.exists(f"{path}/{META_FILE}"):
                 stack.callback(disk.lock(f"{path}/{LOCK_FILE}").release)
         for path in with_raft_files(settings, disk):
@@ -146,13 +151,13 @@ def follow(settings: Settings) -> str:
 
 @contextmanager
 def stopped(settings: Settings) -> Iterator[OsDisk]:
-    """The disk, while nobody else uses these directories."""
+    """Lock the node's directories and yield the disk."""
     disk = OsDisk(threads=1)
     with ExitStack() as stack:
         stack.callback(disk.close)
         for path in log_paths(settings):
             if not disk.exists(f"{path}/{META_FILE}"):
-                raise StartupError(f"{path} is no log directory of a node: {META_FILE} is missing")
+                raise StartupError(f"{path} is not a log directory of a node: {META_FILE} is missing")
             stack.callback(disk.lock(f"{path}/{LOCK_FILE}").release)
         for path in with_raft_files(settings, disk):
             stack.callback(disk.lock(f"{path}/lock").release)
@@ -168,7 +173,7 @@ def _own_voter(settings: Settings, directory_id: bytes) -> RaftVoter:
     if own is None:
         raise ConfigurationError(
             "neither controller.quorum.voters nor controller.listener says where this node listens for Raft; "
-            "a node that is a cluster by itself needs nothing but its copy"
+            "a single-node cluster can start directly from its copy"
         )
     return RaftVoter(node_id=settings.node_id, host=own.host, port=own.port, directory_id=directory_id)
 

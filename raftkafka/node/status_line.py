@@ -6,7 +6,7 @@ from raftkafka.node.lifecycle import Node
 
 
 def status_line(node: Node) -> str:
-    """What the node waits for, or who leads Raft, and how its partitions are."""
+    """Describe what the node is waiting for, or the Raft leader and the state of the node's partitions."""
     ready, reason = node.ready()
     if not ready:
         return reason

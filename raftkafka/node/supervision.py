@@ -1,8 +1,9 @@
-"""What systemd is told of a node: when it is ready, what it waits for, that its event loop turns, that it stops.
+"""Reports a node's readiness, status, liveness and shutdown to systemd.
 
-Layer 5. Ready means that the listeners are open and Raft runs, not that there is a quorum: the first of three nodes that start
-would otherwise be killed for waiting for the others. What it waits for is in the status line, and at `/health/ready`. The sign of
-life comes from a timer of the loop that serves clients, so a loop that is stuck ends in a new start. See docs/adr/0024.
+Layer 5. Ready means that the listeners are open and Raft is running, not that there is a quorum; otherwise systemd
+would kill the first of three nodes while it waits for the others. The status line and `/health/ready` show what the
+node is waiting for. Watchdog pings come from the loop that serves clients, so a stuck loop causes a restart. See
+docs/adr/0024.
 """
 
 from __future__ import annotations
@@ -17,11 +18,11 @@ STATUS_INTERVAL_S: Final = 2.0
 EXTENSION_INTERVAL_S: Final = 5.0
 EXTENSION_S: Final = 30.0
 EXTENSION_MAX_S: Final = 3600.0
-"""A start or a stop may take as long as it gets on: reading a large journal, syncing many logs. But not for ever."""
+"""The limit on extending a slow start or stop, such as reading a large journal or syncing many logs."""
 
 
 class Supervision:
-    """Told of each step of a node's life; does nothing where no service manager waits to hear of it.
+    """Receives the lifecycle events of a node. Does nothing without a service manager.
 
     Its timers belong to the loop that runs inside the `with` block.
     """
@@ -42,7 +43,7 @@ class Supervision:
         self._keep_extending()
 
     def ready(self, state: Callable[[], str]) -> None:
-        """The node serves. `state` is asked for the status line from now on, every few seconds."""
+        """Report readiness. From now on, `state` is called every few seconds for the status line."""
         if self._manager is None:
             return
         self._rest()
@@ -52,14 +53,14 @@ class Supervision:
         self._keep_alive()
 
     def stopping(self) -> None:
-        """The node stops in order from here on; it is still to be seen that the loop turns."""
+        """Report that a clean shutdown has started. Watchdog pings continue."""
         self._rest()
         self._tell(STOPPING="1", STATUS="stopping: moving leaderships away, then syncing and closing the logs")
         self._keep_alive()
         self._keep_extending()
 
     def failed(self, reason: str) -> None:
-        """The last words of a node that could not start, or not go on."""
+        """Report why the node could not start or continue."""
         self._tell(STATUS=reason)
 
     def _keep_alive(self) -> None:
@@ -68,7 +69,7 @@ class Supervision:
             self._every(self._manager.watchdog_s / 2, lambda: self._tell(WATCHDOG="1"))
 
     def _keep_extending(self) -> None:
-        """The time-out of systemd counts again from each of these messages, as long as the loop turns."""
+        """Keep extending systemd's timeout while the event loop is responsive."""
         if self._manager is None:
             return
         loop = asyncio.get_running_loop()
@@ -86,7 +87,7 @@ class Supervision:
             self._said = state
             self._tell(STATUS=state)
         else:
-            self._tell()  # what could not be sent before
+            self._tell()  # retry unsent variables
 
     def _tell(self, **variables: str) -> None:
         if self._manager is not None:
@@ -102,7 +103,7 @@ class Supervision:
 
 
 class _Every:
-    """Calls `work` on the running loop, again and again."""
+    """Calls `work` periodically on the running loop."""
 
     def __init__(self, interval_s: float, work: Callable[[], None]) -> None:
         self._interval_s = interval_s

@@ -1,4 +1,4 @@
-"""Raft, as the rest of the node sees it: propose bytes, get back what applying them gave.
+"""The node's interface to Raft: propose a command and receive the result of applying it.
 
 Layer 1.
 """
@@ -18,12 +18,12 @@ class NotLeaderError(RaftKafkaError):
 
 
 class OutcomeUnknownError(RaftKafkaError):
-    """Leadership or patience was lost while the proposal was under way: it may still be applied (I18)."""
+    """Leadership was lost or the proposal timed out. It may still be applied (I18)."""
 
 
 @frozen
 class RaftVoter:
-    """A voter, where it listens for Raft, and the 16 bytes that name its disk (KIP-853); none while that is not known."""
+    """A voter, its Raft address and its 16-byte directory id (KIP-853), which is empty while unknown."""
 
     node_id: NodeId
     host: str
@@ -33,8 +33,9 @@ class RaftVoter:
 
 @frozen
 class VoterState:
-    """What the Raft leader knows of a voter or an observer; `match_index` is -1 where it is not known. `has_vote`: its vote counts
-    now, since it is a voter, is connected, and has the disk that the voters name."""
+    """The Raft leader's view of a voter or observer. `match_index` is -1 if unknown. `has_vote` is True if the node is
+    a voter, is connected, and has the disk recorded in the voter set.
+    """
 
     node_id: NodeId
     match_index: RaftIndex
@@ -43,16 +44,18 @@ class VoterState:
 
 
 class StateMachine(Protocol):
-    """What Raft replicates. All three run on the event loop and never raise (an exception stops the node)."""
+    """The state that Raft replicates. All methods run on the event loop and must not raise; an exception stops the
+    node.
+    """
 
     def apply(self, index: RaftIndex, command: bytes) -> object:
-        """Apply one committed command; `index` rises strictly. The result goes to the proposer, if it is here."""
+        """Apply one committed command; `index` strictly increases. A local proposer receives the result."""
         ...
 
     def snapshot(self) -> Iterable[bytes]:
-        """The whole state at the last applied index, in pieces that cost a few milliseconds each.
+        """Serialize the state at the last applied index, in pieces that take a few milliseconds each.
 
-        They are taken one per turn of the loop; what is applied meanwhile changes nothing in them.
+        The caller takes one piece per loop turn. Commands applied meanwhile must not affect the pieces.
         """
         ...
 
@@ -67,7 +70,7 @@ class Consensus(Protocol):
 
     @property
     def leader_id(self) -> NodeId | None:
-        """Who leads as far as this node knows."""
+        """The current leader, as far as this node knows."""
         ...
 
     @property
@@ -84,18 +87,20 @@ class Consensus(Protocol):
 
     @property
     def last_index(self) -> RaftIndex:
-        """Of the newest entry in this node's log, committed or not."""
+        """The index of the newest entry in this node's log, committed or not."""
         ...
 
     @property
     def leader_silence_s(self) -> float | None:
-        """Seconds since the leader of the current or a later term was heard; 0 on the leader, None before the first time."""
+        """Seconds since the last message from a leader of the current or a later term; 0 on the leader, None before the
+        first.
+        """
         ...
 
     def voters(self) -> tuple[VoterState, ...]: ...
 
     def observers(self) -> tuple[VoterState, ...]:
-        """Nodes that follow the log without a vote, as far as they are connected to this one."""
+        """The connected nodes that follow the log without voting."""
         ...
 
     def is_connected(self, node_id: NodeId) -> bool:
@@ -103,40 +108,40 @@ class Consensus(Protocol):
         ...
 
     async def propose(self, command: bytes, *, timeout_s: float) -> object:
-        """Replicate `command` (at most 1 MiB) and return what `StateMachine.apply` gave on this node.
+        """Replicate `command` (at most 1 MiB) and return the result of `StateMachine.apply` on this node.
 
         Raises:
-            NotLeaderError: not proposed.
-            OutcomeUnknownError: proposed, fate unknown.
+            NotLeaderError: the command was not proposed.
+            OutcomeUnknownError: the command was proposed, but its outcome is unknown.
         """
         ...
 
     async def add_voter(self, voter: RaftVoter, *, timeout_s: float) -> None:
-        """Leader only: let an observer vote once it has caught up. Without a directory id it is that of its connection.
+        """Leader only: promote an observer once it has caught up. The directory id defaults to that of its connection.
 
         Raises:
-            ApiError: DUPLICATE_VOTER, INVALID_VOTER_KEY (another disk), INVALID_REQUEST, REQUEST_TIMED_OUT (not caught up,
-                or another change is under way): nothing was changed.
-            NotLeaderError, OutcomeUnknownError: as of `propose`.
+            ApiError: DUPLICATE_VOTER, INVALID_VOTER_KEY (a different disk), INVALID_REQUEST or REQUEST_TIMED_OUT (not
+                caught up, or another change is in progress). Nothing was changed.
+            NotLeaderError, OutcomeUnknownError: see `propose`.
         """
         ...
 
     async def remove_voter(self, node_id: NodeId, directory_id: bytes = b"", *, timeout_s: float) -> None:
-        """Leader only: from now on the node is an observer. A leader that removes itself steps down once that is committed.
+        """Leader only: demote a voter to an observer. A leader that removes itself steps down once that is committed.
 
         Raises:
-            ApiError: VOTER_NOT_FOUND, INVALID_REQUEST (the voters that are left and connected are no majority),
-                REQUEST_TIMED_OUT (another change is under way): nothing was changed.
-            NotLeaderError, OutcomeUnknownError: as of `propose`.
+            ApiError: VOTER_NOT_FOUND, INVALID_REQUEST (the remaining connected voters are not a majority) or
+                REQUEST_TIMED_OUT (another change is in progress). Nothing was changed.
+            NotLeaderError, OutcomeUnknownError: see `propose`.
         """
         ...
 
     async def barrier(self, *, timeout_s: float) -> RaftIndex:
-        """Leader only: when it returns, everything committed before the call has been applied here, and this node still
-        led in its own term.
+        """Leader only: confirm leadership in this term, and wait until everything committed before the call is applied
+        here.
 
         Raises:
-            NotLeaderError, OutcomeUnknownError: no statement can be made.
+            NotLeaderError, OutcomeUnknownError: neither could be confirmed.
         """
         ...
 

@@ -1,8 +1,8 @@
-"""The disk, as everything above the adapters sees it. A simulated disk implements the same Protocols.
+"""The interface to the disk. The real and the simulated disk implement these Protocols.
 
-Layer 1. Paths are absolute strings. Calls without `async` may run on the event loop: they touch the page cache or a
-directory entry. What may wait for a device (sync, cold reads) is `async` and runs elsewhere. Failures are
-`StorageError`, a full disk `DiskFullError`, a failed sync `SyncFailedError`.
+Layer 1. Paths are absolute strings. Synchronous calls touch only the page cache or a directory entry, and may run on
+the event loop. Calls that may wait for a device (syncs, cold reads) are `async` and run off the loop. A failure raises
+`StorageError`, a full disk `DiskFullError`, and a failed sync `SyncFailedError`.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ class File(Protocol):
 
     @property
     def size(self) -> int:
-        """The end of what was appended (preallocated space does not count)."""
+        """The size of the content, without preallocated space."""
         ...
 
     def append(self, buffers: Sequence[Bytes]) -> None:
@@ -90,15 +90,15 @@ class Disk(Protocol):
         ...
 
     def drop_cached(self, path: str) -> None:
-        """Let the next reads of the file come from the device.
+        """Make the next reads of the file come from the device, if the system supports that.
 
-        After a failed sync the page cache goes on showing what the device never got, and takes it for clean: whoever
-        recovers must not believe it. What is still to be written stays. A missing file, or a refusal, is no error.
+        After a failed sync, the page cache still contains the unwritten data and marks it clean, so recovery must not
+        trust it. Dirty pages are kept. A missing file or a failure is ignored.
         """
         ...
 
     def free_bytes(self, path: str) -> int:
-        """What this process may still write to the file system of `path`."""
+        """The space available to this process on the file system of `path`."""
         ...
 
     def total_bytes(self, path: str) -> int:
@@ -108,11 +108,15 @@ class Disk(Protocol):
     def read_file(self, path: str) -> bytes: ...
 
     def write_atomic(self, path: str, data: Bytes) -> None:
-        """New file, synced, renamed over `path`, directory synced: afterwards old or new is there, whole."""
+        """Write and sync a new file, rename it over `path` and sync the directory. A crash leaves the old or the new
+        file.
+        """
         ...
 
     async def replace(self, path: str, data: Bytes) -> None:
-        """`write_atomic`, off the loop: for what is written again and again. One at a time per path."""
+        """Like `write_atomic`, but off the loop, for frequently rewritten files. Only one call per path may run at a
+        time.
+        """
         ...
 
     def sync_dir(self, path: str) -> None:
@@ -128,29 +132,30 @@ class Disk(Protocol):
         ...
 
     def lock(self, path: str) -> Lock:
-        """Lock the file (made if missing) against other processes.
+        """Lock the file against other processes, creating it if necessary.
 
         Raises:
-            StartupError: somebody else holds it.
+            StartupError: another process holds the lock.
         """
         ...
 
     def sync(self, files: Sequence[File]) -> Awaitable[None]:
-        """Make the content of `files` durable (fdatasync), off the loop; for new files their directory entries too, up
-        to the last directory that `make_dir` made. A file closed meanwhile is passed over: nobody wants its content. A
-        failure must never be retried: the data may be gone although a second try succeeds.
+        """Make the content of `files` durable (fdatasync), off the loop. For new files, also sync their directory
+        entries and those of directories that `make_dir` created. Closed files are skipped. Never retry a failure: a
+        second attempt can succeed although the data is lost.
 
-        A coroutine will do (it begins when it is awaited); the real disk gives a future, which costs no task.
+        An implementation may return a coroutine, which starts when awaited. The real disk returns a future, to avoid a
+        task.
 
         Raises:
-            SyncFailedError: the log directory has to go offline.
+            SyncFailedError: the log directory must go offline.
         """
         ...
 
     def sync_then(self, files: Sequence[File], then: Callable[[BaseException | None], None]) -> None:
-        """`sync`; at its end `then` is told None, or why it failed, in the turn of the loop that hears of it.
+        """Like `sync`, but call `then` with None or the failure, in the loop turn that learns the result.
 
-        A `CancelledError` says that the loop is closing.
+        A `CancelledError` means that the loop is closing.
         """
         ...
 

@@ -1,4 +1,4 @@
-"""How clients of one listener log in, as its connections see it. Layer 1, pure."""
+"""The interface through which a listener's connections authenticate clients. Layer 1, pure."""
 
 from __future__ import annotations
 
@@ -10,7 +10,9 @@ from raftkafka.model.frozen import frozen
 
 @frozen
 class Step:
-    """An answer to the client. `user` is set once the client has logged in; `lifetime_s` is how long that counts, None for ever."""
+    """A response to the client. `user` is set after a successful login, which is valid for `lifetime_s` (None:
+    forever).
+    """
 
     answer: bytes = b""
     user: str | None = None
@@ -22,7 +24,7 @@ class Login(Protocol):
 
     @property
     def user(self) -> str:
-        """Whom the client claims to be, for the logs; may be empty."""
+        """The user name that the client claims, for logging. May be empty."""
         ...
 
     def step(self, message: bytes) -> Step | Awaitable[Step]:

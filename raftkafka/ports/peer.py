@@ -13,7 +13,7 @@ from raftkafka.model.ids import NodeId
 
 
 class PeerUnavailableError(RaftKafkaError):
-    """No answer: not reachable, not authenticated, closed, or out of time. The request may have been carried out."""
+    """The peer was unreachable, failed authentication, disconnected or timed out. It may have executed the request."""
 
 
 class Peers(Protocol):

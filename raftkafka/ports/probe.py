@@ -1,4 +1,4 @@
-"""What the running code tells the metrics: `Probe` is told of events, `BrokerStatistics` is read at scrape time.
+"""The interface to the metrics: `Probe` receives events, and `BrokerStatistics` is read at scrape time.
 
 Layer 1.
 """
@@ -13,14 +13,14 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.zookeeper.errors import ZkErrorCode
 
 GROUP_OFFSETS_MAX: Final = 2000
-"""Group ids are chosen by clients: whatever they make up, a scrape stays bounded."""
+"""Clients choose group ids, so this limit keeps the size of a scrape bounded."""
 GROUP_ID_MAX_CHARS: Final = 255
-"""Of a group whose offsets are shown one by one."""
+"""Groups with longer ids get no per-offset series."""
 
 
 class Probe(Protocol):
     def request(self, api: str, error: ErrorCode, seconds: float) -> None:
-        """One request answered, from its last byte read to its answer handed to the socket."""
+        """Record a request, timed from reading its last byte to writing its response to the socket."""
         ...
 
     def connection_opened(self, listener: str) -> None: ...
@@ -28,7 +28,7 @@ class Probe(Protocol):
     def connection_closed(self, listener: str) -> None: ...
 
     def kafka_connections(self, listener: str, change: int) -> None:
-        """So many more (or fewer) open connections use Kafka's protocol."""
+        """Add `change` to the number of open connections that use Kafka's protocol."""
         ...
 
     def kafka_request(self, api: str) -> None: ...
@@ -38,13 +38,13 @@ class Probe(Protocol):
     def log_sync(self, seconds: float, files: int) -> None: ...
 
     def raft_commit(self, seconds: float) -> None:
-        """From a proposal made here to its result."""
+        """Record the time from a local proposal to its result."""
         ...
 
     def raft_sync(self, seconds: float) -> None: ...
 
     def loop_delay(self, seconds: float) -> None:
-        """How late a timer fired: the longest step that somebody took on the event loop."""
+        """Record how late a timer fired, which shows how long the event loop was blocked."""
         ...
 
     def leader_election(self) -> None:
@@ -54,24 +54,24 @@ class Probe(Protocol):
     def isr_change(self, *, shrink: bool) -> None: ...
 
     def throttled(self, quota: str, seconds: float) -> None:
-        """A client went beyond its quota and is not listened to for so long."""
+        """A client exceeded its quota and is throttled for `seconds`."""
         ...
 
     def login_refused(self, listener: str) -> None:
-        """A client did not prove who it is."""
+        """A client failed to authenticate."""
         ...
 
     def zookeeper_request(self, operation: str, error: ZkErrorCode, seconds: float) -> None:
-        """One request at the ZooKeeper port answered; `operation` is one of a bounded set of names."""
+        """Record an answered ZooKeeper request. `operation` comes from a bounded set of names."""
         ...
 
     def zookeeper_sessions_expired(self, count: int) -> None:
-        """This controller has ended sessions whose clients were not heard in time."""
+        """This controller has expired sessions that timed out."""
         ...
 
 
 class NullProbe:
-    """A probe that forgets."""
+    """A probe that discards all events."""
 
     def request(self, api: str, error: ErrorCode, seconds: float) -> None: ...
     def connection_opened(self, listener: str) -> None: ...
@@ -93,7 +93,7 @@ class NullProbe:
 
 @frozen
 class PartitionStatistics:
-    """One replica on this node. Counts of bytes and records start at 0 with the process and only rise."""
+    """One replica on this node. The byte and record counters start at 0 when the process starts."""
 
     topic: str
     partition: int
@@ -113,19 +113,20 @@ class PartitionStatistics:
 
     @property
     def is_under_replicated(self) -> bool:
-        """Only the leader says so, as in Kafka: one missing replica counts once in the cluster."""
+        """True only on the leader, as in Kafka, so that each partition counts once in the cluster."""
         return self.is_leader and self.isr_size < self.replicas
 
     @property
     def is_under_min_isr(self) -> bool:
-        """Only the leader says so: `least_isr` in-sync replicas are what acks=all needs."""
+        """True only on the leader, if the ISR is smaller than the `least_isr` that acks=all requires."""
         return self.is_leader and self.isr_size < self.least_isr
 
 
 @frozen
 class LogDirectoryStatistics:
-    """`size_bytes` is what its logs hold; free and capacity are of its file system, None where that does not answer, which is
-    not online either."""
+    """`size_bytes` is the size of the logs. Free space and capacity describe the file system; if it does not respond,
+    they are None and the directory counts as offline.
+    """
 
     path: str
     is_online: bool
@@ -146,10 +147,10 @@ class RaftPeerStatistics:
 
 @frozen
 class RaftStatistics:
-    """`leader_id` is -1 while no leader is known; `leader_silence_s` None before one was heard of, and 0 on the leader.
-    `votes`: the id of each voter, and whether its vote counts now; on the leader only.
+    """`leader_id` is -1 while no leader is known. `leader_silence_s` is None before the first contact, and 0 on the
+    leader. `votes` has each voter's id and whether its vote counts; it is filled only on the leader.
 
-    `leader_changes` starts at 0 with the process and only rises.
+    `leader_changes` is a counter since the start of the process.
     """
 
     term: int
@@ -167,7 +168,7 @@ class RaftStatistics:
 
 @frozen
 class ClusterStatistics:
-    """What the controller sees of the whole cluster in its metadata."""
+    """Cluster-wide figures from the controller's metadata."""
 
     brokers_active: int
     brokers_fenced: int
@@ -179,7 +180,7 @@ class ClusterStatistics:
 
 @frozen
 class GroupOffsetStatistics:
-    """A committed offset. `lag` is the records up to the high watermark, None where this node has no replica to ask."""
+    """A committed offset. `lag` is its distance to the high watermark, or None if this node has no replica."""
 
     group: str
     topic: str
@@ -190,10 +191,11 @@ class GroupOffsetStatistics:
 
 @frozen
 class GroupStatistics:
-    """The groups that this node coordinates. `states`: how many are in each; `loading`: partitions of them being read.
+    """The groups that this node coordinates. `states` counts groups by state, and `loading` the partitions being
+    loaded.
 
-    `members` counts those of all groups. `offsets` are at most GROUP_OFFSETS_MAX of the `committed_offsets` that there are.
-    `commits` (of offsets) and `rebalances` start at 0 with the process and only rise.
+    `members` is the total over all groups. `offsets` lists at most GROUP_OFFSETS_MAX of the `committed_offsets`.
+    `commits` (of offsets) and `rebalances` are counters since the start of the process.
     """
 
     states: tuple[tuple[str, int], ...] = ()
@@ -207,9 +209,10 @@ class GroupStatistics:
 
 @frozen
 class TransactionStatistics:
-    """`open` transactions are those that this node coordinates, and `oldest_open_s` the age of the oldest in seconds, 0 without one.
+    """`open` counts the open transactions that this node coordinates. `oldest_open_s` is the age of the oldest, or 0.
 
-    `hanging_partitions` are led by this node. The last three start at 0 with the process and only rise.
+    `hanging_partitions` counts only partitions that this node leads. The last three fields are counters since the start
+    of the process.
     """
 
     open: int = 0
@@ -222,9 +225,10 @@ class TransactionStatistics:
 
 @frozen
 class ZooKeeperStatistics:
-    """Of a node with a ZooKeeper port: requests under way and watches are its own, sessions and the tree the cluster's.
+    """Statistics of the ZooKeeper port. Pending requests and watches are per node; sessions and the tree are
+    cluster-wide.
 
-    `data_bytes` and `nodes` are of what is stored; what is rendered from the metadata takes no room.
+    `data_bytes` and `nodes` count stored znodes, not those rendered from the metadata.
     """
 
     outstanding: int
@@ -237,20 +241,21 @@ class ZooKeeperStatistics:
 
 @frozen
 class TraceStatistics:
-    """Of a node that exports traces: what became of the spans that were sampled. Counts only rise."""
+    """Counters of the sampled spans of a node that exports traces."""
 
     exported: int
     refused: int
-    """By the collector, or because it was not there."""
+    """The collector rejected these spans or was unreachable."""
     overflowed: int
-    """They found the queue full."""
+    """These spans were dropped because the queue was full."""
 
 
 @frozen
 class BrokerStatistics:
-    """The state of one node at one moment; `waiting_requests` are those in purgatory, `time_ms` is its wall clock.
+    """The state of one node at one moment. `waiting_requests` counts the requests in purgatory; `time_ms` is the wall
+    clock.
 
-    `cluster` is there on the controller alone.
+    `cluster` is set only on the controller.
     """
 
     node_id: int
@@ -267,7 +272,7 @@ class BrokerStatistics:
     zookeeper: ZooKeeperStatistics | None = None
     traces: TraceStatistics | None = None
     certificates: tuple[tuple[str, float], ...] = ()
-    """Listeners, and when their certificates end, in seconds since the epoch."""
+    """Each listener and the expiry time of its certificate, in seconds since the epoch."""
 
 
 ReadStatistics = Callable[[], BrokerStatistics]

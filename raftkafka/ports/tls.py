@@ -1,4 +1,4 @@
-"""TLS of one listener, as servers and connections to other nodes see it; `adapters.tls.ListenerTls` is the real one. Layer 1."""
+"""The interface to a listener's TLS, implemented by `adapters.tls.ListenerTls`. Layer 1."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Any, Protocol
 
 
 class Tls(Protocol):
-    """Types of asyncio and ssl are `Any` here, where nothing is known of I/O."""
+    """Types of asyncio and ssl appear as `Any`, because this layer may not import I/O modules."""
 
     async def serve(
         self,
@@ -20,14 +20,15 @@ class Tls(Protocol):
         refused: Callable[[str, str], None],
         delay_s: Callable[[str], float] = ...,
     ) -> Any:
-        """An `asyncio.Server` that is listening. `refused` is told the address and the cause of each failed handshake, `delay_s` how long an
-        address waits for one."""
+        """Return a listening `asyncio.Server`. `refused` is called with the address and cause of each failed handshake.
+        `delay_s` returns how long an address must wait for its handshake.
+        """
         ...
 
     def client_context(self) -> Any:
-        """The `ssl.SSLContext` for connections to such listeners of other nodes."""
+        """The `ssl.SSLContext` for connections to the same listener on other nodes."""
         ...
 
     def principal_of(self, transport: Any) -> str | None:
-        """The user that a client's certificate names; None where no rule fits it."""
+        """The user named by a client's certificate, or None if no mapping rule matches."""
         ...

@@ -1,8 +1,8 @@
-"""Traces, as everything above the adapters sees them: what a request went through, and how long each part of it took.
+"""The interface to tracing, which records the steps of a request and their durations.
 
-Layer 1. Off by default, and then nothing of it is on the way of a request: who traces stands in front of the dispatch, the
-controller's queue or the producer (`broker.tracing`, `client.tracing`), and is left out where nobody does. Names of spans and
-attributes follow OpenTelemetry's semantic conventions, where they have any.
+Layer 1. Tracing is off by default and then costs nothing: its wrappers around the dispatch, the controller's queue and
+the producer (`broker.tracing`, `client.tracing`) are not installed. Span and attribute names follow OpenTelemetry's
+semantic conventions where they exist.
 """
 
 from __future__ import annotations
@@ -27,31 +27,31 @@ class Span(Protocol):
 
     @property
     def is_recording(self) -> bool:
-        """False for one that was not sampled: what is set goes nowhere, so nothing need be found out for it."""
+        """False if the span was not sampled. Its attributes are discarded, so the caller need not compute them."""
         ...
 
     def set(self, name: str, value: Attribute) -> None: ...
 
     def fail(self, error_type: str, message: str = "") -> None:
-        """The work did not succeed: `error_type` is one of few names, such as an error code of Kafka's."""
+        """Mark the span as failed. `error_type` comes from a small set of names, such as Kafka's error codes."""
         ...
 
     def end(self) -> None: ...
 
 
 class Tracer(Protocol):
-    """Never waits and never raises for what becomes of the spans; which of them are kept is the tracer's to decide."""
+    """Decides which spans are sampled. It never blocks or raises because of the export."""
 
     def begin(self, name: str, kind: SpanKind, *, carrier: Mapping[str, str] | None = None) -> Span:
-        """A span under that which `carrier` tells of (another process's, see `carrier`), else under the active one."""
+        """Start a span. Its parent is the remote span in `carrier` if given, and otherwise the active span."""
         ...
 
     def active(self, span: Span) -> AbstractContextManager[object]:
-        """Within it, in this task or callback, new spans are part of `span`."""
+        """Make `span` the parent of spans that this task or callback starts within the block."""
         ...
 
     def carrier(self, span: Span) -> Mapping[str, str]:
-        """`traceparent`, and `tracestate` where there is one (W3C Trace Context), for who goes on with this trace."""
+        """Return `traceparent` and, if set, `tracestate` (W3C Trace Context), to continue the trace in another process."""
         ...
 
 

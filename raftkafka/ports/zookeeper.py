@@ -1,7 +1,7 @@
-"""What the listener of ZooKeeper's protocol needs behind it, and what that side may do to a connection.
+"""The interfaces between the ZooKeeper listener and the service behind it.
 
-Layer 1. Both live on one loop and call each other directly: a reply or an event is handed over at the moment in which the tree has
-that state, so that a client sees both in the order of the changes.
+Layer 1. Both run on one loop and call each other directly. The service delivers a reply or event while the tree is in
+the corresponding state, so a client sees both in the order of the changes.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ class ZooKeeperLink(Protocol):
 
     @property
     def host(self) -> str:
-        """The client's address without its port: what it is known by under the scheme `ip`."""
+        """The client's address without the port, which is its identity in the `ip` scheme."""
         ...
 
     def deliver(self, event: WatchedEvent) -> None:
@@ -28,44 +28,47 @@ class ZooKeeperLink(Protocol):
         ...
 
     def end(self, reason: str) -> None:
-        """The session is over, or has moved to another connection: close once what is ready has been sent."""
+        """Flush and close the connection, because its session has ended or moved to another connection."""
         ...
 
 
 class Guard(Protocol):
-    """Who may read and who may change, where clients have rights."""
+    """Authorizes reads and writes, if authorization is enabled."""
 
     async def log_in(self, host: str, scheme: str, credentials: bytes) -> str | None:
-        """The user, None where he does not prove who he is."""
+        """Return the user, or None if authentication fails."""
         ...
 
     def may(self, user: str, host: str, *, change: bool) -> bool: ...
 
 
 class ZooKeeperService(Protocol):
-    """Sessions, watches and the tree. Every `answer` is called once, at once or later; what it is called with after the link has
-    gone is dropped."""
+    """Sessions, watches and the tree. Each `answer` is called exactly once, immediately or later. Answers for a closed
+    link are dropped.
+    """
 
     def connect(
         self, link: ZooKeeperLink, request: ConnectRequest, answer: Callable[[ConnectResponse | None], None]
     ) -> None:
-        """Open a session or take one up again. None: not here, not now; the client will try another server."""
+        """Open or resume a session. The answer None means that this node cannot serve it; the client tries another
+        server.
+        """
         ...
 
     def heard(self, link: ZooKeeperLink) -> None:
-        """Something came from the client: its session is alive."""
+        """Note that the client has sent data, so its session is alive."""
         ...
 
     def handle(self, link: ZooKeeperLink, request: Request, answer: Callable[[Reply], None]) -> None:
-        """Carry out a request of an established session.
+        """Execute a request of an established session.
 
-        Changes of the tree may be handed over while earlier ones wait for their answer; they must take effect, and be
-        answered, in that order. Anything else comes when all before it is answered.
+        A write may arrive while earlier writes are pending; they must take effect and be answered in order. Any other
+        request arrives only after all earlier ones are answered.
         """
         ...
 
     def gone(self, link: ZooKeeperLink) -> None:
-        """The connection is closed: its watches go, its session stays until it is closed or expires."""
+        """The connection has closed. Its watches are removed; its session stays until it is closed or expires."""
         ...
 
     def status(self) -> TreeStatus: ...

@@ -1,13 +1,13 @@
 /*
- * The records of a batch, laid out and read: the loops of layout.py and walk.py, compiled.
+ * Encodes and decodes the records of a batch: the compiled versions of the loops in layout.py and walk.py.
  *
- * Layer 1, optional. Each function gives what the Python code would give, or None wherever it meets anything that it is not sure
- * of: malformed bytes, numbers beyond 64 bits, objects of unusual types. The caller then asks the Python code, which does the
- * work or raises the right error. So nothing here has to explain itself, and both are held equal by tests.
+ * Layer 1, optional. Each function returns the same result as the Python code, or None for unusual input: malformed
+ * bytes, numbers beyond 64 bits, unexpected types. The caller then falls back to the Python code, which does the work
+ * or raises the right error. Tests check that both implementations agree.
  *
- * Invariants: foreign bytes are read within [at, end) only, and every length is checked against what is left before it is used.
- * No Python code runs between the two passes of an encoder (the objects are exact lists, tuples, bytes, ints and strings), so what
- * was measured is what is written.
+ * Invariants: untrusted bytes are read only within [at, end), and every length is checked against the remaining bytes
+ * before use. No Python code runs between the two passes of an encoder (the objects are exact lists, tuples, bytes,
+ * ints and strings), so the measured size is the written size.
  */
 
 #define PY_SSIZE_T_CLEAN
@@ -44,7 +44,7 @@ static inline uint8_t *put_varint(uint8_t *to, uint64_t rest)
     return to;
 }
 
-/* bytes or None, as RecordFields has them: its length, -1 for None, -2 for anything else. */
+/* The length of a bytes field, -1 for None, or -2 for any other type. */
 static inline Py_ssize_t field_length(PyObject *field)
 {
     if (field == Py_None)
@@ -83,7 +83,7 @@ static PyObject *new_section(int64_t bytes)
 static inline int is_plain_sequence(PyObject *given) { return PyList_CheckExact(given) || PyTuple_CheckExact(given); }
 
 PyDoc_STRVAR(lay_out_values_doc, "lay_out_values(values) -> bytearray | None\n\n"
-                                 "Room for the header, then null-keyed records of the values, all of one time.");
+                                 "Room for the header, then null-keyed records of the values, all with one timestamp.");
 
 static PyObject *lay_out_values(PyObject *module, PyObject *values)
 {
@@ -124,7 +124,7 @@ static PyObject *lay_out_values(PyObject *module, PyObject *values)
     return out;
 }
 
-/* The bytes of a record's headers with their count, or -1 for what the Python code shall judge. */
+/* The encoded size of a record's headers and their count, or -1 to fall back to Python. */
 static int64_t headers_bytes(PyObject *headers)
 {
     Py_ssize_t count, at;
@@ -165,7 +165,7 @@ static uint8_t *put_headers(uint8_t *to, PyObject *headers)
     for (at = 0; at < count; at++) {
         Py_ssize_t name_bytes;
         PyObject *content = PyTuple_GET_ITEM(items[at], 1);
-        /* The string keeps its UTF-8 form since it was measured. */
+        /* This cannot fail: the first pass cached the UTF-8 form. */
         const char *name = PyUnicode_AsUTF8AndSize(PyTuple_GET_ITEM(items[at], 0), &name_bytes);
         to = put_varint(to, zigzag(name_bytes));
         memcpy(to, name, (size_t)name_bytes);
@@ -175,7 +175,7 @@ static uint8_t *put_headers(uint8_t *to, PyObject *headers)
     return to;
 }
 
-/* What a record needs beyond its length: its body, its time delta. False for what the Python code shall judge. */
+/* Computes a record's body size and time delta. Returns false to fall back to Python. */
 static int measure(PyObject *record, Py_ssize_t offset_delta, int64_t base, int64_t *body, int64_t *time_delta)
 {
     Py_ssize_t key, value;
@@ -254,7 +254,7 @@ static PyObject *lay_out_records(PyObject *module, PyObject *records)
 
 /* ---- Reading ---- */
 
-/* One number; false when it is longer than `bytes_max`, beyond 64 bits, or leaves the record. */
+/* Reads a varint. Returns false if it exceeds `bytes_max`, 64 bits or the end of the record. */
 static inline int get_varint(const uint8_t **from, const uint8_t *stop, int bytes_max, int64_t *value)
 {
     const uint8_t *at = *from;
@@ -278,7 +278,7 @@ static inline int get_varint(const uint8_t **from, const uint8_t *stop, int byte
     return 0;
 }
 
-/* bytes, or None for a length of -1; NULL without an exception for what the Python code shall judge. */
+/* Returns bytes, None for a length of -1, or NULL without an exception to fall back to Python. */
 static inline PyObject *get_field(const uint8_t **from, const uint8_t *stop)
 {
     int64_t length;
@@ -309,7 +309,7 @@ static inline int skip_field(const uint8_t **from, const uint8_t *stop)
     return 1;
 }
 
-/* A tuple of (str, bytes | None); NULL as get_field. */
+/* Returns a tuple of (str, bytes | None), or NULL like get_field. */
 static PyObject *get_headers(const uint8_t **from, const uint8_t *stop, PyObject *none)
 {
     int64_t count, at;
@@ -346,7 +346,7 @@ typedef struct {
     int64_t last_delta, previous;
 } Reader;
 
-/* The length, time delta and offset delta of the next record, whose fields lie up to *stop. */
+/* Reads the time delta and offset delta of the next record, and sets *stop to its end. */
 static inline int next_record(Reader *reader, const uint8_t **stop, int64_t *time_delta, int64_t *offset_delta)
 {
     int64_t length;
@@ -364,7 +364,7 @@ static inline int next_record(Reader *reader, const uint8_t **stop, int64_t *tim
     return 1;
 }
 
-/* Whether the section can hold so many records at all; then the reader stands before the first. */
+/* Positions the reader at the first record. Returns false if the section is too small for `count` records. */
 static int begin(Reader *reader, const Py_buffer *section, Py_ssize_t at, Py_ssize_t end, Py_ssize_t count, long long last_delta)
 {
     if (at < 0 || end < at || end > section->len || count < 0 || count > (end - at) / RECORD_BYTES_MIN)
@@ -376,7 +376,7 @@ static int begin(Reader *reader, const Py_buffer *section, Py_ssize_t at, Py_ssi
     return 1;
 }
 
-/* The list if it was filled, else None; an exception only for want of memory, foreign bytes cause none. */
+/* Returns the list if it is complete, else None. Only a lack of memory raises an exception, never malformed input. */
 static PyObject *finish(PyObject *list, int whole)
 {
     if (whole)
@@ -417,7 +417,7 @@ static PyObject *read_values(PyObject *module, PyObject *arguments)
             if (reader.at < stop && *reader.at == 0)
                 reader.at++;
             else if ((headers = get_headers(&reader.at, stop, none)) != NULL)
-                Py_DECREF(headers); /* read all the same: they have to be well-formed */
+                Py_DECREF(headers); /* decoded only to validate them */
             else
                 break;
             if (reader.at != stop)
@@ -433,7 +433,7 @@ static PyObject *read_values(PyObject *module, PyObject *arguments)
 PyDoc_STRVAR(read_records_doc,
              "read_records(section, at, end, count, last_delta, base_offset, base_timestamp, append_time, record_type)"
              " -> list[Record] | None\n\n"
-             "`append_time` None, or the time of all records; `record_type` is a tuple type of five.");
+             "`append_time` None, or the time of all records; `record_type` is a tuple type with five fields.");
 
 static PyObject *read_records(PyObject *module, PyObject *arguments)
 {

@@ -1,13 +1,13 @@
-"""Look again for a moment before going to sleep: what either end of a connection does between two frames. Layer 2.
+"""Busy polling: between two frames, either end of a connection polls briefly before it sleeps. Layer 2.
 
-A process that sleeps has to be woken: who sends to it pays 20 to 30 µs for the interrupt of the other core, on a virtual machine more,
-and the one that wakes goes on with cold caches. That is more than a small request costs altogether. So a loop that has
-learned that the next frame comes at once asks its sockets again and again instead of sleeping, for at most `max_s`. What
-Seastar does (`--idle-poll-time-us`), and Linux for idle virtual cores (`guest_halt_poll_ns`), both with 200 µs.
+Waking a sleeping process costs the sender 20 to 30 µs for the inter-processor interrupt, more on a virtual machine, and
+the receiver resumes with cold caches. That exceeds the whole cost of a small request. So a loop that expects the next
+frame soon polls its sockets for up to `max_s` instead of sleeping. Seastar (`--idle-poll-time-us`) and Linux guests
+(`guest_halt_poll_ns`) do the same, both for 200 µs.
 
-Invariants: nothing is held up, since each look is a turn of the loop like any other; a loop without traffic never looks; a frame that
-does not come costs at most `max_s` of processor time, and looking goes on only where three of four did come, but for rarer and rarer tries; who else is ready to run
-on this core runs first; where there is somebody this loop sleeps, and it counts as a frame that did not come.
+Invariants: polling delays nothing, because each poll is an ordinary loop turn. A loop without traffic never polls. A
+miss costs at most `max_s` of CPU time, and polling continues only while three of four frames arrive in time, apart from
+increasingly rare trials. Other runnable processes on the core go first; the loop then sleeps and counts a miss.
 """
 
 from __future__ import annotations
@@ -16,26 +16,30 @@ from collections.abc import Callable
 from typing import Final
 
 MISSED: Final = 3
-"""A frame that took longer outweighs so many that did not."""
+"""One miss outweighs this many hits."""
 
 SCORE_MAX: Final = 8
 SCORE_MIN: Final = -8
 
 WAKING_S: Final = 150e-6
-"""What comes so much later where both sides sleep would have come in time to who was awake; polling then shows whether it does."""
+"""The wake-up delay when both sides sleep. A frame that is late by less might arrive in time with polling, so it is
+worth a trial.
+"""
 
 LATE_NEEDED_MAX: Final = 64
-"""Where it did not, the next try is this far away at last."""
+"""The maximum number of slightly late frames between trials, after trials have failed."""
 
 SHARED_S: Final = 100e-6
-"""Giving way takes a microsecond where nobody else wants the core, some ten where the kernel does: a disk's interrupt, a journal's commit."""
+"""A yield that takes this long means that the core is shared. It takes 1 µs on a free core, and tens of µs when the
+kernel handles a disk interrupt or a journal commit.
+"""
 
 
 class BusyPoll:
-    """One for an event loop, or for a part of it. Times are in seconds of `now`, which is finer than the loop's own clock.
+    """The polling state of an event loop, or of a part of it. `now` returns seconds and is finer than the loop's clock.
 
-    `rest` says that everything that has come is done; `woke`, that something came. In between, and not for longer than `max_s`, a turn
-    of the loop is asked for again and again with `call_soon`; `give_way` lets other processes run (sched_yield).
+    Call `rest` when all input is handled, and `woke` when input arrives. In between, for at most `max_s`, `call_soon`
+    keeps the loop turning, and `give_way` lets other processes run (sched_yield).
     """
 
     __slots__ = (
@@ -65,16 +69,18 @@ class BusyPoll:
         self._now = now
         self._give_way = give_way
         self._polling = False
-        """A look is in the loop's queue."""
+        """True while a poll is scheduled."""
         self._resting = False
         self._rested_at = 0.0
         self._until = 0.0
-        """0 while nothing is waited for, or asleep."""
+        """The polling deadline; 0 if the loop is busy or went to sleep without polling."""
         self._score = 0
         """Above 0 while the next frame is likely to come in time."""
         self._late = 0
         self._late_needed = 1
-        """So many frames that came late to a sleeper count as one in time: more, each time that one was late to who was awake."""
+        """This many slightly late frames during sleep count as one hit. It doubles whenever a frame is late despite
+        polling.
+        """
 
     def rest(self) -> None:
         self._resting = True
@@ -87,7 +93,7 @@ class BusyPoll:
 
     def woke(self) -> None:
         if not self._resting:
-            return  # another piece of what came before
+            return  # a continuation of the previous input
         gap_s = self._now() - self._rested_at
         awake = self._until > 0
         self._resting = False

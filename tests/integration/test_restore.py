@@ -130,7 +130,7 @@ async def test_copies_of_different_moments_become_another_cluster(new_cluster: C
 @pytest.mark.long
 async def test_what_is_no_copy_is_refused(new_cluster: ClusterFactory) -> None:
     cluster = new_cluster(1)
-    with pytest.raises(StartupError, match="is no log directory of a node"):
+    with pytest.raises(StartupError, match="is not a log directory of a node"):
         look(settings(cluster, 1))
     cluster.start()
     await cluster.ready()

@@ -1,6 +1,6 @@
-"""Does a voter answer at an address? Half a handshake: the server proves who it is, and the connection is closed.
+"""Checks that a voter listens at an address, by running only the server's half of the handshake.
 
-Layer 4. The check leaves no link and replaces none: the client never sends its own proof.
+Layer 4. The client never sends its own proof, so the check neither creates nor replaces a link.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ _LENGTH: Final = struct.Struct("<I")
 
 
 async def answers(voter: RaftVoter, auth: NodeAuthClient, tls: SSLContext | None = None) -> bool:
-    """True where the node that `auth` expects answers at `voter`'s address, with `voter`'s directory."""
+    """Return True if the node that `auth` expects answers at `voter`'s address, with `voter`'s directory."""
     loop = asyncio.get_running_loop()
     check = _Check(auth)
     try:

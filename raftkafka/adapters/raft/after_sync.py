@@ -1,8 +1,8 @@
-"""What leaves only when the disk has it: answers to a leader, votes, requests for votes.
+"""Holds back Raft messages until the journal is synced: acknowledgements, votes and vote requests.
 
-Layer 4. Invariants: no success, vote or request for one leaves before the sync that covers everything changed before it; what
-was promised in another term, or on another connection, is not sent at all; a heartbeat is answered at once, if need be with an
-answer that promises nothing.
+Layer 4. Invariants: such a message is sent only after a sync that covers all earlier changes; it is dropped if the term
+or the connection has changed meanwhile; a heartbeat is answered immediately, if necessary without acknowledging
+anything.
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ from raftkafka.model.ids import NodeId
 
 @dataclass(slots=True, kw_only=True)
 class Question:
-    """The leader's message that the library is being given; `previous_index` -1 for a piece of a snapshot.
+    """The leader's message that the library is handling. `previous_index` is -1 for a snapshot chunk.
 
-    `acknowledge_to`: the answer may vouch for no more than this index; None: for all that the library says.
+    `acknowledge_to` is the highest index that the answer may acknowledge; None means no limit.
     """
 
     number: int
@@ -40,7 +40,7 @@ class Promises:
         self._fixes = fixes_in_force
 
     def answer(self, voter: NodeId, question: Question, *, next_index: int, success: bool, reset: bool) -> bool:
-        """The library's answer, in the form and at the time that keeps it true."""
+        """Send the library's answer, limited and delayed so that it acknowledges only matching, durable entries."""
         question.answered = True
         if success and question.acknowledge_to is not None:
             next_index = question.acknowledge_to + 1
@@ -56,7 +56,7 @@ class Promises:
         return self.send_when_durable(voter, answer)
 
     def answer_alive(self, voter: NodeId, question: Question) -> None:
-        """Answer what the library has not answered, promising nothing."""
+        """Answer a message that the library left unanswered, without acknowledging anything."""
         if not question.answered:
             next_index = self._core.last_entry()[1] + 1
             alive = Answer(

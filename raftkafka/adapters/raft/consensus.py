@@ -1,9 +1,8 @@
-"""`ports.consensus.Consensus` on pysyncobj: what the rest of the node sees of Raft.
+"""Implements `ports.consensus.Consensus` on pysyncobj: the node's interface to Raft.
 
-Layer 4. Puts the parts of this package together and owns their order of life. Invariants: a proposal is answered once,
-and never as failed when it may still be applied (I18); a new leader is announced here only after its own no-op has been
-applied, so that whoever hears of it may act at once; after a failure of the disk, of apply or of an invariant nothing
-leaves this node any more.
+Layer 4. Assembles, starts and stops the parts of this package. Invariants: a proposal is answered once, and never as
+failed if it may still be applied (I18). This node announces its leadership only after applying its own no-op, so
+subscribers can act immediately. After a disk failure, a failed apply or a broken invariant, the node sends nothing.
 """
 
 from __future__ import annotations
@@ -44,18 +43,17 @@ from raftkafka.wire.node_auth import NodeIdentity
 _log = logging.getLogger("raftkafka.raft")
 
 APPEND_BATCH_BYTES: Final = 2 << 20
-"""More than any command: an entry as large as this would be sent in pickled parts."""
+"""Larger than any command, because the library would send an entry of this size in pickled parts."""
 ANY_HOST: Final = ("", "0.0.0.0", "::")
-"""Listening at every interface says nothing of the address at which others reach it."""
+"""Wildcard addresses, which do not tell other nodes how to reach this one."""
 
 
 class RaftConsensus:
-    """A voter, or an observer, which follows the log without a vote. `voters` names those that begin the cluster; none or
-    only this node is a cluster of one. Later the log says who votes.
+    """A voter, or an observer that follows the log without voting. `voters` is the bootstrap set; if it is empty or
+    contains only this node, the cluster has one node. Later, the log determines the voters.
 
-    `listen` None binds this node's own entry in `voters`. `on_fatal` is called once, on the loop, with what makes going
-    on impossible; the node neither sends nor accepts anything from then on. Only tests give `fixes`, and make the sizes
-    small.
+    If `listen` is None, the node binds its own address in `voters`. `on_fatal` is called once, on the loop, with a
+    fatal error; after that the node neither sends nor accepts messages. Only tests pass `fixes` or reduce the sizes.
     """
 
     def __init__(
@@ -143,10 +141,10 @@ class RaftConsensus:
     # Life
 
     async def start(self) -> None:
-        """Bind the controller listener, load what is on the disk, and take part.
+        """Bind the controller listener, load the Raft files and join the cluster.
 
         Raises:
-            StartupError: the port is in use, the files are damaged or in use, or the library is not the expected one.
+            StartupError: the port is in use, the files are damaged or in use, or the library has the wrong version.
         """
         check_library()
         self._loop = asyncio.get_running_loop()
@@ -176,7 +174,7 @@ class RaftConsensus:
         self._following_moves.add_done_callback(self._moves_ended)
 
     def _listener(self) -> Listener | None:
-        """None where nobody can come: a node alone, or an observer without a listener of its own."""
+        """Return None if no peer will connect: for a single node, or an observer without a listener."""
         if self._listen is not None or self._own is None:
             return self._listen
         return Listener(name="CONTROLLER", host=self._own.host, port=self._own.port)
@@ -185,11 +183,12 @@ class RaftConsensus:
         others = [each for each in self._book.current if each.node_id != self._node_id]
         votes = len(others) < len(self._book.current)
         if self._hint[0] > self._book.index:
-            # All voters that this node knows of may have been replaced while it was away, or have moved.
+            # All known voters may have moved or been replaced while this node was down.
             others += [each for each in self._hint[1] if each.node_id != self._node_id]
         known = {each.node_id for each in others}
         patiently = {each for each in known if votes and each > self._node_id}
-        # The log may be older than the settings, or the other way round. Who is no voter by the log is asked only for a leader.
+        # Either the log or the settings may be outdated. Nodes that only the settings name are dialled only while no
+        # leader is known.
         lost = self._announced[0] is None
         others += [each for each in self._named if each.node_id in known or lost]
         patiently.update([each.node_id for each in self._named if each.node_id not in known])
@@ -211,7 +210,7 @@ class RaftConsensus:
         return any(not each.directory_id for each in self._book.current)
 
     def _voters_changed(self) -> None:
-        """The log has named another set: from this moment on it is the one in force."""
+        """Switch to the new voter set in the log, which takes effect immediately."""
         if self._parts is None or not self._running:
             return
         _log.info("voters from entry %d on: %s", self._book.index, [each.node_id for each in self._book.current])
@@ -253,7 +252,7 @@ class RaftConsensus:
             self._dial()
 
     async def stop(self) -> None:
-        """Leave at once; what is proposed and not answered is of unknown outcome."""
+        """Stop immediately. Pending proposals end with an unknown outcome."""
         parts, self._parts = self._parts, None
         if parts is None:
             return
@@ -274,13 +273,13 @@ class RaftConsensus:
     def _moves_ended(self, task: asyncio.Task[None]) -> None:
         if not task.cancelled() and (error := task.exception()) is not None:
             self._loop.call_exception_handler(
-                {"message": "addresses of voters are no longer followed", "exception": error}
+                {"message": "tracking of voter addresses has stopped", "exception": error}
             )
 
     async def check_disk(self) -> None:
-        """Stop when Raft's directory has disappeared: a vote that the next start does not find would be given twice.
+        """Stop if the Raft directory has disappeared: after a restart, the node could vote twice in one term.
 
-        Whatever changes is checked before it leaves this node; this is for one that has nothing to write for long.
+        Every change is checked before it is sent. This check covers a node that writes nothing for a long time.
         """
         if self._parts is not None:
             try:
@@ -289,7 +288,7 @@ class RaftConsensus:
                 self._fail(error)
 
     def _fail(self, error: BaseException) -> None:
-        """Nothing leaves this node any more: what it would say might rest on what it has lost."""
+        """Stop sending messages, because they might depend on state that has been lost."""
         if self._failure is not None:
             return
         self._failure = error
@@ -306,13 +305,13 @@ class RaftConsensus:
     # Proposals
 
     async def propose(self, command: bytes, *, timeout_s: float) -> object:
-        """See `ports.consensus`; a proposal that outlives its leader is answered when its fate is known, if in time."""
+        """See `ports.consensus`. After a leader change, the proposal waits for its outcome until the timeout."""
         if len(command) > COMMAND_MAX_BYTES:
             raise ValueError(f"a command of {len(command)} bytes exceeds the limit of {COMMAND_MAX_BYTES}")
         return await self._submit(command, COMMAND_REGULAR, timeout_s)
 
     async def barrier(self, *, timeout_s: float) -> RaftIndex:
-        """See `ports.consensus`: an empty entry, committed in the own term."""
+        """See `ports.consensus`. Commits an empty entry in this leader's term."""
         index = await self._submit(b"", COMMAND_NO_OP, timeout_s)
         assert isinstance(index, int)
         return RaftIndex(index)
@@ -322,7 +321,7 @@ class RaftConsensus:
         if parts is None or not self.is_leader:
             raise NotLeaderError(f"node {self._node_id} does not lead Raft")
         if parts.journal.refusal is not None:
-            # A node alone leads on, and nothing that it is asked for may pile up until there is space.
+            # A single node stays leader on a full disk. Refuse proposals so that they do not pile up.
             raise NotLeaderError(f"node {self._node_id} leads Raft, but cannot write: {parts.journal.refusal}")
         started = self._loop.time()
         future = self._proposals.submit(parts.core, payload, kind)
@@ -343,9 +342,9 @@ class RaftConsensus:
         await self._change(lambda: self._changes.without(node_id, directory_id), timeout_s)
 
     async def _change(self, voters: Callable[[], VoterSet], timeout_s: float) -> None:
-        """The barrier shows that this leader commits in its own term; what it shows is looked at again with the append.
+        """Change the voters. A barrier first proves that this leader can commit in its term; the append checks again.
 
-        A change that is under way, be it the leader's own note of the disks, is waited for instead of refused.
+        If another change is in progress, including the leader's recording of directory ids, wait for it.
         """
         deadline = self._loop.time() + timeout_s
         await self.barrier(timeout_s=timeout_s)
@@ -359,7 +358,7 @@ class RaftConsensus:
         parts.kick()
         await self._proposals.outcome(future, timeout_s=timeout_s)
 
-    # From the parts
+    # Callbacks from the parts
 
     def _message(self, voter: NodeId, message: Message) -> None:
         parts = self._parts
@@ -395,8 +394,9 @@ class RaftConsensus:
 
     @property
     def _knows_its_vote(self) -> bool:
-        """Whether the log tells the disk of this node from the one that it has lost. Until then it votes for no other node: it may
-        have promised its vote in that term, and acknowledged entries that it lacks now."""
+        """Whether the log distinguishes this node's disk from the one it lost. Until then the node grants no votes: it
+        may already have voted in the term, and may have acknowledged entries that it no longer has.
+        """
         own = [each for each in self._book.current if each.node_id == self._node_id]
         return self._book.index > 0 and all(each.directory_id for each in own)
 
@@ -407,7 +407,7 @@ class RaftConsensus:
         if core.is_leader and self._lacks_directories and self._changes.adopt_directories():
             self._parts.kick()
         if core.is_leader and not self._quorum.is_voter and core.commit_index >= self._book.index:
-            _log.info("node %d is no voter any more: it leads no longer", self._node_id)
+            _log.info("node %d is no longer a voter and steps down as leader", self._node_id)
             core.step_down()
         leader = core.leader_id()
         if leader == self._node_id and not self._has_applied_no_op(core):
@@ -426,7 +426,7 @@ class RaftConsensus:
         no_op = core.no_op_index()
         return core.is_leader and no_op is not None and core.applied_index >= no_op
 
-    # What others may know
+    # Public state
 
     @property
     def node_id(self) -> NodeId:
@@ -434,7 +434,7 @@ class RaftConsensus:
 
     @property
     def port(self) -> int | None:
-        """Of the controller listener, also where port 0 was asked for; None where there is none."""
+        """The bound port of the controller listener, or None if there is no listener."""
         return self._network.port
 
     @property
@@ -469,7 +469,7 @@ class RaftConsensus:
         return None if heard_at is None else self._loop.time() - heard_at
 
     def voters(self) -> tuple[VoterState, ...]:
-        """All voters, by id; other voters' match indexes only while this node leads."""
+        """All voters, sorted by id. The match indexes of other voters are known only on the leader."""
         states = [self._state_of(node_id) for node_id in self._quorum.others]
         if any(each.node_id == self._node_id for each in self._book.current):
             own_index = -1 if self._parts is None else self._parts.journal.durable_index
@@ -484,7 +484,7 @@ class RaftConsensus:
         return tuple(sorted(states, key=lambda state: state.node_id))
 
     def observers(self) -> tuple[VoterState, ...]:
-        """Connected nodes without a vote, by id; their match indexes only while this node leads."""
+        """Connected observers, sorted by id. Their match indexes are known only on the leader."""
         return () if self._parts is None else tuple([self._state_of(each) for each in self._parts.transport.observers])
 
     def _state_of(self, node_id: NodeId) -> VoterState:
@@ -502,7 +502,7 @@ class RaftConsensus:
 
     @property
     def waiting_for(self) -> str | None:
-        """What keeps this node from knowing a leader, in words for its operator; None when it knows one."""
+        """Explain to the operator why this node knows no leader; None if it knows one."""
         if self._announced[0] is not None:
             return None
         others = [voter for voter in self._book.current if voter.node_id != self._node_id]
@@ -522,13 +522,13 @@ class RaftConsensus:
         )
 
     def _addresses_of(self, voter: RaftVoter) -> str:
-        """Of the log, and of the settings where they say something else."""
+        """Format the voter's address from the log, and its address from the settings if that differs."""
         named = [each for each in (voter, *self._named) if each.node_id == voter.node_id]
         addresses = dict.fromkeys(f"{each.host}:{each.port}" for each in named)
         return f"{voter.node_id}@{' or '.join(addresses)}"
 
     def _is_replaced(self, node_id: NodeId) -> bool:
-        """Whether this voter is there with another disk than the one that has its vote."""
+        """Whether this voter is connected with a different disk than the voter set records."""
         if node_id == self._node_id:
             return self._quorum.is_replaced
         return node_id in self._network.connected and not self._quorum.counts(node_id)

@@ -1,7 +1,7 @@
-"""The library's Raft as one object: what it asks itself answered differently, what it hides given names.
+"""Wraps pysyncobj's Raft: overrides some of its private methods and exposes its private state.
 
-Layer 4. Beside the list in `library`, nothing else in the repository names a private attribute of pysyncobj. Invariant: this
-node commits no entry before it is durable here (the library counts its own copy at once).
+Layer 4. Only this module and the list in `library` name private attributes of pysyncobj. Invariant: this node commits
+no entry before it is durable locally (the library would count its own copy immediately).
 """
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ from raftkafka.adapters.raft.library import (
 from raftkafka.model.ids import NodeId
 
 Outcome = Callable[[object, int], None]
-"""Told the result of apply and a FAIL_REASON."""
+"""Called with the result of apply and a FAIL_REASON."""
 
 
 class RaftNode(Node):
-    """A voter in the library's books; the hash is stable, so that sets of nodes iterate alike in every run."""
+    """The library's representation of a voter. The hash is stable, so sets of nodes iterate in a fixed order."""
 
     def __init__(self, node_id: NodeId) -> None:
         super().__init__(node_id)
@@ -39,11 +39,12 @@ class RaftNode(Node):
 
 
 class RaftCore(SyncObj):
-    """The library's Raft with its clock, chance, log, snapshots and state machine injected.
+    """The library's Raft, with an injected clock, random source, log, snapshots and state machine.
 
-    `apply` gets (index, entry bytes with the type byte) and returns the result; `durable_index` says how far the local
-    log is on the disk, `is_committable` whether a majority of the voters in force holds an entry. The library's constructor reads every attribute of its object: what is not set before it runs is
-    a method here, not a property.
+    `apply` takes the index and the entry bytes (with the type byte) and returns the result. `durable_index` returns how
+    far the local log is synced. `is_committable` tells whether a majority of the current voters has an entry. The
+    library's constructor reads every attribute of the object, so values that are not yet set then are methods, not
+    properties.
     """
 
     def __init__(
@@ -68,14 +69,14 @@ class RaftCore(SyncObj):
         # The library looks for a dump with os.path; ours is loaded by `load_snapshot`.
         self._SyncObj__needLoadDumpFile = False
 
-    # What the library asks itself, answered differently
+    # Overrides of the library's private methods
 
     def _SyncObj__generateRaftTimeout(self) -> float:  # noqa: N802
         conf = self.conf
         return float(self._core_random.uniform(conf.raftMinTimeout, conf.raftMaxTimeout))
 
     def _SyncObj__parseChangeClusterRequest(self, command: bytes) -> None:  # noqa: N802
-        """Entries that change the voters are ours; `use_peers` tells the library."""
+        """Ignore the entry: this package handles voter changes, and informs the library through `use_peers`."""
 
     def _SyncObj__doApplyCommand(self, command: bytes) -> object:  # noqa: N802
         return self._core_apply(self.applied_index + 1, command)
@@ -94,18 +95,18 @@ class RaftCore(SyncObj):
         count: int | None = None,
         maxSizeBytes: int | None = None,  # noqa: N803
     ) -> list[Entry]:
-        # Between the start of a tick and apply, only the count of replicas asks for a single entry: without the entry
-        # it does not commit it. So a leader never commits what is not durable on its own disk, and what the library counts,
-        # itself in any case, is counted again by the voters in force.
+        # Between the start of a tick and apply, the library requests a single entry only to count its replicas, and
+        # does not commit the entry if it is withheld. Withhold it unless it is durable locally and a majority of the
+        # current voters has it; the library's own count always includes this node.
         counted = self._core_counting and count == 1
         if counted and (fromIDx > self._core_durable_index() or not self._core_is_committable(fromIDx)):
             return []
         if maxSizeBytes is not None:
-            count = ENTRIES_MAX  # a message; without a count the library would copy the whole rest of the log for it
+            count = ENTRIES_MAX  # per message; otherwise the library would copy the rest of the log
         entries: list[Entry] = super()._SyncObj__getEntries(fromIDx, count, maxSizeBytes)
         return entries
 
-    # Names for what the fixes read and set
+    # Accessors for the fixes
 
     @property
     def term(self) -> int:
@@ -142,13 +143,13 @@ class RaftCore(SyncObj):
         return int(self._SyncObj__raftLog[0][1])
 
     def term_at(self, index: int) -> int | None:
-        """The term of the entry at `index`, None where the log does not have it."""
+        """The term of the entry at `index`, or None if the log does not contain it."""
         log = self._SyncObj__raftLog
         position = index - log[0][1]
         return int(log[position][2]) if 0 <= position < len(log) else None
 
     def no_op_index(self) -> int | None:
-        """Where this node's no-op stands since it was last elected."""
+        """The index of the no-op that this node appended when it was last elected."""
         index = self._SyncObj__noopIDx
         return None if index is None else int(index)
 
@@ -156,7 +157,7 @@ class RaftCore(SyncObj):
         return int(self._SyncObj__raftMatchIndex.get(RaftNode(node_id), -1))
 
     def peer_up(self, node_id: NodeId) -> None:
-        """What this peer had acknowledged before may lie on a disk that it has no more: it says it again."""
+        """Forget the peer's earlier acknowledgements, because it may have lost its disk. It will repeat them."""
         self._SyncObj__connectedNodes.add(RaftNode(node_id))
         if RaftNode(node_id) in self._SyncObj__raftMatchIndex:
             self._SyncObj__raftMatchIndex[RaftNode(node_id)] = 0
@@ -165,12 +166,13 @@ class RaftCore(SyncObj):
         self._SyncObj__connectedNodes.discard(RaftNode(node_id))
 
     def ignore_answer(self, node_id: NodeId) -> None:
-        """An answer of a voter whose vote does not count says nothing of a majority: a leader that hears no other steps down."""
+        """Disregard the answer of a voter whose vote does not count, so that a leader without a majority steps down."""
         self._SyncObj__lastResponseTime[RaftNode(node_id)] = -math.inf
 
     def use_peers(self, voters: Collection[NodeId], observers: Collection[NodeId]) -> None:
-        """Whom a leader sends entries to: the other voters, and connected nodes that only follow (the library's word for
-        them is "readonly"). What is known of those that stay is kept."""
+        """Set the nodes that a leader sends entries to: the other voters and the connected observers ("readonly" nodes
+        in the library). Remaining peers keep their replication state.
+        """
         self._SyncObj__otherNodes = {RaftNode(each) for each in voters}
         self._SyncObj__readonlyNodes = {RaftNode(each) for each in observers}
         peers = [RaftNode(each) for each in (*voters, *observers)]
@@ -185,7 +187,7 @@ class RaftCore(SyncObj):
                 self._SyncObj__lastResponseTime[node] = monotonic()
 
     def append_own(self, command: bytes, outcome: Outcome) -> int:
-        """As leader, append an entry now, in the turn in which its conditions were found to hold; its index."""
+        """As leader, append an entry in the same loop turn that checked its conditions, and return its index."""
         index = self.last_entry()[1] + 1
         self._SyncObj__raftLog.add(command, index, self.term)
         self._SyncObj__commandsWaitingCommit[index].append((self.term, outcome))
@@ -195,7 +197,7 @@ class RaftCore(SyncObj):
         return bool(self._SyncObj__otherNodes)
 
     def step_down(self) -> None:
-        """Lead no more, in the same term."""
+        """Give up leadership without changing the term."""
         self._SyncObj__setState(FOLLOWER)
         self._SyncObj__raftLeader = None
 
@@ -209,7 +211,7 @@ class RaftCore(SyncObj):
         self._SyncObj__raftCommitIndex = max(self.commit_index, index)
 
     def next_due(self) -> float:
-        """When the next heartbeat, or the election of a node that hears of no leader, is due by the loop's clock."""
+        """The loop time of the next heartbeat or, on a follower, of the election timeout."""
         due = self._SyncObj__newAppendEntriesTime if self._isLeader() else self._SyncObj__raftElectionDeadline
         return float(due)
 
@@ -227,12 +229,12 @@ class RaftCore(SyncObj):
         self._SyncObj__raftLeader = None
 
     def adopt_term(self, term: int) -> None:
-        """Follow nobody in a term above the own."""
+        """Become a follower in a higher term, with no known leader."""
         self._SyncObj__setCurrentTerm(term, None)
         self._SyncObj__setState(FOLLOWER)
         self._SyncObj__raftLeader = None
 
-    # What the driver and the node ask it to do
+    # Operations for the driver and the node
 
     def submit(self, payload: bytes, kind: int, outcome: Outcome) -> None:
         self._applyCommand(payload, outcome, kind)
@@ -253,13 +255,13 @@ class RaftCore(SyncObj):
         self._SyncObj__forceLogCompaction = True
 
     def refuse_forwarded(self, request_id: int | None) -> None:
-        """A command the library wanted to forward to the leader was not sent."""
+        """Fail a command that the library tried to forward to the leader."""
         outcome = self._SyncObj__commandsWaitingReply.pop(request_id, None)
         if outcome is not None:
             outcome(None, FAIL_REASON.NOT_LEADER)
 
     def skipped_outcomes(self) -> list[Outcome]:
-        """Take out the callbacks of entries that a snapshot has skipped: the library will never call them."""
+        """Remove and return the callbacks of entries that a snapshot skipped. The library would never call them."""
         waiting = self._SyncObj__commandsWaitingCommit
         skipped = [index for index in waiting if index <= self.applied_index]
         return [outcome for index in sorted(skipped) for _, outcome in waiting.pop(index)]

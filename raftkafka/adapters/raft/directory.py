@@ -1,7 +1,7 @@
-"""The name of the disk that Raft's files lie on (KIP-853): drawn once, with the first start on an empty directory.
+"""The id of the Raft directory (KIP-853), generated at the first start on an empty directory.
 
-Layer 4. A voter promises with what is on its disk. Another disk under the same node id has made none of these promises, and
-the name tells the two apart.
+Layer 4. A voter's votes and acknowledgements depend on its disk. A new disk under the same node id has none of that
+state, and the directory id tells the two apart.
 """
 
 from __future__ import annotations
@@ -14,14 +14,15 @@ from raftkafka.ports.disk import Disk
 FILE_NAME: Final = "directory.id"
 ID_BYTES: Final = 16
 WITHOUT_VOTE_FILE: Final = "without-vote"
-"""Made by `rk restore follow`: the Raft files before these are lost, and with them what this node had promised as a voter."""
+"""Created by `rk restore follow`. It marks that the node lost its earlier Raft files, including its votes."""
 
 
 def load_directory_id(disk: Disk, directory: str, new_id: bytes) -> bytes:
-    """The 16 bytes in the directory, `new_id` where there are none yet.
+    """Return the directory's 16-byte id. If it has none yet, store and return `new_id`.
 
     Raises:
-        StartupError: the file is damaged. StorageError: the disk refused.
+        StartupError: the file is damaged.
+        StorageError: a disk operation failed.
     """
     path = f"{directory}/{FILE_NAME}"
     if not disk.exists(path):
@@ -31,10 +32,11 @@ def load_directory_id(disk: Disk, directory: str, new_id: bytes) -> bytes:
 
 
 def read_directory_id(disk: Disk, directory: str) -> bytes:
-    """The 16 bytes in the directory; none where it has no such file.
+    """Return the directory's 16-byte id, or empty bytes if the file is missing.
 
     Raises:
-        StartupError: the file is damaged. StorageError: the disk refused.
+        StartupError: the file is damaged.
+        StorageError: a disk operation failed.
     """
     path = f"{directory}/{FILE_NAME}"
     if not disk.exists(path):
@@ -45,7 +47,5 @@ def read_directory_id(disk: Disk, directory: str) -> bytes:
     except ValueError:
         found = b""
     if len(found) != ID_BYTES:
-        raise StartupError(
-            f"{path} is damaged: it names the disk of this node's Raft files in {2 * ID_BYTES} hex digits"
-        )
+        raise StartupError(f"{path} is damaged: it must contain the Raft directory id as {2 * ID_BYTES} hex digits")
     return found

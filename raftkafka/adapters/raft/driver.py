@@ -1,9 +1,9 @@
-"""When the library ticks: once per burst of events, and when a heartbeat or an election is due.
+"""Ticks the library once per burst of events, and when a heartbeat or an election is due.
 
-Layer 4. The library was made to be polled; here a message, a proposal, a finished sync or a closed link ask for a turn of
-the loop, and a turn that moved the log or the commit index is followed by its messages at once. So an idle node wakes up as
-often as it has something to say. Invariants: what one turn changed in the journal is on its way to the disk before the
-turn ends; a timer is set whenever no turn runs, no later than the next heartbeat or election.
+Layer 4. The library expects to be polled. Here a message, a proposal, a completed sync or a closed link schedules a
+turn, and a turn that advances the log or the commit index sends its messages immediately. An idle node therefore rarely
+wakes up. Invariants: a turn starts writing its journal changes before it ends; between turns, a timer is set for no
+later than the next heartbeat or election.
 """
 
 from __future__ import annotations
@@ -22,19 +22,19 @@ from raftkafka.model.errors import InvariantViolationError, RaftKafkaError
 _log = logging.getLogger("raftkafka.raft")
 
 TIMER_MAX_S: Final = 0.1
-"""At the latest, for what the library does now and then: it hears of no snapshot and no silent follower otherwise."""
+"""The longest interval between ticks. The library notices snapshots and silent followers only in a tick."""
 TIMER_MIN_S: Final = 0.001
-"""A timer that came a little early is set anew, not spun on."""
+"""The shortest timer, so that a timer that fires slightly early does not cause a busy loop."""
 OVERDUE_S: Final = 0.01
-"""Between two looks at what is due and cannot be done yet, as an election without a connection."""
+"""The retry interval for overdue work that is blocked, such as an election without a connection."""
 AIM_S: Final = 0.0001
-"""Behind what is due, so that rounding does not bring the timer before it."""
+"""Added to a deadline, so that rounding does not make the timer fire early."""
 JOURNAL_MAX_BYTES: Final = 64 << 20
-"""A journal of few but large entries is cut by a snapshot as well."""
+"""A journal of this size triggers a snapshot even if it has few entries."""
 
 
 class Driver:
-    """`after_turn` is called when the library is at rest; `on_failure` with whatever a turn raised."""
+    """`after_turn` is called after each turn, and `on_failure` with any exception that a turn raises."""
 
     def __init__(
         self,
@@ -54,7 +54,7 @@ class Driver:
         self._on_failure = on_failure
         self._loop = asyncio.get_running_loop()
         self._timer: asyncio.TimerHandle | None = None
-        self._timer_at = 0.0  # kept here: what uvloop returns for a moment that is almost now cannot tell
+        self._timer_at = 0.0  # uvloop's handle for an imminent deadline does not report its time
         self._turn_asked = False
         self._running = False
         self._sent = (0, 0)
@@ -69,7 +69,7 @@ class Driver:
             self._timer.cancel()
 
     def kick(self) -> None:
-        """Something happened: take a turn soon."""
+        """Schedule a turn."""
         if not self._turn_asked and self._running:
             self._turn_asked = True
             self._loop.call_soon(self._on_kick)
@@ -83,7 +83,7 @@ class Driver:
         self._turn()
 
     def _aim_timer(self) -> None:
-        """What is due later than the timer finds it set anew; candidates that were spread over milliseconds stay apart."""
+        """Set the timer, unless it already fires earlier. It is precise, so that candidates stay milliseconds apart."""
         now, due = self._loop.time(), self._core.next_due()
         wanted = now + OVERDUE_S if due < now else max(due + AIM_S, now + TIMER_MIN_S)
         at = min(wanted, now + TIMER_MAX_S)
@@ -103,7 +103,7 @@ class Driver:
             self._aim_timer()
         except BaseException as error:
             self._on_failure(error)
-            # What an operator can fix (a newer cluster, a damaged file) is told in one line; our own faults show where they are.
+            # Errors that an operator can fix (a newer cluster, a damaged file) get one line; bugs get a traceback.
             if not isinstance(error, RaftKafkaError) or isinstance(error, InvariantViolationError):
                 raise
         finally:
@@ -116,7 +116,7 @@ class Driver:
         if self._journal.bytes_in_segment > JOURNAL_MAX_BYTES:
             core.request_snapshot()
         if self._journal.refusal is not None and core.is_leader and core.has_other_voters():
-            _log.warning("this node leads Raft no longer, its disk is full: %s", self._journal.refusal)
+            _log.warning("this node steps down as Raft leader because its disk is full: %s", self._journal.refusal)
             core.step_down()
         core.doTick(0.0)
         if core.is_leader:

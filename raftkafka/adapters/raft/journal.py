@@ -1,12 +1,12 @@
-"""The Raft journal: entries, term and vote in append-only segments, and the news of what has become durable.
+"""The Raft journal: stores entries, term and vote in append-only segments, and reports when they are durable.
 
-Layer 4. All methods run on the event loop; syncs happen off it, one at a time, each covering whatever was written before
-it began. Invariants: nothing is rewritten in place; `durable_index` and the callbacks of `after_durable` never run ahead
-of a sync; a failed write or sync is fatal and never retried.
+Layer 4. All methods run on the event loop. Syncs run in a thread, one at a time, and each covers everything written
+before it began. Invariants: nothing is rewritten in place; `durable_index` and the callbacks of `after_durable` never
+run ahead of a sync; a failed write or sync is fatal and never retried.
 
-A full disk is not a failure. The segment has RESERVE_BYTES allocated beyond its end, which no other file can take, so that
-commands that free space (retention, deletions) still go through. When these are used up, records wait in memory, nothing is
-promised, and the write is tried again until there is space.
+A full disk is not a failure. RESERVE_BYTES are preallocated beyond the end of the segment, so commands that free space
+(retention, deletions) can still commit. When the reserve is used up, records wait in memory unacknowledged, and the
+write is retried until there is space.
 """
 
 from __future__ import annotations
@@ -28,23 +28,23 @@ from raftkafka.ports.probe import Probe
 _log = logging.getLogger("raftkafka.raft")
 
 FLUSH_BYTES: Final = 1 << 20
-"""Records that wait for the end of the loop's turn are written earlier when there are this many bytes."""
+"""Pending records are written at the end of the loop turn, or as soon as they reach this size."""
 
 RESERVE_BYTES: Final = 1 << 20
-"""Allocated beyond the end of the segment: thousands of commands. It is renewed when half of it is used."""
+"""Space preallocated beyond the end of the segment, enough for thousands of commands. Renewed when half is used."""
 
 RETRY_S: Final = 0.5
-"""Between attempts to write to a full disk."""
+"""The interval between attempts to write to a full disk."""
 
 WAITING_MAX_BYTES: Final = 64 << 20
-"""Records that wait for space on a full disk; more are a failure."""
+"""The limit on records that wait for space on a full disk. Exceeding it is fatal."""
 
 WAITERS_MAX: Final = 10_000
-"""Promises that wait for space on a full disk. They are messages to other voters: the oldest are dropped, as a network would."""
+"""The limit on callbacks that wait on a full disk. They send Raft messages, so dropping the oldest is like packet loss."""
 
 
 class Journal:
-    """`on_durable` is called after every sync, `on_failure` once, when the disk has refused."""
+    """`on_durable` is called after every sync. `on_failure` is called once, when a disk operation fails."""
 
     def __init__(
         self,
@@ -66,8 +66,8 @@ class Journal:
         self.durable_index = 0
         self._file: File | None = None
         self._segment = 0
-        self._position = 0  # where the next record will stand
-        self._synced = 0  # up to where the file is known to be durable
+        self._position = 0  # position of the next record
+        self._synced = 0  # the file is durable up to this position
         self._pending: list[bytes] = []
         self._pending_bytes = 0
         self._written = 0  # records since the start of this process
@@ -81,17 +81,18 @@ class Journal:
         self._failed = False
         self._retry: asyncio.TimerHandle | None = None
         self.refusal: DiskFullError | None = None
-        """Why records wait in memory: the disk is full, the reserve used up."""
+        """Set while records wait in memory because the disk is full and the reserve is used up."""
         self.is_new = False
         """There was no journal before this start."""
 
     # Life
 
     async def open(self) -> None:
-        """Load what is there, cut a torn tail, and make sure that the rest is durable: after a crash it may not be.
+        """Load the journal, truncate a torn tail, and sync the rest, which may not be durable after a crash.
 
         Raises:
-            StartupError: the journal is damaged. StorageError: the disk refused.
+            StartupError: the journal is damaged.
+            StorageError: a disk operation failed.
         """
         loaded = load(self._disk, self._directory)
         self.entries, self.term, self.vote = loaded.entries, loaded.term, loaded.vote
@@ -117,7 +118,7 @@ class Journal:
         self.durable_index = self.entries[-1][1] if self.entries else 0
 
     async def close(self) -> None:
-        """Write and sync what is left; on a full disk, what it has taken."""
+        """Write and sync the pending records. On a full disk, sync only the records already written."""
         if self._retry is not None:
             self._retry.cancel()
         if self._sync_task is not None:
@@ -131,7 +132,7 @@ class Journal:
         self._file.close()
         self._file = None
 
-    # Changes; they are in memory at once, in the file after `kick`, durable after its sync
+    # Changes: visible in memory immediately, written by `kick`, durable after its sync
 
     def append(self, entry: Entry) -> None:
         self.entries.append(entry)
@@ -151,9 +152,9 @@ class Journal:
         self._write(records.term_and_vote(term, vote))
 
     def cut_to(self, index: int) -> None:
-        """Drop entries below `index`, which a durable snapshot covers, by going on in a new segment.
+        """Drop the entries below `index`, which a durable snapshot covers, by starting a new segment.
 
-        A full disk has no space for one: then the old segment goes on, and the next start drops them again.
+        On a full disk the old segment stays in use, and the next start drops the entries again.
         """
         if self.entries and index > self.entries[0][1]:
             del self.entries[: index - self.entries[0][1]]
@@ -167,11 +168,11 @@ class Journal:
 
     @property
     def is_durable(self) -> bool:
-        """Everything that was ever changed is durable."""
+        """Whether all changes are durable."""
         return self._durable >= self._written
 
     def after_durable(self, callback: Callable[[], None]) -> None:
-        """Call back once everything changed so far is durable: now, if it is."""
+        """Call `callback` when all changes so far are durable; immediately if they already are."""
         if self.is_durable and not self._failed:
             callback()
         else:
@@ -180,10 +181,10 @@ class Journal:
                 self._waiters.popleft()
 
     def check(self) -> None:
-        """Look whether the next start will find what was synced: an open file goes on working although its name is gone.
+        """Check that the segment still exists, because writes to an open file succeed even after it is removed.
 
         Raises:
-            StorageError: the directory was removed or unmounted, or its device does not answer.
+            StorageError: the directory was removed or unmounted, or its device does not respond.
         """
         if self._file is not None and not self._disk.exists(self._file.path):
             raise StorageError(
@@ -191,7 +192,7 @@ class Journal:
             )
 
     def kick(self) -> None:
-        """Write what is pending and have it synced; call it at the end of a turn in which something changed."""
+        """Write the pending records and start a sync. Call this at the end of each turn that changed the journal."""
         if self._failed or self.is_durable:
             return
         self._flush()
@@ -204,7 +205,7 @@ class Journal:
             while not self._failed and not self.is_durable:
                 self._flush()
                 if self._filed <= self._durable:
-                    return  # the disk is full; the attempt that succeeds begins the next sync
+                    return  # the disk is full; a successful retry starts the next sync
                 assert self._file is not None
                 file, written, position, obsolete = self._file, self._filed, self._filed_end, self._obsolete
                 started = loop.time()
@@ -218,7 +219,7 @@ class Journal:
             self._sync_task = None
 
     def _note_durable(self, file: File, written: int, position: int, obsolete: list[str]) -> None:
-        """A sync that began with these values has ended."""
+        """Record the completion of a sync that started with these values."""
         self._durable = max(self._durable, written)
         if file is self._file:
             self._synced = max(self._synced, position)
@@ -228,7 +229,8 @@ class Journal:
         while self._waiters and self._waiters[0][0] <= self._durable:
             self._waiters.popleft()[1]()
         if self.is_durable:
-            # Costs no sync: it lets the next start tell damage of what was durable from a torn write.
+            # The mark needs no sync of its own. It lets recovery distinguish damage to durable records from a torn
+            # write.
             self._pending.append(self._frame(records.mark()))
             self._flush()
             self._reserve()
@@ -243,10 +245,10 @@ class Journal:
     # Bytes
 
     def _begin_segment(self) -> None:
-        """Go on in a new segment, which says everything that the old one said; on a full disk the old one goes on.
+        """Start a new segment that contains the whole journal. On a full disk, keep using the old segment.
 
         Raises:
-            DiskFullError: there is no old one.
+            DiskFullError: the disk is full and there is no old segment.
         """
         number = self._segment + 1
         path = f"{self._directory}/{segment_name(number)}"
@@ -269,13 +271,13 @@ class Journal:
             self._obsolete = [*self._obsolete, segment_name(self._segment)]
             self._file.close()
         self._file, self._segment = file, number
-        # What was pending for the old segment is dropped: the new one says it.
+        # Drop the old segment's pending records: the new segment includes their changes.
         self._pending, self._pending_bytes, self._position, self._synced = [], 0, position, 0
         self._written += count
         self._filed, self._filed_end = self._written, position
 
     def _write_whole(self, file: File, number: int) -> tuple[int, int]:
-        """Write the whole journal as the beginning of segment `number`; how many records that are, and where they end."""
+        """Write the whole journal at the start of segment `number`. Return the record count and the end position."""
         payloads = chain(
             (records.base(), records.term_and_vote(self.term, self.vote)),
             map(records.entry, self.entries),
@@ -296,7 +298,7 @@ class Journal:
         return count, position
 
     def _reserve(self) -> None:
-        """Keep between half and all of RESERVE_BYTES allocated; where the disk refuses, the next sync asks again."""
+        """Keep between half and all of RESERVE_BYTES allocated. If allocation fails, the next sync retries."""
         if self._file is not None and not self._failed:
             half = RESERVE_BYTES // 2
             self._file.preallocate((self._position // half + 2) * half)
@@ -343,7 +345,7 @@ class Journal:
         self._flush()
         if self.refusal is None and not self._failed:
             self._retry = None
-            _log.info("Raft's disk has space again, Raft on this node goes on: %s", self._directory)
+            _log.info("Raft's disk has space again, Raft on this node resumes: %s", self._directory)
             self._reserve()
             self.kick()
 

@@ -1,8 +1,8 @@
-"""Reading the journal at start: which segment counts, and what it says.
+"""Selects and replays the journal segment at startup.
 
-Layer 4. A segment begins with the whole journal of its time (BASE ... COMPLETE) and goes on with changes. Nothing that a
-segment holds was promised to anybody before a sync that covers its COMPLETE, so an incomplete newest segment is a crash
-during compaction: it is dropped, and the one before it is still there. Damage anywhere else refuses to start.
+Layer 4. A segment starts with a full copy of the journal (BASE ... COMPLETE), followed by changes. Nothing in a segment
+is acknowledged before its COMPLETE is synced. An incomplete newest segment therefore means a crash during compaction:
+it is dropped, and the previous segment is used. Any other damage prevents the start.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ def segment_name(number: int) -> str:
 
 @dataclass(slots=True, kw_only=True)
 class Loaded:
-    """What the journal holds. `segment` 0: there is none yet. `end`: bytes of the segment that count."""
+    """The contents of the journal. `segment` is 0 if there is none yet. `end` is the length of its valid part."""
 
     entries: list[Entry] = field(default_factory=list)
     term: int = 0
@@ -48,7 +48,7 @@ def load(disk: Disk, directory: str) -> Loaded:
     names = {number: segment_name(number) for number in numbers}
     for number in reversed(numbers):
         path = f"{directory}/{names[number]}"
-        # The last start may have ended with a failed sync: the cache then shows entries that are on no disk.
+        # If the last run ended with a failed sync, the page cache may contain entries that are not on the disk.
         disk.drop_cached(path)
         content = disk.read_file(path)
         try:
@@ -69,7 +69,7 @@ def load(disk: Disk, directory: str) -> Loaded:
 
 
 def _replay(found: list[Record], number: int, path: str) -> Loaded | None:
-    """None: the segment's beginning is not complete."""
+    """Return None if the segment's initial copy of the journal is incomplete."""
     if not any(record.type == records.COMPLETE for record in found):
         return None
     loaded = Loaded(segment=number, end=found[-1].end)

@@ -1,9 +1,9 @@
-"""The bytes of a journal segment: records, each with a CRC32C, and what is left of them after a crash.
+"""The format of a journal segment: records with a CRC32C each, and their recovery after a crash.
 
 Layer 4, no I/O. A record is a header (magic, CRC32C, payload length, synced position) and a payload (type, fields). The
-CRC covers the segment's number and the record's position too, so that bytes of another place never pass. The synced
-position says up to where the segment was durable when the record was written: damage below it cannot be a torn write,
-and the journal is refused (I15); damage above it is the tail that a crash leaves, and is cut.
+CRC also covers the segment number and the record's position, so misplaced bytes never pass. The synced position tells
+how much of the segment was durable when the record was written. Damage below it cannot be a torn write, so the journal
+is refused (I15). Damage above it is a torn tail and is truncated.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ PAYLOAD_MAX_BYTES: Final = (1 << 20) + 1 + _ENTRY.size
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """One intact record; `end` is the position after it, `synced` what it says about the segment before it."""
+    """One intact record. `end` is the position after it, and `synced` is the synced position in its header."""
 
     payload: bytes
     synced: int
@@ -51,7 +51,7 @@ class Record:
 
 
 def base() -> bytes:
-    """Payload that begins a segment: what follows, up to COMPLETE, is the whole journal, not a change of it."""
+    """The first payload of a segment. The records that follow, up to COMPLETE, are a full copy of the journal."""
     return bytes([BASE])
 
 
@@ -70,7 +70,7 @@ def entry(value: Entry) -> bytes:
 
 
 def truncate(index: int) -> bytes:
-    """Payload: entries from `index` on are gone."""
+    """A payload that removes the entries from `index` on."""
     return _TRUNCATE.pack(TRUNCATE, index)
 
 
@@ -94,7 +94,7 @@ def parse_term(payload: bytes) -> tuple[int, int | None]:
 
 
 def frame(payload: bytes, *, segment: int, position: int, synced: int) -> bytes:
-    """The record that stands at byte `position` of segment number `segment`."""
+    """Encode a record for byte `position` of segment number `segment`."""
     crc = _crc(payload, segment, position, synced)
     return _HEADER.pack(MAGIC, crc, len(payload), synced) + payload
 

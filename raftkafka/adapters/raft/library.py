@@ -1,7 +1,7 @@
-"""pysyncobj as this package takes it: its globals replaced, its version and private names checked.
+"""Imports pysyncobj, replaces its globals, and checks its version and private names.
 
-Layer 4. The one place that imports the library. Invariant: no path of it can unpickle a byte, read a clock other than the
-running loop's, or draw a random number that no seed explains.
+Layer 4. No other module imports the library. Invariant: the library can never unpickle data, read a clock other than
+the running loop's, or use unseeded randomness.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ __all__ = ["FAIL_REASON", "SERIALIZER_STATE", "Entry", "Node", "SyncObj", "SyncO
 PINNED_VERSION: Final = "0.3.17"
 
 Entry = tuple[bytes, int, int]
-"""What the library keeps in its log: command (first byte: its type), index, term."""
+"""An entry of the library's log: command (the first byte is its type), index, term."""
 
 ENTRIES_MAX: Final = 4_096
 """In one message."""
@@ -31,7 +31,7 @@ ENTRIES_MAX: Final = 4_096
 COMMAND_REGULAR: Final = 0
 COMMAND_NO_OP: Final = 1
 COMMAND_VOTERS: Final = 16
-"""Ours, above the library's own kinds: the set of voters from this entry on."""
+"""Our own command type, numbered above the library's: the voter set from this entry on."""
 
 FOLLOWER: Final = 0
 
@@ -75,13 +75,13 @@ _ATTRIBUTES: Final = (
 
 
 class _Refusal:
-    """Stands where the library expects a module; whatever it asks for is an error."""
+    """Replaces a module that the library must not use. Every attribute access raises an error."""
 
     def __init__(self, what: str) -> None:
         self._what = what
 
     def __getattr__(self, name: str) -> NoReturn:
-        raise InvariantViolationError(f"pysyncobj reached for {self._what}.{name}, which this node never allows")
+        raise InvariantViolationError(f"pysyncobj tried to use {self._what}.{name}, which this node never allows")
 
 
 class _NoPoller:
@@ -93,10 +93,10 @@ class _NoPoller:
 
 
 def check_library() -> None:
-    """Compare the installed library with what the fixes were written for.
+    """Check that the installed library is the one that the fixes were written for.
 
     Raises:
-        StartupError: another version, or a private name is gone.
+        StartupError: the version differs, or a private name is missing.
     """
     if VERSION != PINNED_VERSION:
         raise StartupError(f"pysyncobj {PINNED_VERSION} is needed, {VERSION} is installed (docs/adr/0002)")
@@ -108,7 +108,7 @@ def check_library() -> None:
 
 
 def _replace_globals() -> None:
-    """All nodes of a process share the library's module, so what stands there must serve any of them."""
+    """All nodes in a process share the library's module, so the replacements must not depend on one node."""
     syncobj.monotonicTime = monotonic
     syncobj.random = _Refusal("random")
     syncobj.pickle = _Refusal("pickle")

@@ -1,8 +1,8 @@
-"""One connection between two nodes: frames, and the proof that both know the cluster secret.
+"""One connection between two nodes: framing, and the proof that both know the cluster secret.
 
-Layer 4. A frame is a 4-byte length (little endian) and a payload; an empty one says that the sender lives. Invariants:
-before the proof nothing longer than its messages is accepted and nothing reaches Raft; whatever a peer does wrong closes
-this connection with one log line and reaches nobody else.
+Layer 4. A frame is a 4-byte little-endian length and a payload; an empty frame is a keepalive. Invariants: before
+authentication, frames are limited to the size of handshake messages and none reaches Raft; a misbehaving peer causes
+one log line and closes only its own connection.
 """
 
 from __future__ import annotations
@@ -22,29 +22,29 @@ _log = logging.getLogger("raftkafka.raft")
 
 HANDSHAKE_TIMEOUT_S: Final = 2.0
 IDLE_TIMEOUT_S: Final = 3.0
-"""Alive peers send something every second, so this much silence means a half-open connection."""
+"""Live peers send a frame every second, so this much silence means a half-open connection."""
 UNSENT_MAX_BYTES: Final = 64 << 20
-"""A peer that reads slower than this is cut off; it comes back by a snapshot or by entries, in its own time."""
+"""A peer with more unsent bytes than this is disconnected. It catches up later from entries or a snapshot."""
 
 _LENGTH: Final = struct.Struct("<I")
 
 
 class LinkOwner(Protocol):
-    """Who is told what happens on a link."""
+    """Receives the events of a link."""
 
     def link_up(self, link: Link) -> bool:
-        """The peer has proved to be `link.peer`; False refuses it."""
+        """Called when the peer has authenticated as `link.peer`. Return False to refuse it."""
         ...
 
     def link_frame(self, link: Link, frame: bytes) -> None:
-        """Raises ProtocolError for a frame that is no message."""
+        """Handle a frame. Raises ProtocolError if it is not a valid message."""
         ...
 
     def link_closed(self, link: Link) -> None: ...
 
 
 class Link(asyncio.Protocol):
-    """`auth` decides the side: the client dialled. `peer` is None until the other node has proved who it is."""
+    """`auth` determines the role; the dialling side is the client. `peer` is None until the peer has authenticated."""
 
     def __init__(
         self, owner: LinkOwner, auth: NodeAuthClient | NodeAuthServer, complaints: LimitedLog | None = None
@@ -64,7 +64,7 @@ class Link(asyncio.Protocol):
         self.heard_at = self._loop.time()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        # A cast, no check: uvloop's transports are not subclasses of asyncio's.
+        # Cast without a check: uvloop's transports are not subclasses of asyncio's.
         self._transport = cast(asyncio.Transport, transport)
         if self._aborted:
             # The node was stopped between the accept and this turn of the loop.
@@ -75,7 +75,7 @@ class Link(asyncio.Protocol):
             self._remote, self._remote_address = str(name[0]), f"{name[0]}:{name[1]}"
         else:
             self._remote = self._remote_address = str(name)
-        self._handshake_timer = self._loop.call_later(HANDSHAKE_TIMEOUT_S, self._refuse, "no proof in time")
+        self._handshake_timer = self._loop.call_later(HANDSHAKE_TIMEOUT_S, self._refuse, "authentication timed out")
         if isinstance(self._auth, NodeAuthClient):
             self.send(self._auth.first())
 
@@ -136,9 +136,9 @@ class Link(asyncio.Protocol):
         self._owner.link_closed(self)
 
     def abandon(self) -> None:
-        """Whoever dialled has given up, perhaps in the turn in which the connection was made.
+        """Close a link whose connection attempt was cancelled, possibly in the turn in which it succeeded.
 
-        uvloop closes such a transport without a word to its protocol, and without `is_closing` telling.
+        uvloop closes such a transport without notifying its protocol, and `is_closing` stays False.
         """
         self.connection_lost(None)
 
@@ -148,13 +148,13 @@ class Link(asyncio.Protocol):
         if transport is None or transport.is_closing():
             return False
         if transport.get_write_buffer_size() > UNSENT_MAX_BYTES:
-            self._refuse("it does not read what it is sent")
+            self._refuse("it is not reading its messages")
             return False
         transport.write(_LENGTH.pack(len(payload)) + payload)
         return True
 
     def check_idle(self, now: float) -> None:
-        """Say that we live, and close the link if the peer has said nothing for long."""
+        """Send a keepalive, and close the link if the peer has been silent for too long."""
         if now - self.heard_at > IDLE_TIMEOUT_S:
             self._refuse(f"silent for {IDLE_TIMEOUT_S:.0f} s")
         else:
@@ -162,7 +162,7 @@ class Link(asyncio.Protocol):
 
     @property
     def directory_id(self) -> bytes:
-        """Of the peer's Raft directory, as it has proved; empty before."""
+        """The id of the peer's Raft directory; empty before authentication."""
         return self._auth.peer_identity.directory_id
 
     @property

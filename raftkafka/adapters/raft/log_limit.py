@@ -1,7 +1,7 @@
-"""Says what is wrong with a peer once, and again only when it has gone on for a while.
+"""Rate-limits log lines about misbehaving peers.
 
-Layer 4. A voter with another secret, or one that is stalled, is dialled again several times a second: without this its
-neighbours would fill their disks with one sentence.
+Layer 4. A stalled voter, or one with a different secret, is redialled several times a second. Without a limit, the
+other nodes would fill their disks with the same line.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from typing import Final
 
 AGAIN_S: Final = 30.0
 KINDS_MAX: Final = 256
-"""Remembered at a time; strangers choose what they are refused for, so the memory is bounded."""
+"""The number of distinct messages to remember. Unauthenticated peers control the reasons, so this must be bounded."""
 
 
 class LimitedLog:
@@ -22,8 +22,8 @@ class LimitedLog:
         self._said: dict[tuple[str, str], tuple[float, int]] = {}
 
     def say(self, subject: str, reason: str, now: float, *, address: str | None = None) -> None:
-        """`now` is the loop's clock, in seconds. `address` is shown in place of `subject`: each try of a peer comes from
-        another port, and the complaint is the same.
+        """`now` is the loop time in seconds. `address` is logged instead of `subject` but does not affect the limit,
+        because each attempt of a peer comes from a different port.
         """
         said_at, kept_back = self._said.get((subject, reason), (float("-inf"), 0))
         if now - said_at < AGAIN_S:
@@ -32,5 +32,5 @@ class LimitedLog:
         if len(self._said) >= KINDS_MAX:
             self._said.clear()
         self._said[subject, reason] = (now, 0)
-        often = f" (and {kept_back} times more since this was last said)" if kept_back else ""
+        often = f" (and {kept_back} times more since the last report)" if kept_back else ""
         self._log.warning("closing the Raft connection to %s: %s%s", address or subject, reason, often)

@@ -1,7 +1,7 @@
-"""What voters say to each other, as values and as bytes.
+"""Raft messages and their encoding.
 
-Layer 4. A message is a CBOR array: its type, then its fields in the order below. Invariant: whatever `decode` returns has
-the right types, non-negative numbers and consecutive entries, so that nothing behind it has to ask again.
+Layer 4. A message is a CBOR array: its type, then its fields in the order below. Invariant: a message from `decode` has
+the right types, non-negative numbers and consecutive entries, so callers need not check them again.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ NUMBER_MAX: Final = (1 << 62) - 1
 
 @frozen
 class AppendEntries:
-    """From the leader; without entries a heartbeat. `number` counts what this leader sent, over all its terms."""
+    """Entries from the leader, or a heartbeat if empty. `number` counts the leader's messages across all its terms."""
 
     term: int
     commit_index: int
@@ -52,9 +52,10 @@ class SnapshotChunk:
 
 @frozen
 class Answer:
-    """To `AppendEntries` or `SnapshotChunk` number `number`.
+    """The answer to the `AppendEntries` or `SnapshotChunk` with this `number`.
 
-    `success`: everything below `next_index` matches and is durable; `reset`: go on from `next_index`; neither: alive.
+    `success` means that all entries below `next_index` match and are durable. `reset` asks the leader to resume from
+    `next_index`. With neither, the answer only shows that the follower is alive.
     """
 
     term: int
@@ -78,7 +79,7 @@ class Vote:
 
 @frozen
 class PreVoteRequest:
-    """Would you vote for me in `term`? Nobody's term or vote changes by it."""
+    """Asks whether the receiver would vote for the sender in `term`. It changes no term and no vote."""
 
     round: int
     term: int
@@ -97,18 +98,18 @@ class PreVoteAnswer:
 
 @frozen
 class HigherTerm:
-    """To a leader of an earlier term: it is over."""
+    """Tells a stale leader that a higher term exists."""
 
     term: int
 
 
 @frozen
 class VotersHint:
-    """The newest set of voters in the sender's log (`voters.encode`) and the index of its entry: a node that has missed the entry
-    learns which others to dial. It changes no majority.
+    """The newest voter set in the sender's log (`voters.encode`) and the index of its entry. It tells a node that
+    missed the entry which nodes to dial, and does not affect any majority.
 
-    With index 0, which belongs to no such entry, `voters` is the sender alone: where it listens (`moves.Moves`). Versions that do
-    not know this meaning ignore index 0.
+    With index 0, which no such entry has, `voters` contains only the sender and announces its address (`moves.Moves`).
+    Older versions ignore index 0.
     """
 
     index: int
@@ -155,10 +156,10 @@ def encode(message: Message) -> bytes:
 
 
 def decode(frame: bytes) -> Message:
-    """The message in a frame of at most FRAME_MAX_BYTES.
+    """Decode a frame of at most FRAME_MAX_BYTES.
 
     Raises:
-        ProtocolError: anything but a message with fields of the right types and ranges.
+        ProtocolError: the frame is not a message, or a field has the wrong type or range.
     """
     value = cbor.decode(frame, size_max=FRAME_MAX_BYTES)
     if type(value) is not list or not value or type(value[0]) is not int:
@@ -184,7 +185,7 @@ def _append_entries(fields: list[Any]) -> Message:
     for pair in pairs:
         index += 1
         entry = _entry(pair, index)
-        # Terms never fall along a log, and no entry comes from the future of its sender.
+        # Terms never decrease along a log, and never exceed the sender's term.
         if not at_least <= entry[2] <= term:
             raise ProtocolError(f"entry {index} of term {entry[2]} between terms {at_least} and {term}")
         at_least = entry[2]

@@ -1,7 +1,7 @@
-"""Voters that listen at another address than the log says: the leader checks the new one and writes it down.
+"""Tracks voters that have moved: the leader verifies the new address and records it in the log.
 
-Layer 4. Every node tells its peers where it listens (KIP-853 has UpdateRaftVoter for this). Invariants: an address gets into
-the log only after the voter has answered there with the directory that the voters name; who votes is never changed by it.
+Layer 4. Every node announces its address to its peers (like UpdateRaftVoter in KIP-853). Invariants: an address is
+recorded only after the voter has answered there with its registered directory; a move never changes which nodes vote.
 """
 
 from __future__ import annotations
@@ -20,12 +20,14 @@ from raftkafka.ports.consensus import RaftVoter
 
 LOOK_S: Final = 1.0
 RETRY_S: Final = 5.0
-"""Until an address at which a voter did not answer is checked again."""
+"""The delay before an address that did not answer is checked again."""
 
 
 class Moves:
-    """`own` is what this node says of itself. An announcement names the voter's directory where the settings say that others reach
-    it at this address; without one it only says where the node listens, perhaps behind a gateway, and an empty host means any interface."""
+    """`own` is this node's announcement. It includes the directory id if the settings say that other nodes reach the
+    voter at this address. Without the id, it is only a bind address, possibly behind a gateway; an empty host means all
+    interfaces.
+    """
 
     def __init__(
         self, *, quorum: Quorum, network: Network, changes: VoterChanges, own: Callable[[], RaftVoter | None]
@@ -56,7 +58,7 @@ class Moves:
                         break
 
     async def _new_address(self, voter: RaftVoter) -> RaftVoter | None:
-        """`voter` at its new address; None where it has none, or does not answer there."""
+        """Return `voter` with its new address, or None if it has not moved or does not answer there."""
         node_id, now = voter.node_id, asyncio.get_running_loop().time()
         said = self._own() if node_id == self._quorum.node_id else self._announced.get(node_id)
         if said is None or (said.host, said.port) == (voter.host, voter.port) or not self._has_vote(node_id):

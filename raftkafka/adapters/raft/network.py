@@ -1,10 +1,10 @@
-"""The links of this node to the other nodes: listening, dialling, replacing, watching.
+"""This node's Raft links: accepts, dials, replaces and monitors them.
 
-Layer 4. Of two voters the one with the higher id dials, an observer dials every voter, so there is one link per pair; a new
-link of a peer replaces its old one, which can only be a leftover. The other side dials too when nobody has come for a while:
-the peer may have been removed from the voters without knowing it, or the other way round. A node with several addresses is
-dialled at each in turn, since only one of them may still be its own. Invariants: a peer is up exactly while its link is in `_links`; a closed
-connection is told at once, and dialled again within a fifth of a second.
+Layer 4. There is one link per pair of nodes: the voter with the higher id dials, and an observer dials every voter. A
+peer's new link replaces its old one, which must be stale. If the expected side does not dial for a while, the other
+side does, because either node may have been removed from the voters without knowing it. A node's addresses are tried in
+turn, because some may be outdated. Invariants: a peer is up exactly while its link is in `_links`; a closed connection
+is reported immediately and redialled within 0.2 s.
 """
 
 from __future__ import annotations
@@ -36,16 +36,16 @@ CONNECT_TIMEOUT_S: Final = 1.0
 BACKOFF_FIRST_S: Final = 0.02
 BACKOFF_MAX_S: Final = 0.2
 PATIENCE_S: Final = 1.0
-"""How long at least a node waits for one that should dial."""
+"""The minimum time to wait for a peer that is expected to dial."""
 KEEPALIVE_S: Final = 0.5
 BACKLOG: Final = 100
 TLS_TIMEOUT_S: Final = 3.0
 STRANGERS_MAX: Final = 64
-"""Connections that have not proved anything yet."""
+"""The limit on unauthenticated connections."""
 
 
 _Target = tuple[tuple[RaftVoter, ...], bool]
-"""The addresses of a node, and whether it is dialled patiently."""
+"""The addresses of a node, and whether to wait for it to dial first."""
 
 
 class Network:
@@ -80,10 +80,10 @@ class Network:
         self._complaints = LimitedLog(_log)
 
     async def listen(self, listener: Listener) -> None:
-        """Bind; connections are closed at once until `start`.
+        """Bind the listener. Until `start`, incoming connections are closed immediately.
 
         Raises:
-            StartupError: the port is in use, or the address is not ours.
+            StartupError: the port is in use, or the address is not local.
         """
         host, port = listener.host, listener.port
         loop = asyncio.get_running_loop()
@@ -114,8 +114,9 @@ class Network:
         self._keepalive = asyncio.get_running_loop().call_later(KEEPALIVE_S, self._watch)
 
     def dial(self, voters: Iterable[RaftVoter], *, patiently: Collection[NodeId] = ()) -> None:
-        """Keep a connection to each of these from now on, and dial no other node; links that are up stay. Those `patiently`
-        are dialled only when they have not dialled us for a while. A node that is named more than once has several addresses."""
+        """Keep a connection to each of `voters` and dial no other node; existing links stay open. Nodes in `patiently`
+        are dialled only if they have not connected for a while. A node may be listed once for each of its addresses.
+        """
         addresses: dict[NodeId, dict[tuple[str, int], RaftVoter]] = {}
         for voter in voters:
             addresses.setdefault(voter.node_id, {}).setdefault((voter.host, voter.port), voter)
@@ -156,21 +157,21 @@ class Network:
             self._server = None
 
     def send(self, node_id: NodeId, message: Message) -> bool:
-        """False where there is no link; True promises nothing."""
+        """Return False if there is no link. True does not guarantee delivery."""
         link = self._links.get(node_id)
         return self._open and link is not None and link.send(encode(message))
 
     def link_of(self, node_id: NodeId) -> Link | None:
-        """Identifies the present connection; another one means that messages may have been lost in between."""
+        """The current link to a node. If the link has changed, messages may have been lost."""
         return self._links.get(node_id)
 
     def directory_of(self, node_id: NodeId) -> bytes:
-        """The Raft directory of a connected node, empty where there is no link, or no such id."""
+        """The Raft directory id of a node; empty if the node is not connected or has no id."""
         link = self._links.get(node_id)
         return b"" if link is None else link.directory_id
 
     def host_of(self, node_id: NodeId) -> str | None:
-        """The address from which a connected node comes, or at which it was reached."""
+        """The remote host of the link to a node."""
         link = self._links.get(node_id)
         return None if link is None else link.remote_host
 
@@ -206,7 +207,7 @@ class Network:
                 _log.info("lost the connection to node %d", link.peer)
                 self._on_peer(link.peer, False)
 
-    # Both ways to a link
+    # Accepting and dialling
 
     def _accept(self) -> asyncio.Protocol:
         if not self._open or len(self._strangers) >= STRANGERS_MAX:
@@ -239,21 +240,21 @@ class Network:
         )
 
     async def answers(self, voter: RaftVoter) -> bool:
-        """Whether this voter, with this directory, listens at this address; links stay as they are."""
+        """Whether the voter listens at its address with its directory. Existing links are not affected."""
         return await answers(voter, self._proof_for(voter), self._client_tls())
 
     def _client_tls(self) -> SSLContext | None:
         return None if self._tls is None else self._tls.client_context()
 
     async def _dial(self, addresses: tuple[RaftVoter, ...], *, patient: bool) -> None:
-        """Keep a connection to a node, for ever."""
+        """Keep a connection to a node until cancelled."""
         backoff_s = BACKOFF_FIRST_S
         tries = itertools.cycle(addresses)
         voter = next(tries)
         while True:
             link = self._links.get(voter.node_id)
             if link is not None:
-                # From the time when the other side dialled. Waited for without a claim to it: others may do so as well.
+                # The peer dialled this link. Wait in a way that cannot cancel the future, which other tasks may share.
                 await asyncio.wait([link.closed])
                 continue
             if patient:
@@ -298,7 +299,7 @@ class Network:
 
 
 class _Closed(asyncio.Protocol):
-    """A connection that comes too early, or once too often."""
+    """Closes a connection that arrives before the start or exceeds the limit."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         cast(asyncio.Transport, transport).abort()

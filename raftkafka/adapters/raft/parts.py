@@ -1,7 +1,7 @@
-"""The parts of one voter, loaded from its disk and put together.
+"""Loads the parts of one voter from its disk and assembles them.
 
-Layer 4. Order matters: the snapshot first, the journal second and aligned to it, then the library on both; nothing of it
-touches the network before all are there.
+Layer 4. The order matters: first the snapshot, then the journal, which is aligned to it, then the library. No part uses
+the network before all are ready.
 """
 
 from __future__ import annotations
@@ -33,13 +33,13 @@ from raftkafka.ports.disk import Disk
 from raftkafka.ports.probe import Probe
 
 LEADER_FALLBACK_S: Final = 0.8
-"""A leader that has not heard from a majority for so long leads no more (fix 12; the library's default is 30 s)."""
+"""A leader steps down after this long without contact to a majority (fix 12; the library's default is 30 s)."""
 SNAPSHOT_INTERVAL_S: Final = 3_600
 
 
 @frozen
 class Surroundings:
-    """What a voter is given. `on_failure` stops it; `after_turn` is called whenever the library is at rest."""
+    """The dependencies of a voter. `on_failure` stops it; `after_turn` is called after each turn of the library."""
 
     node_id: NodeId
     quorum: Quorum
@@ -144,7 +144,7 @@ class Parts:
             is_committable=is_committable,
         )
         if quorum.is_voter and not quorum.others:
-            # Nobody to wait for.
+            # A single voter elects itself immediately.
             self.core.set_election_deadline(loop.time() - 1)
 
     def _make_driver(self, given: Surroundings, on_failure: Callable[[BaseException], None]) -> None:

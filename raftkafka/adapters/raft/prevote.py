@@ -1,8 +1,8 @@
-"""The round of questions before an election: nobody raises the term who could not win.
+"""Pre-vote: a node raises its term only if it could win the election (Raft thesis, 9.6).
 
-Layer 4, no I/O of its own. The eighth fix (docs/adr/0002): without it a node that was cut off comes back with a high term and deposes a
-healthy leader. Raft thesis, 9.6. Invariants: asking and answering change nobody's term or vote; a voter that hears from
-a leader grants nothing.
+Layer 4, no I/O of its own. This is fix 8 of docs/adr/0002. Without it, a partitioned node returns with a high term and
+deposes a healthy leader. Invariants: requesting or granting a pre-vote changes no term and no vote; a voter in contact
+with a leader grants none.
 """
 
 from __future__ import annotations
@@ -18,12 +18,12 @@ from raftkafka.adapters.raft.voters import Quorum
 from raftkafka.model.ids import NodeId
 
 HURRY_MAX_S: Final = 0.05
-"""After a closed link to the leader the candidates spread over this time, so that one of them wins at once."""
+"""When the link to the leader closes, candidates start at random times within this interval, to avoid a split vote."""
 _NOW: Final = -1.0
 
 
 class PreVote:
-    """Times are seconds of the loop's clock; `silence_s` without a leader make a voter willing."""
+    """Times are loop times in seconds. A voter grants pre-votes after `silence_s` without a leader."""
 
     def __init__(
         self,
@@ -47,12 +47,12 @@ class PreVote:
         self._won = False
 
     def hold_back(self, now: float) -> None:
-        """Before a tick of the library: where it would start an election, ask first, unless a round has been won."""
+        """Call before each tick. If the library would start an election, run a pre-vote first, unless one was just won."""
         core = self._core
         if core.is_leader or core.election_deadline() >= now:
             return
         if not self._quorum.may_campaign(core.commit_index):
-            # Who has no vote only notes that it hears of no leader.
+            # A node that may not campaign only notes that it has no leader.
             self._won = False
             core.set_election_deadline(now + core.next_election_timeout())
             core.forget_leader()
@@ -78,12 +78,12 @@ class PreVote:
         self._won, self._asked_term = False, None
 
     def leader_link_closed(self, now: float) -> None:
-        """News: do not wait for the silence. The other voters are asked as ever, and know better if it was only us."""
+        """Start a pre-vote without waiting for the timeout. The other voters refuse it if they still reach the leader."""
         self._heard_at = -math.inf
         self._hurry(now)
 
     def link_opened(self, now: float) -> None:
-        """A voter that has heard of no leader asks whom it can reach: a cluster that starts need not wait."""
+        """Start a pre-vote soon if no leader is known, so that a starting cluster does not wait for the timeout."""
         if self._heard_at == -math.inf and not self._core.is_leader:
             self._hurry(now)
 
@@ -105,7 +105,7 @@ class PreVote:
             self._make_way(voter, now)
 
     def _make_way(self, voter: NodeId, now: float) -> None:
-        """Two candidates at once split the votes: whoever was asked first, or has the lower id, waits for the other."""
+        """Avoid a split vote: defer to `voter`, unless this node has won a round, or is in one and has the higher id."""
         if self._won or (self._asked_term is not None and self._own_id > voter):
             return
         self._asked_term = None
@@ -117,7 +117,7 @@ class PreVote:
         if self._asked_term is None or answer.round != self._round or core.is_leader:
             return
         if answer.term > core.term:
-            # Those ahead of us would refuse us for ever; their term is not ours to raise, only to learn.
+            # Adopt the higher term, or the voters that have it would refuse this node forever.
             core.adopt_term(answer.term)
             self._asked_term = None
         elif answer.granted and self._asked_term == core.term + 1 and self._quorum.counts(voter):

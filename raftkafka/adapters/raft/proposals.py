@@ -1,7 +1,7 @@
-"""Proposals that wait for their fate.
+"""Proposals that are waiting for their outcome.
 
-Layer 4. Invariant I18: each is answered once; "not applied" is said only where the library is sure of it, and whatever is cut
-short, by time or by the end of this node, is of unknown outcome.
+Layer 4. Invariant I18: each proposal is answered once. It is reported as not applied only if the library is certain.
+After a timeout or a shutdown, its outcome is unknown.
 """
 
 from __future__ import annotations
@@ -34,15 +34,15 @@ class Proposals:
         self._waiting: set[asyncio.Future[object]] = set()
 
     def submit(self, core: RaftCore, payload: bytes, kind: int) -> asyncio.Future[object]:
-        """Hand it to the library; the future is to be given to `outcome` at once.
+        """Submit a proposal to the library. The caller must pass the future to `outcome` immediately.
 
         Raises:
-            NotLeaderError: too many are waiting.
+            NotLeaderError: too many proposals are waiting.
         """
         return self.begin(lambda outcome: core.submit(payload, kind, outcome))
 
     def begin(self, submit: Callable[[Outcome], None]) -> asyncio.Future[object]:
-        """The same for what `submit` does with the callback that it is given; what it raises comes through."""
+        """Start a proposal by calling `submit` with the outcome callback. Exceptions from `submit` propagate."""
         if len(self._waiting) >= PROPOSALS_MAX:
             raise NotLeaderError(f"{PROPOSALS_MAX} proposals are waiting")
         future: asyncio.Future[object] = asyncio.get_running_loop().create_future()
@@ -51,7 +51,7 @@ class Proposals:
         return future
 
     async def outcome(self, future: asyncio.Future[object], *, timeout_s: float) -> object:
-        """What apply gave, or NotLeaderError, or OutcomeUnknownError."""
+        """Return the result of apply. Raises NotLeaderError or OutcomeUnknownError."""
         try:
             async with asyncio.timeout(timeout_s):
                 return await future
@@ -61,19 +61,19 @@ class Proposals:
             self._waiting.discard(future)
 
     def skipped(self, core: RaftCore) -> None:
-        """Answer those whose entries a snapshot has skipped: the library forgets them."""
+        """Answer the proposals whose entries a snapshot skipped, because the library forgets them."""
         for outcome in core.skipped_outcomes():
             outcome(None, FAIL_REASON.UNKNOWN_OUTCOME)
 
     def give_up(self, reason: str) -> None:
-        """Nobody will hear of their fate here any more."""
+        """End all waiting proposals with an unknown outcome."""
         for future in self._waiting:
             if not future.done():
                 future.set_exception(OutcomeUnknownError(reason))
 
 
 def _resolve(future: asyncio.Future[object], result: object, reason: int) -> None:
-    """Called by the library while it applies: nothing may be raised here, or it would apply the entry again."""
+    """Called by the library during apply. This must not raise, or the library would apply the entry again."""
     if future.done():
         return
     if reason == FAIL_REASON.SUCCESS:

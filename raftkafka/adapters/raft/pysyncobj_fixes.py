@@ -1,8 +1,8 @@
-"""What pysyncobj 0.3.17 gets wrong, each fixed in one function named after the fault.
+"""Fixes for the bugs of pysyncobj 0.3.17, one function per bug.
 
-Layer 4, no I/O. The numbers are those of docs/adr/0002, which tells how each fault loses data or stands still. Pre-vote
-(8) lives in `prevote`, the snapshot's own rules (9, 10) in `serializer`, refused membership changes (11) in `messages`
-and `library`, the fallback of a leader without a majority (12) in `consensus`. Tests switch fixes off to see the fault.
+Layer 4, no I/O. The numbers refer to docs/adr/0002, which explains how each bug loses data or stalls the cluster. Other
+fixes are in `prevote` (8), `serializer` (9 and 10, snapshots), `messages` and `library` (11, refused membership
+changes) and `consensus` (12, a leader without a majority). Tests disable fixes to reproduce the bugs.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from raftkafka.model.ids import NodeId
 
 @frozen
 class Fixes:
-    """Which fixes are in force; everywhere but in tests, all."""
+    """The enabled fixes. Only tests disable any."""
 
     own_commit_during_snapshot: bool = True  # 1
     keep_matching_entries: bool = True  # 2
@@ -31,7 +31,7 @@ class Fixes:
     align_journal: bool = True  # 7
     pre_vote: bool = True  # 8
     refuse_bad_snapshots: bool = True  # 9
-    own_sync_counts: bool = True  # durability: no commit before the own sync
+    own_sync_counts: bool = True  # durability: no commit before the local sync
     durable_promises: bool = True  # durability: votes and answers wait for the sync
 
 
@@ -41,10 +41,10 @@ def own_commit_during_snapshot(core: RaftCore, commit_index: int) -> int:
 
 
 def keep_matching_entries(core: RaftCore, message: AppendEntries) -> tuple[AppendEntries, int | None]:
-    """2: the library deletes everything behind `previous_index`, also what matches and was acknowledged.
+    """2: the library deletes all entries after `previous_index`, even matching ones that were acknowledged.
 
-    Returns the message without the prefix that is here already, and, where an older message says less than the log
-    holds, the index up to which its answer may acknowledge.
+    Returns the message without the entries that the log already has. If the message ends before the log does, also
+    returns the highest index that its answer may acknowledge.
 
     Raises:
         InvariantViolationError: a committed entry differs from the leader's.
@@ -63,7 +63,7 @@ def keep_matching_entries(core: RaftCore, message: AppendEntries) -> tuple[Appen
     end = message.previous_index + len(message.entries)
     _, last_index, last_term = core.last_entry()
     if known == len(message.entries) and last_index > end:
-        # Nothing new: the tail stays, but this message vouches only for what it covers.
+        # No new entries. Keep the tail, but commit only as far as this message confirms the log.
         bounded = min(message.commit_index, end)
         kept = replace(message, previous_index=last_index, previous_term=last_term, entries=(), commit_index=bounded)
         return kept, end
@@ -83,7 +83,7 @@ def _check_not_committed(core: RaftCore, message: AppendEntries, index: int, ter
 
 
 def answers_of_own_term(core: RaftCore, answer: Answer) -> bool:
-    """3: an acknowledgement of an earlier leadership counts for nothing in this one."""
+    """3: an acknowledgement from an earlier term must not count in this one."""
     return answer.term == core.term
 
 
@@ -96,7 +96,7 @@ class OneVotePerVoter:
 
     @property
     def voters(self) -> frozenset[NodeId]:
-        """Who has voted in the term last asked about."""
+        """The voters that granted a vote in the most recently checked term."""
         return frozenset(self._voters)
 
     def is_first(self, voter: NodeId, term: int) -> bool:
@@ -109,7 +109,7 @@ class OneVotePerVoter:
 
 
 class NumberedResets:
-    """5: of several resets under way only the first counts; the others answer what was sent before it was known."""
+    """5: only the first of several resets in flight counts; the others answer messages sent before it arrived."""
 
     def __init__(self) -> None:
         self.last_number = 0
@@ -128,7 +128,7 @@ class NumberedResets:
 
 
 def back_up_by_term(core: RaftCore, index: int) -> int:
-    """6: where to go on after a conflict at `index`: the first entry of its term, never at or below the commit index."""
+    """6: after a conflict at `index`, resume at the first entry of its term, but above the commit index."""
     term = core.term_at(index)
     lowest = max(core.first_index() + 1, core.commit_index + 1)
     while index > lowest and core.term_at(index - 1) == term:
@@ -137,11 +137,11 @@ def back_up_by_term(core: RaftCore, index: int) -> int:
 
 
 def align_journal(journal: Journal, snapshot: Snapshot) -> None:
-    """7: make the journal begin with the snapshot's two entries, as a crash between snapshot and cut leaves it not.
+    """7: make the journal start with the snapshot's two entries. It may not, after a crash between snapshot and cut.
 
     Raises:
-        StartupError: the journal begins behind the snapshot: entries are missing. Or there is no journal: with it this
-            node's term and vote are gone, and it could vote twice.
+        StartupError: the journal starts after the snapshot, so entries are missing. Or the journal is missing, so the
+            node has lost its term and vote and could vote twice.
     """
     entries = journal.entries
     if journal.is_new:
@@ -149,23 +149,23 @@ def align_journal(journal: Journal, snapshot: Snapshot) -> None:
     if entries and entries[0][1] > snapshot.previous[1]:
         raise StartupError(
             f"the Raft journal begins at entry {entries[0][1]}, but the snapshot ends at entry {snapshot.index}: "
-            "one of them is not this node's, or is gone"
+            "one of them belongs to another node, or files are missing"
         )
     position = snapshot.previous[1] - entries[0][1] if entries else 0
     if entries[position : position + 2] == [snapshot.previous, snapshot.last]:
         journal.cut_to(snapshot.previous[1])
         return
-    # The log ends before the snapshot, or says something else there: the snapshot holds what was committed.
+    # The log ends before the snapshot or conflicts with it. The snapshot is committed, so it wins.
     journal.truncate_from(0)
     journal.append(snapshot.previous)
     journal.append(snapshot.last)
 
 
 def check_whole(journal: Journal) -> None:
-    """A journal without its beginning and without a snapshot has lost its state.
+    """Check that a journal without a snapshot starts at the first entry.
 
     Raises:
-        StartupError: so it is.
+        StartupError: the first entries are missing.
     """
     if journal.entries and journal.entries[0][1] != 1:
         raise StartupError(

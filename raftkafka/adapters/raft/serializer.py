@@ -1,7 +1,7 @@
-"""What the library takes for its serializer: when snapshots are taken, loaded, sent and installed.
+"""Replaces the library's serializer: takes, loads, sends and installs snapshots.
 
-Layer 4. Invariants: the library is given only snapshots that are whole and newer than what it has; there is always a
-complete one to send once the log has been cut; the log is cut only after the snapshot is durable.
+Layer 4. Invariants: the library receives only complete snapshots that are newer than its state; once the log has been
+cut, a complete snapshot is always available to send; the log is cut only after the snapshot is durable.
 """
 
 from __future__ import annotations
@@ -29,11 +29,11 @@ from raftkafka.ports.consensus import StateMachine
 _log = logging.getLogger("raftkafka.raft")
 
 RETRY_S: Final = 5.0
-"""Between attempts to write a snapshot to a full disk."""
+"""The interval between attempts to write a snapshot to a full disk."""
 
 
 class LibraryJournal:
-    """The journal under the method names, and with the positions, that the library uses."""
+    """Adapts the journal to the method names and positions that the library uses."""
 
     def __init__(self, journal: Journal, *, book: VoterBook, commit_index: int) -> None:
         self._journal = journal
@@ -63,7 +63,7 @@ class LibraryJournal:
         return len(self._journal.entries)
 
     def getRaftCommitIndex(self) -> int:  # noqa: N802
-        """Where to start from: what the snapshot covers was committed, the rest the leader tells."""
+        """The initial commit index: the snapshot is committed, and the leader reports the rest."""
         return self._commit_index
 
     def setRaftCommitIndex(self, index: int) -> None:  # noqa: N802
@@ -83,7 +83,7 @@ class LibraryJournal:
 
 
 class SnapshotSerializer:
-    """`applied_index` tells how far the library is; `on_failure` stops the node."""
+    """`applied_index` returns the library's last applied index. `on_failure` stops the node."""
 
     def __init__(
         self,
@@ -145,8 +145,9 @@ class SnapshotSerializer:
         self._on_written()
 
     async def _write_when_there_is_space(self, snapshot: Snapshot) -> bool:
-        """A full disk has no space for a snapshot: the journal keeps its entries until the attempt that succeeds. False when
-        the node stops before that."""
+        """Write the snapshot, retrying while the disk is full; the journal keeps its entries meanwhile. Return False if
+        the node stops first.
+        """
         told = False
         while True:
             try:
@@ -175,7 +176,7 @@ class SnapshotSerializer:
     # Loading one
 
     def deserialize(self) -> tuple[None, Entry, Entry, None]:
-        """Restore the state machine. The library swallows whatever is raised here, so failing means stopping first."""
+        """Restore the state machine. The library swallows exceptions from here, so a failure stops the node first."""
         snapshot, self._to_load = self._to_load, None
         assert snapshot is not None
         try:
@@ -186,7 +187,7 @@ class SnapshotSerializer:
             raise
         return None, snapshot.last, snapshot.previous, None
 
-    # Sending and receiving; `transfer` cuts the one message into chunks
+    # Sending and receiving; `transfer` splits the library's single message into chunks
 
     def getTransmissionData(self, node: RaftNode) -> tuple[bytes, bool, bool]:  # noqa: N802
         try:
@@ -196,9 +197,9 @@ class SnapshotSerializer:
             raise
 
     def setTransmissionData(self, content: bytes) -> bool:  # noqa: N802
-        """Make the leader's snapshot ours; False refuses it, and the library then says nothing to the leader."""
+        """Install the leader's snapshot. Return False to refuse it; the library then sends the leader no answer."""
         if self._writing is not None:
-            # Ours is being renamed over the very file; the leader finds out that we still need its own.
+            # A local snapshot is being written to the same file. The leader will send its snapshot again.
             return False
         try:
             snapshot = decode(content)
@@ -224,10 +225,10 @@ class SnapshotSerializer:
 
 
 async def _gathered(pieces: Iterable[bytes]) -> bytes:
-    """The whole of a state that is handed out piece by piece, with the loop's other work in between.
+    """Join the pieces of a serialized state, yielding to the event loop between pieces.
 
     Raises:
-        InvariantViolationError: it is too large.
+        InvariantViolationError: the state is too large.
     """
     state = bytearray()
     for piece in pieces:

@@ -1,7 +1,7 @@
-"""The one snapshot of the state machine on this node's disk.
+"""The snapshot of the state machine on this node's disk.
 
-Layer 4. A new file is written beside the old one, synced and renamed over it, so a complete snapshot is always there once
-there has been one. Invariants: a snapshot replaces only an older one; a damaged one is neither loaded nor served (I15).
+Layer 4. A new snapshot is written to a separate file, synced and renamed over the old one, so the file is always
+complete. Invariants: a snapshot replaces only an older one; a damaged one is neither loaded nor served (I15).
 """
 
 from __future__ import annotations
@@ -21,15 +21,15 @@ SNAPSHOT_MAX_BYTES: Final = 512 << 20
 
 _MAGIC: Final = b"RkSnap2\n"
 _HEADER: Final = struct.Struct("<8sIQQQIIIQ")
-# magic, crc of everything behind it, index, term, previous term, sizes: commands of both entries, voters, state
+# magic, CRC of the rest, index, term, previous term, then the sizes of both commands, the voters and the state
 _CRC_FROM: Final = 12
 
 
 @frozen
 class Snapshot:
-    """The state after `last`, and the entry before it: with both the library's log can begin there.
+    """The state after the entry `last`. It includes the preceding entry, because the library's log needs both.
 
-    `voters`: the set in force after `last` (`voters.encode`), None while it is the bootstrap set.
+    `voters` is the voter set after `last` (`voters.encode`), or None for the bootstrap set.
     """
 
     previous: Entry
@@ -54,12 +54,12 @@ def encode(snapshot: Snapshot) -> bytes:
 
 
 def decode(content: bytes) -> Snapshot:
-    """Raises CorruptionError for anything but the bytes of a whole snapshot."""
+    """Raises CorruptionError unless `content` is a complete snapshot."""
     if len(content) < _HEADER.size or content[: len(_MAGIC)] != _MAGIC:
         raise CorruptionError("this is not a snapshot of the cluster's metadata")
     _, crc, index, term, previous_term, previous_size, size, voters_size, state_size = _HEADER.unpack_from(content)
     if len(content) != _HEADER.size + previous_size + size + voters_size + state_size or index < 2:
-        raise CorruptionError("the snapshot is not whole")
+        raise CorruptionError("the snapshot is incomplete")
     if crc32c(memoryview(content)[_CRC_FROM:]) != crc:
         raise CorruptionError("the snapshot's checksum does not match its content")
     last_at = _HEADER.size + previous_size
@@ -74,7 +74,7 @@ def decode(content: bytes) -> Snapshot:
 
 
 class SnapshotStore:
-    """`index`: of the snapshot on the disk, 0 while there is none."""
+    """`index` is the index of the snapshot on the disk, or 0 if there is none."""
 
     def __init__(self, disk: Disk, directory: str) -> None:
         self._disk = disk
@@ -83,14 +83,14 @@ class SnapshotStore:
         self.index = 0
 
     def load(self) -> Snapshot | None:
-        """The snapshot at start.
+        """Load the snapshot at startup.
 
         Raises:
-            StartupError: it is damaged. Without it the journal says too little to go on.
+            StartupError: the snapshot is damaged. The journal alone cannot restore the state.
         """
         if not self._disk.exists(self._path):
             return None
-        # Whoever wrote it may have died between the rename and the sync of the directory.
+        # The previous process may have crashed between the rename and the directory sync.
         self._disk.sync_dir(self._directory)
         try:
             snapshot = decode(self._disk.read_file(self._path))
@@ -100,25 +100,26 @@ class SnapshotStore:
         return snapshot
 
     def read(self) -> bytes:
-        """The bytes to send to a follower.
+        """Return the bytes to send to a follower.
 
         Raises:
-            CorruptionError: they are damaged. StorageError: the disk refused.
+            CorruptionError: the snapshot is damaged.
+            StorageError: a disk operation failed.
         """
         content = self._disk.read_file(self._path)
         decode(content)
         return content
 
     def install(self, content: bytes, snapshot: Snapshot) -> None:
-        """Replace the snapshot by the leader's, durably, before anything depends on it. `snapshot` is its decoding."""
+        """Durably store the leader's snapshot before anything depends on it. `snapshot` is the decoded `content`."""
         self._disk.write_atomic(self._path, content)
         self.index = snapshot.index
 
     async def write(self, snapshot: Snapshot) -> None:
-        """Replace the snapshot by our own, off the loop; nothing may be installed meanwhile.
+        """Store a local snapshot, off the event loop. `install` must not be called meanwhile.
 
         Raises:
-            StorageError: the disk refused.
+            StorageError: a disk operation failed.
         """
         await self._disk.replace(self._path, encode(snapshot))
         self.index = snapshot.index

@@ -1,8 +1,8 @@
-"""Snapshots on their way between nodes: cut into chunks by the leader, put together by the follower.
+"""Snapshot transfer: the leader splits a snapshot into chunks, and the follower reassembles them.
 
-Layer 4, no I/O. The library sends a snapshot as one message; here it becomes chunks, a window of which is under way at
-any time, so that neither side holds more than the snapshot and heartbeats are not delayed behind it. Invariant: a
-transfer belongs to one term and one link, and whatever breaks its order ends it; the leader then starts again.
+Layer 4, no I/O. The library sends a snapshot as one message. Here only a window of chunks is in flight, so neither side
+buffers more than the snapshot and heartbeats are not delayed. Invariant: a transfer belongs to one term and one link;
+any break in its sequence aborts it, and the leader starts again.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ class OutgoingTransfer:
     under_way: deque[int] = field(default_factory=deque)
 
     def chunks(self, *, commit_index: int, number: int) -> Iterator[SnapshotChunk]:
-        """The chunks that may leave now, numbered from `number` on."""
+        """Yield the chunks that fit in the window, numbered from `number` on."""
         while len(self.under_way) < WINDOW_CHUNKS and self.position < len(self.content):
             chunk = SnapshotChunk(
                 term=self.term,
@@ -46,7 +46,7 @@ class OutgoingTransfer:
             yield chunk
 
     def answered(self, number: int) -> None:
-        """Answers keep the order of the chunks, so an answer speaks for all before it."""
+        """Answers arrive in order, so an answer also acknowledges all earlier chunks."""
         while self.under_way and self.under_way[0] <= number:
             self.under_way.popleft()
 
@@ -65,7 +65,7 @@ class IncomingTransfer:
         self._received = 0
 
     def add(self, chunk: SnapshotChunk) -> bytes | None:
-        """The whole snapshot when `chunk` completes it; a chunk that does not fit is passed over."""
+        """Return the snapshot if `chunk` completes it. A chunk that is out of sequence is ignored."""
         if chunk.position == 0:
             self._term, self._total, self._parts, self._received = chunk.term, chunk.total, [], 0
         fits = chunk.term == self._term and chunk.total == self._total and chunk.position == self._received

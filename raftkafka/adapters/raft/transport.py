@@ -1,7 +1,7 @@
-"""Between the library and the links: every message of Raft passes here, in both directions, and is fixed on the way.
+"""Passes Raft messages between the library and the links, and applies the fixes in both directions.
 
-Layer 4. Invariants: what promises something leaves by `promises`; a message reaches the library only in the form, and with
-the numbers, that the fixes allow.
+Layer 4. Invariants: votes and acknowledgements are sent through `promises`; a message reaches the library only after
+the fixes have checked and adjusted it.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ from raftkafka.model.ids import NodeId
 
 
 class RaftTransport(Transport):
-    """`attach` completes it: the library needs its transport first, and the other way round."""
+    """The library and its transport need each other, so `attach` completes the construction."""
 
     def __init__(
         self,
@@ -53,7 +53,7 @@ class RaftTransport(Transport):
         self._quorum = quorum
         self._connected: set[NodeId] = set()
         self.observers: tuple[NodeId, ...] = ()
-        """Connected nodes that are no voters, by id."""
+        """The connected nodes that are not voters, sorted by id."""
         self._fixes = fixes_in_force
         self._now = now
         self._chunk_bytes = chunk_bytes
@@ -66,9 +66,9 @@ class RaftTransport(Transport):
         self._incoming = IncomingTransfer()
         self._question: Question | None = None
         self.leader_heard_at: float | None = None
-        """When a leader was heard last, in seconds of the loop's clock; for the metrics."""
+        """The loop time of the last message from a leader, in seconds. Used for metrics."""
         self.must_send = False
-        """A follower waits for entries that no new entry would bring it: the driver sends at the end of the turn."""
+        """True if a follower needs entries although none was appended. The driver sends them at the end of the turn."""
 
     def attach(self, core: RaftCore, pre_vote: PreVote) -> None:
         self._core = core
@@ -104,7 +104,7 @@ class RaftTransport(Transport):
             case "response_vote":
                 return self._promises.send_when_durable(voter, Vote(term=message["term"]))
             case "apply_command":
-                # Forwarding is the broker's business: it authenticates, and knows what may be retried.
+                # The broker forwards requests itself: it authenticates them and knows which may be retried.
                 self._core.refuse_forwarded(message.get("request_id"))
                 return False
             case kind:
@@ -116,7 +116,7 @@ class RaftTransport(Transport):
             del self._outgoing[voter]
             transfer = None
         if transfer is not None:
-            return True  # chunks and their answers are the heartbeat; entries follow when the follower has asked
+            return True  # chunks serve as heartbeats; entries resume when the follower asks for them
         if "serialized" in message:
             content, _, _ = message["serialized"]
             transfer = OutgoingTransfer(term=message["term"], content=content, chunk_bytes=self._chunk_bytes)
@@ -180,7 +180,8 @@ class RaftTransport(Transport):
             return
         if not self._votes.is_first(voter, vote.term):
             return
-        # The library counts its own vote in any case: who has none tells it of the others' when they suffice without.
+        # The library always counts its own vote. If this node is not a voter, pass on the other votes only when they
+        # form a majority by themselves.
         granted = self._votes.voters
         if self._quorum.is_voter:
             self._core.receive(voter, {"type": "response_vote", "term": vote.term})
@@ -232,7 +233,7 @@ class RaftTransport(Transport):
             "serialized": self._incoming.add(message),
         }
         self._core.receive(voter, received)
-        # What a snapshot covers was committed.
+        # Every entry in a snapshot is committed.
         self._core.raise_commit_index(self._core.applied_index)
         self._promises.answer_alive(voter, question)
         self._question = None
@@ -250,13 +251,13 @@ class RaftTransport(Transport):
             if transfer.is_done:
                 del self._outgoing[voter]
                 self.must_send = True
-        # A voter whose disk was replaced is sent everything, and counts for nothing.
+        # A voter with a replaced disk receives all entries, but does not count towards a majority.
         counts = voter in self.observers or self._quorum.counts(voter)
         success = answer.success and counts
         reset = answer.reset
         if reset and self._fixes.numbered_resets:
             reset = self._resets.honours(voter, answer)
-        # Beyond its own log a leader has nothing to send, and below the first entry nobody has anything.
+        # Clamp the index to the range between the first entry and the end of the leader's log.
         next_index = max(2, min(answer.next_index, core.last_entry()[1] + 1))
         before = core.next_index(voter)
         received = {
@@ -271,7 +272,7 @@ class RaftTransport(Transport):
         if reset:
             self.must_send = True
         else:
-            # The library goes back to what was acknowledged and would send again what is under way.
+            # The library rewinds to the acknowledged index and would resend the entries in flight.
             core.set_next_index(voter, max(before, core.next_index(voter)))
 
     def peer_changed(self, voter: NodeId, connected: bool) -> None:
@@ -290,7 +291,7 @@ class RaftTransport(Transport):
             self._pre_vote.leader_link_closed(self._now())
 
     def regroup(self) -> None:
-        """The set of voters is another one, or a node came or went: tell the library whom to send to."""
+        """Update the library's peers after the voter set has changed or a node has connected or disconnected."""
         others = self._quorum.others
         self.observers = tuple(sorted(self._connected.difference(others)))
         self._core.use_peers(others, self.observers)

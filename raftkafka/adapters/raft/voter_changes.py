@@ -1,8 +1,8 @@
-"""Adding and removing voters, one at a time, and the conditions under which a leader may do so.
+"""Adds and removes voters, one at a time, when it is safe for the leader to do so.
 
-Layer 4. Safe by the Raft thesis, 4.1, with the correction of 2015 (docs/adr/0009). Invariants: a set is appended only by a leader that
-has committed an entry of its own term, while the set before it is committed, and differs from it by one voter at most; the
-conditions are looked at in the same turn of the loop in which the entry is appended.
+Layer 4. Follows the Raft thesis, 4.1, with the correction of 2015 (docs/adr/0009). Invariants: a leader appends a voter
+set only if it has committed an entry in its own term, the previous set is committed, and the two sets differ by at most
+one voter. These conditions are checked in the loop turn that appends the entry.
 """
 
 from __future__ import annotations
@@ -24,13 +24,13 @@ from raftkafka.ports.consensus import NotLeaderError, RaftVoter
 _log = logging.getLogger("raftkafka.raft")
 
 CAUGHT_UP_ENTRIES: Final = 100
-"""An observer that is no further behind may become a voter: what is missing takes one message."""
+"""An observer that lags by at most this many entries may become a voter: one message brings it up to date."""
 LOOK_S: Final = 0.02
 REACH_TIMEOUT_S: Final = 2.0
 
 
 class VoterChanges:
-    """`core` gives the library while this node runs, else None."""
+    """`core` returns the library while this node is running, and None otherwise."""
 
     def __init__(self, *, quorum: Quorum, network: Network, core: Callable[[], RaftCore | None]) -> None:
         self._quorum = quorum
@@ -38,13 +38,13 @@ class VoterChanges:
         self._network = network
         self._core = core
 
-    # What a change would be
+    # Preparing a change
 
     async def with_voter(self, voter: RaftVoter, *, timeout_s: float) -> RaftVoter:
-        """Wait until the node has caught up and can be reached; the voter as it is to be added.
+        """Wait until the node has caught up and is reachable, and return the voter to add.
 
         Raises:
-            ApiError, NotLeaderError: it is not to be.
+            ApiError, NotLeaderError: the node cannot be added.
         """
         if any(each.node_id == voter.node_id for each in self._book.current):
             raise ApiError(ErrorCode.DUPLICATE_VOTER, f"node {voter.node_id} is a voter already: remove it first")
@@ -66,7 +66,7 @@ class VoterChanges:
 
     @staticmethod
     async def _reached(voter: RaftVoter) -> None:
-        """Voters with higher ids will dial it, so somebody has to listen there."""
+        """Check that the address accepts connections, because voters with higher ids will dial it."""
         loop = asyncio.get_running_loop()
         try:
             async with asyncio.timeout(REACH_TIMEOUT_S):
@@ -74,14 +74,14 @@ class VoterChanges:
         except (OSError, TimeoutError, ValueError, OverflowError) as error:
             raise ApiError(
                 ErrorCode.INVALID_REQUEST,
-                f"nobody answers at {voter.host}:{voter.port}: a voter needs controller.listener, and this address must reach it",
+                f"cannot connect to {voter.host}:{voter.port}: a voter needs controller.listener, and this address must reach it",
             ) from error
         transport.abort()
 
     def _missing(self, voter: RaftVoter) -> str | None:
         core = self._core()
         if core is None or not core.is_leader:
-            raise NotLeaderError("this node leads no longer")
+            raise NotLeaderError("this node is no longer the leader")
         found = self._network.directory_of(voter.node_id)
         if not found:
             return f"node {voter.node_id} is not connected as an observer"
@@ -97,7 +97,7 @@ class VoterChanges:
         """Raises ApiError."""
         found = [each for each in self._book.current if each.node_id == node_id]
         if not found or directory_id not in (b"", found[0].directory_id):
-            raise ApiError(ErrorCode.VOTER_NOT_FOUND, f"node {node_id} is no voter with this directory")
+            raise ApiError(ErrorCode.VOTER_NOT_FOUND, f"node {node_id} is not a voter with this directory")
         rest = tuple([each for each in self._book.current if each.node_id != node_id])
         if not rest:
             raise ApiError(ErrorCode.INVALID_REQUEST, "the last voter cannot be removed")
@@ -132,7 +132,7 @@ class VoterChanges:
         if not self._stays_able(core, voters):
             raise ApiError(
                 ErrorCode.INVALID_REQUEST,
-                "of the voters that there would be, those that are connected and up to date are no majority",
+                "no majority of the new voter set is connected and up to date",
             )
         core.append_own(bytes([COMMAND_VOTERS]) + encode(voters), outcome)
 
@@ -146,7 +146,7 @@ class VoterChanges:
         return None
 
     def _stays_able(self, core: RaftCore, voters: VoterSet) -> bool:
-        """The set is in force at once: with one that cannot commit, nothing could be mended any more."""
+        """Whether the new set can commit. It takes effect immediately, so a set that cannot commit could not be undone."""
         able = 0
         for each in voters:
             if each.node_id == self._quorum.node_id:
@@ -158,7 +158,7 @@ class VoterChanges:
         return 2 * able > len(voters)
 
     def adopt_directories(self) -> bool:
-        """As leader, write down the disks of voters of the bootstrap set, once all are connected; True when it was done."""
+        """As leader, record the directory ids of the bootstrap voters once all are connected. Return True if recorded."""
         core = self._core()
         voters = self._book.current
         if core is None or self._why_not(core) is not None or self._book.index > core.commit_index:
@@ -166,13 +166,14 @@ class VoterChanges:
         known = tuple([replace(each, directory_id=each.directory_id or self._directory_of(each)) for each in voters])
         if not all(each.directory_id and each.port for each in known) or known == voters:
             return False
-        _log.info("noting the Raft directories of the voters %s", [each.node_id for each in known])
+        _log.info("recording the Raft directories of the voters %s", [each.node_id for each in known])
         core.append_own(bytes([COMMAND_VOTERS]) + encode(known), lambda result, reason: None)
         return True
 
     def may_move(self) -> bool:
-        """Whether this leader may write down another address of a voter. Before the directories of all voters are known, the
-        addresses of the settings are in force."""
+        """Whether this leader may record a voter's new address. Until the directory ids of all voters are known, the
+        addresses in the settings apply.
+        """
         core = self._core()
         return (
             self._why_not(core) is None
@@ -182,7 +183,7 @@ class VoterChanges:
         )
 
     def move(self, voter: RaftVoter) -> bool:
-        """As leader, write down the address of a voter; True when it was done. The voters, and every majority, stay the same."""
+        """As leader, record a voter's new address and return True on success. Membership and majorities do not change."""
         core = self._core()
         moved = tuple(
             [
@@ -205,7 +206,7 @@ class VoterChanges:
 
 
 def _check_one_differs(before: VoterSet, after: VoterSet) -> None:
-    """Two majorities share a voter only if the sets differ by one; the disk is part of who a voter is."""
+    """Majorities are sure to overlap only if the sets differ by one voter. A voter's identity includes its disk."""
     old = {(each.node_id, each.directory_id) for each in before}
     new = {(each.node_id, each.directory_id) for each in after}
     if len(old ^ new) != 1:

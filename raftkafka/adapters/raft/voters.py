@@ -1,9 +1,9 @@
-"""Who votes: the bootstrap voters until an entry of the log says otherwise, then what the newest such entry says.
+"""The voter set: the newest one in the log, or the bootstrap voters if the log has none.
 
-Layer 4, no I/O. Voters are added and removed one at a time (Raft thesis, 4.1; docs/adr/0008): any majority of the old set
-shares a voter with any majority of the new one, so a set is in force from the moment that its entry is in the log, also
-before it is committed, and falls back to the one before when the entry is cut off again. Invariants: `current` is always that of
-the newest entry in this node's log, or of its snapshot; nobody but a voter of `current`, with the disk that it has there, counts.
+Layer 4, no I/O. Voters are added and removed one at a time (Raft thesis, 4.1; docs/adr/0008), so any majority of the
+old set overlaps any majority of the new one. A set therefore takes effect when its entry is appended, before it
+commits, and is reverted if the entry is truncated. Invariants: `current` is the newest set in this node's log or
+snapshot; only a voter in `current`, with the disk recorded there, counts.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _HOST_CHARS_MAX: Final = 255
 
 
 VoterSet = tuple[RaftVoter, ...]
-"""By rising node id; never empty where a cluster has begun."""
+"""Sorted by node id. Never empty once the cluster has formed."""
 
 
 def encode(voters: VoterSet) -> bytes:
@@ -32,10 +32,10 @@ def encode(voters: VoterSet) -> bytes:
 
 
 def decode(content: bytes) -> VoterSet:
-    """What `encode` was given.
+    """The inverse of `encode`.
 
     Raises:
-        CorruptionError: anything else, or ids that do not rise.
+        CorruptionError: the content is malformed, or the ids are not ascending.
     """
     try:
         rows = cbor.decode(content, size_max=_BYTES_MAX)
@@ -57,7 +57,7 @@ def _voter(node_id: Any, host: Any, port: Any, directory_id: Any) -> RaftVoter:
 
 
 class VoterBook:
-    """Follows the log. `on_change` is called whenever `current` is another set than before."""
+    """Tracks the voter sets in the log. `on_change` is called whenever `current` changes."""
 
     def __init__(self, bootstrap: Iterable[RaftVoter], on_change: Callable[[], None] = lambda: None) -> None:
         self._base: tuple[int, VoterSet] = (0, tuple(sorted(bootstrap, key=lambda each: each.node_id)))
@@ -70,7 +70,7 @@ class VoterBook:
 
     @property
     def index(self) -> int:
-        """Of the entry that gave `current`; 0 for the bootstrap set."""
+        """The index of the entry that set `current`; 0 for the bootstrap set."""
         return self._newest[0]
 
     @property
@@ -84,20 +84,20 @@ class VoterBook:
         return self._changes[-1] if self._changes else self._base
 
     def at(self, index: int) -> bytes | None:
-        """For a snapshot at `index`: the set in force there, encoded; None while it is the bootstrap set."""
+        """The encoded voter set at `index`, for a snapshot; None for the bootstrap set."""
         known = [each for each in (self._base, *self._changes) if each[0] <= index]
         found = known[-1] if known else self._base
         return encode(found[1]) if found[0] else None
 
     def leave_out(self, node_id: NodeId) -> None:
-        """Before the log is read: this node has lost what it had promised as a bootstrap voter, and counts no more."""
+        """Exclude a bootstrap voter that has lost its Raft files. Call this before the log is read."""
         index, voters = self._base
         self._base = index, tuple([each for each in voters if each.node_id != node_id])
 
-    # What the log tells
+    # Events of the log
 
     def appended(self, entry: Entry) -> None:
-        """Raises CorruptionError for a malformed entry: no node can go on with it."""
+        """Raises CorruptionError for a malformed entry, which is fatal on every node."""
         command, index, _ = entry
         if command[0] == COMMAND_VOTERS and index > self.index:
             self._note(lambda: self._changes.append((index, decode(command[1:]))))
@@ -108,7 +108,7 @@ class VoterBook:
             self._note(lambda: setattr(self, "_changes", kept))
 
     def restored(self, index: int, voters: bytes | None) -> None:
-        """A snapshot at `index` takes the place of everything up to there."""
+        """Replace all sets up to `index` with the set from a snapshot."""
         base = self._base if voters is None else (index, decode(voters))
 
         def begin() -> None:
@@ -126,7 +126,7 @@ class VoterBook:
 
 @frozen
 class Quorum:
-    """What this node, and a majority, are by the book. `directory_of` names the disk behind a connected peer."""
+    """Derives this node's role and majorities from the voter set. `directory_of` returns a peer's directory id."""
 
     node_id: NodeId
     directory_id: Callable[[], bytes]
@@ -139,7 +139,7 @@ class Quorum:
 
     @property
     def own(self) -> tuple[NodeId, ...]:
-        """This node where its own vote and its own copy count."""
+        """This node's id if its vote and its copy of the log count; otherwise empty."""
         return (self.node_id,) if self.is_voter else ()
 
     @property
@@ -148,20 +148,20 @@ class Quorum:
 
     @property
     def is_replaced(self) -> bool:
-        """The set names this node with another disk: what the old one had promised is gone."""
+        """Whether the voter set lists this node with a different disk, whose votes and entries are lost."""
         return not self.is_voter and any(each.node_id == self.node_id for each in self.book.current)
 
     def may_campaign(self, commit_index: int) -> bool:
-        """A voter may. One that an uncommitted entry removes may as well: perhaps only its log is complete."""
+        """True for a voter, and for a node whose removal is uncommitted: it may have the only complete log."""
         undecided = self.book.index > commit_index
         return self.is_voter or (undecided and _is_in(self.book.before, self.node_id, self.directory_id()))
 
     def counts(self, node_id: NodeId) -> bool:
-        """Whether this peer's votes and acknowledgements count: a voter, with the disk that the set names."""
+        """Whether this peer's votes and acknowledgements count: it must be a voter with its recorded disk."""
         return _is_in(self.book.current, node_id, self.directory_of(node_id))
 
     def is_majority(self, node_ids: Collection[NodeId]) -> bool:
-        """Whether these, of which those that do not count were left out, are more than half of the voters."""
+        """Whether `node_ids` are more than half of the voters. The caller must omit nodes that do not count."""
         voters = self.book.current
         return 2 * sum(1 for each in voters if each.node_id in node_ids) > len(voters)
 

@@ -1,7 +1,7 @@
-"""`kafka-server-stop.sh [--process-role=ROLES] [--node-id=ID]`: stop the brokers of this machine. Layer 5.
+"""`kafka-server-stop.sh [--process-role=ROLES] [--node-id=ID]`: stops the brokers on this machine. Layer 5.
 
-A broker is a process that runs `kafka-server-start.sh` or `rk broker` and nothing else: its interpreter, program and command are compared
-word by word. Nodes of `rk up` and `rk demo` are left out, because they end with the command that started them.
+A broker is a process whose interpreter, program and arguments exactly match `kafka-server-start.sh` or `rk broker`.
+Nodes of `rk up` and `rk demo` are skipped, because they exit with the command that started them.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 TOOL: Final = tool(
     "kafka-server-stop.sh",
     "This tool stops the brokers that kafka-server-start.sh or rk broker has started on this machine: all of them, or "
-    "those that an option names. The variable SIGNAL names another signal than TERM.",
+    "those that an option names. The variable SIGNAL selects a signal other than TERM.",
     Option("process-role", "Only nodes with these process.roles, for example broker,controller.", "roles"),
     Option("node-id", "Only the node with this id, whatever its roles are.", "id"),
 )
@@ -33,7 +33,7 @@ _PROC: Final = Path("/proc")
 _STARTS: Final = ("kafka-server-start.sh", "raftkafka.cli.scripts.server_start")
 _COMMANDS: Final = ("rk", "raftkafka.cli.main")
 _WITH_VALUE: Final = ("-X", "-W")
-"""Options of the interpreter that take the next word."""
+"""Interpreter options that take an argument."""
 
 
 @frozen
@@ -51,9 +51,9 @@ def run() -> NoReturn:
 
 
 def main(arguments: Sequence[str], *, proc: Path = _PROC, kill: Callable[[int, int], None] = os.kill) -> int:
-    """Send the signal; the exit code. Only processes with an entry in `proc` are looked at.
+    """Send the signal and return the exit code. If `proc` exists, only the processes listed there are considered.
 
-    The brokers may still run when this returns: a clean stop moves leaders and flushes logs first.
+    The brokers may still be running when this returns: a clean stop first moves leaders and flushes logs.
     """
     try:
         parsed = parse(TOOL, arguments)
@@ -79,7 +79,7 @@ def main(arguments: Sequence[str], *, proc: Path = _PROC, kill: Callable[[int, i
         try:
             kill(each.pid, number)
         except ProcessLookupError:
-            continue  # it has ended since
+            continue  # the process has exited
         except PermissionError:
             complain(f"process {each.pid} cannot be stopped: it belongs to another user")
             code = 1
@@ -87,7 +87,7 @@ def main(arguments: Sequence[str], *, proc: Path = _PROC, kill: Callable[[int, i
 
 
 def running_brokers(proc: Path = _PROC) -> Iterator[RunningBroker]:
-    """The brokers in this process's pid namespace: those in containers are stopped from within."""
+    """Yield the brokers in this process's pid namespace. A broker in a container must be stopped from inside it."""
     if not os.path.isdir(proc):
         yield from _brokers_without_proc()
         return
@@ -102,7 +102,7 @@ def running_brokers(proc: Path = _PROC) -> Iterator[RunningBroker]:
                 path, overrides = started
                 yield RunningBroker(pid=int(entry.name), properties=entry / "cwd" / path, overrides=overrides)
         except OSError:
-            continue  # it has ended since
+            continue  # the process has exited
 
 
 def _brokers_without_proc() -> Iterator[RunningBroker]:
@@ -142,13 +142,13 @@ def started_with(words: Sequence[str]) -> tuple[str, Mapping[str, str]] | None:
 
 
 def _of_this_unit(brokers: Sequence[RunningBroker]) -> Sequence[RunningBroker]:
-    """Only the broker of the unit where systemd runs this as ExecStop=: other units have brokers of their own."""
+    """If systemd runs this script as ExecStop=, select only the broker of that unit."""
     own = [each for each in brokers if str(each.pid) == os.environ.get("MAINPID")]
     return own or brokers
 
 
 def _signal(name: str) -> int:
-    """As `kill -s` reads it: TERM, SIGTERM or 15. Raises UsageError."""
+    """Parse a signal like `kill -s`: TERM, SIGTERM or 15. Raises UsageError."""
     try:
         if name.isdecimal():
             return signal.Signals(int(name))
@@ -158,7 +158,7 @@ def _signal(name: str) -> int:
 
 
 def _namespace(entry: Path) -> str | None:
-    """None where this user may not know it."""
+    """Return the pid namespace of a process, or None if this user may not read it."""
     try:
         return os.readlink(entry / "ns" / "pid")
     except PermissionError:
@@ -166,7 +166,7 @@ def _namespace(entry: Path) -> str | None:
 
 
 def _is_wanted(broker: RunningBroker, node_id: int | None, roles: str | None) -> bool:
-    """As in Kafka, the id counts where both are given."""
+    """As in Kafka, the node id takes precedence over the roles."""
     if node_id is None and roles is None:
         return True
     settings = _settings(broker)
@@ -179,7 +179,7 @@ def _is_wanted(broker: RunningBroker, node_id: int | None, roles: str | None) ->
 
 
 def _settings(broker: RunningBroker) -> Settings | None:
-    """None where the file is gone or cannot be read any more: such a broker cannot be told from others."""
+    """Return None if the file is missing or unreadable; such a broker matches no filter."""
     from raftkafka.model.errors import ConfigurationError
     from raftkafka.model.settings.load import load
 

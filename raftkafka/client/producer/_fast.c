@@ -1,11 +1,12 @@
 /*
- * The step of a producer that is taken for every record, compiled: see appending.py for what it does.
+ * The producer's per-record path, compiled. appending.py describes it.
  *
- * Layer 3, optional. `Appender` takes the plain case and gives None for everything else, as the class in Python does; both are held
- * equal by tests. The counters that it moves are those of `Filling`, `Room` and `Sticky`, which Python reads and writes as attributes.
+ * Layer 3, optional. Like the Python class, `Appender` handles the common case and returns None for all others; tests
+ * check that both agree. It updates the counters of `Filling`, `Room` and `Sticky`, which Python accesses as
+ * attributes.
  *
- * Invariants: whatever may run Python code (a clock, an allocation that starts the garbage collector) comes before the first check, so
- * that what was checked is still true when it is used; and nothing is counted unless everything is.
+ * Invariants: anything that may run Python code (a clock, an allocation that triggers the garbage collector) comes
+ * before the final check, so its result is still true when it is used. Either all counters are updated or none.
  */
 
 #define PY_SSIZE_T_CLEAN
@@ -15,9 +16,9 @@
 #include <structmember.h>
 #include <time.h>
 
-#define RECORD_OVERHEAD_MAX 36 /* as in build.py; a test holds them equal */
+#define RECORD_OVERHEAD_MAX 36 /* a test checks that this matches build.py */
 
-/* ---- What is counted ---- */
+/* ---- Counters ---- */
 
 typedef struct {
     PyObject_HEAD
@@ -134,13 +135,13 @@ static PyTypeObject sticky_type = {
 
 typedef struct {
     PyObject_HEAD
-    PyObject *waiting; /* an exact deque, as the room's waiters have to be */
+    PyObject *waiting; /* an exact deque, like the room's waiters */
     Room *room;
-    Sticky *sticky; /* NULL for a partition that the application names */
+    Sticky *sticky; /* NULL if the application chooses the partition */
     PyTypeObject *delivery;
-    PyObject *now_ms; /* NULL for the clock of this machine */
+    PyObject *now_ms; /* NULL for the system clock */
     PyObject *deque, *no_headers, *time;
-    int64_t time_ms; /* what `time` says */
+    int64_t time_ms; /* the value of `time` */
     Py_ssize_t partition, batch_bytes, outcome_at, index_at;
 } Appender;
 
@@ -176,7 +177,7 @@ static void appender_dealloc(Appender *self)
     Py_TYPE(self)->tp_free((PyObject *)self);
 }
 
-/* Where the slot of that name lies in an instance; -1 with an exception. */
+/* The offset of the named slot in an instance, or -1 with an exception. */
 static Py_ssize_t slot_of(PyTypeObject *type, const char *name)
 {
     PyObject *descriptor = PyObject_GetAttrString((PyObject *)type, name);
@@ -264,7 +265,7 @@ static PyObject *time_now(Appender *self)
     return Py_NewRef(self->time);
 }
 
-/* A borrowed batch that has room for `bytes` more, none of which concern anybody else; NULL for the longer way. */
+/* A borrowed reference to the open batch if `bytes` more fit without side effects, or NULL for the slow path. */
 static Filling *open_batch(Appender *self, Py_ssize_t bytes)
 {
     PyObject *last;
@@ -311,7 +312,7 @@ static PyObject *appender_call(Appender *self, PyObject *arguments, PyObject *na
     if (!PyBytes_CheckExact(value) || PyBytes_GET_SIZE(value) > INT32_MAX)
         Py_RETURN_NONE;
     bytes = RECORD_OVERHEAD_MAX + PyBytes_GET_SIZE(value);
-    if (open_batch(self, bytes) == NULL) /* cheap to know before anything is made; it is asked again below */
+    if (open_batch(self, bytes) == NULL) /* a cheap check before allocating; repeated below */
         Py_RETURN_NONE;
     if ((time = time_now(self)) == NULL)
         return NULL;
@@ -370,7 +371,7 @@ static PyTypeObject appender_type = {
 static struct PyModuleDef definition = {
     .m_base = PyModuleDef_HEAD_INIT,
     .m_name = "raftkafka.client.producer._fast",
-    .m_doc = "The step of a producer that is taken for every record, compiled; see appending.py for what it does.",
+    .m_doc = "The producer's per-record path, compiled; see appending.py.",
     .m_size = 0,
 };
 

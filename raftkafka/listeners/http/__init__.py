@@ -1,1 +1,1 @@
-"""Layer 4: the HTTP listener - connections within bounds, who may ask, metrics and health; the rest is the console's."""
+"""Layer 4: the HTTP listener: connection limits, authentication, metrics and health. The console serves other paths."""

@@ -1,8 +1,8 @@
-"""Who somebody is who asks over HTTP: sessions of browsers, the token of programs.
+"""Authenticates HTTP callers: browsers by session, programs by token.
 
-Layer 4. There is one token, the operator's; where clients have rights, users log in with their passwords as well. Invariants: what a browser
-sends by itself (the cookie) changes nothing without the session's CSRF token, which only our own pages can read; a wrong token or password costs
-its sender time; the tables are bounded.
+Layer 4. There is one token, the operator's. With authorization enabled, users can also log in with their passwords.
+Invariants: the cookie, which a browser sends automatically, authorizes no change without the session's CSRF token,
+which only our pages can read; wrong tokens and passwords are rate-limited; all tables are bounded.
 """
 
 from __future__ import annotations
@@ -19,17 +19,17 @@ from raftkafka.ports.access import Caller, TooManyFailuresError
 SESSION_S: Final = 12 * 3_600.0
 SESSIONS_MAX: Final = 1_000
 FAILURES_MAX: Final = 10
-"""Wrong tokens of one address in a row; then one more for each FAILURE_S seconds."""
+"""An address may fail this many times in a row, and after that once every FAILURE_S seconds."""
 FAILURE_S: Final = 10.0
 ADDRESSES_MAX: Final = 1_000
 USER: Final = "admin"
-"""Who has shown the token."""
+"""The user name of a caller that presents the token."""
 
 
 class Access:
-    """Implements `ports.access.Sessions`. `token` None: nobody has to show one. `now` is the loop's clock.
+    """Implements `ports.access.Sessions`. If `token` is None, no token is required. `now` is the loop's clock.
 
-    `passwords` says whether a user has a password; None: users do not log in. `operator` is the user who has shown the token.
+    `passwords` verifies a user's password; None disables user logins. `operator` is the user that the token stands for.
     """
 
     def __init__(
@@ -48,9 +48,9 @@ class Access:
         self._now = now
         self._key = secrets.token_bytes(32)
         self._logins: OrderedDict[str, tuple[float, str]] = OrderedDict()
-        """Sessions with a login, oldest first: when they end, and whose they are."""
+        """The expiry time and user of each logged-in session, oldest first."""
         self._failures: OrderedDict[str, tuple[float, float]] = OrderedDict()
-        """By address: how many are left, and when that was so."""
+        """For each address, the remaining attempts and the time when they were computed."""
 
     @property
     def login_required(self) -> bool:
@@ -69,10 +69,10 @@ class Access:
         return self._cookie_name
 
     def caller(self, *, cookie: str | None, bearer: str | None, address: str) -> Caller:
-        """Who asks.
+        """Identify the caller.
 
         Raises:
-            TooManyFailuresError: its tokens are not looked at for now.
+            TooManyFailuresError: the address is rate-limited.
         """
         if bearer is not None:
             is_right = self.is_token(bearer, address)
@@ -89,10 +89,10 @@ class Access:
         return not self.login_required or caller.user is not None
 
     def is_token(self, text: str, address: str) -> bool:
-        """In constant time. False also where there is no token.
+        """Compare `text` with the token in constant time. Return False if no token is configured.
 
         Raises:
-            TooManyFailuresError: so it is for this address.
+            TooManyFailuresError: the address is rate-limited.
         """
         if self._token is None:
             return False
@@ -101,7 +101,7 @@ class Access:
         return self._noted(address, is_right=hmac.compare_digest(given, self._token))
 
     async def is_password(self, user: str, password: str, address: str) -> bool:
-        """False also where users do not log in. Raises TooManyFailuresError, as `is_token`."""
+        """Verify a password; False if user logins are disabled. Raises TooManyFailuresError like `is_token`."""
         if self._passwords is None:
             return False
         self._check_patience(address)
@@ -123,7 +123,7 @@ class Access:
         return False
 
     def new_session(self, *, logged_in: bool, user: str | None = None) -> str:
-        """What its cookie holds. A login begins a new one: an id that somebody may have planted before is worth nothing."""
+        """Return the cookie value of a new session. Every login starts one, which prevents session fixation."""
         nonce = secrets.token_urlsafe(24)
         session_id = f"{nonce}.{self._signed(b'session', nonce)}"
         if logged_in:

@@ -1,7 +1,8 @@
-"""The first thing that looks at a request: is it for us, is it from one of our pages, who asks. Layer 4.
+"""The entry point for HTTP requests: checks the host, the origin and the caller. Layer 4.
 
-`/metrics` and `/health/*` are answered here: they tell numbers, and change nothing. Where clients have rights, the names in the metrics are
-for whoever may describe the cluster. Everything else is the console's, where there is one: it is made when it is first asked for.
+The read-only endpoints `/metrics` and `/health/*` are served here. With authorization enabled, the metrics require the
+right to describe the cluster, because they contain names. All other paths go to the console, if enabled, which is
+created on first use.
 """
 
 from __future__ import annotations
@@ -30,8 +31,8 @@ _TEXT: Final = "text/plain; charset=utf-8"
 _METRICS_TEXT: Final = "text/plain; version=0.0.4; charset=utf-8"
 
 
-class Refused(Exception):  # noqa: N818 - it is an answer
-    """A request goes no further."""
+class Refused(Exception):  # noqa: N818 - it represents a response
+    """Ends a request with an error response."""
 
     def __init__(self, status: HTTPStatus, code: str, message: str, **headers: str) -> None:
         super().__init__(message)
@@ -42,7 +43,7 @@ class Refused(Exception):  # noqa: N818 - it is an answer
 
 
 class Console(Protocol):
-    """What is behind every other path."""
+    """Serves all other paths."""
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None: ...
 
@@ -50,8 +51,9 @@ class Console(Protocol):
 
 
 class NodeApp:
-    """`metrics` renders the text in pieces, `ready` gives (ready, one line of reason); both run on the loop. `console` makes the console, None
-    where there is none. `may_read_metrics` None: everybody."""
+    """`metrics` renders the text in pieces, and `ready` returns (ready, one-line reason); both run on the loop.
+    `console` creates the console, or is None if it is disabled. If `may_read_metrics` is None, the metrics are public.
+    """
 
     def __init__(
         self,
@@ -91,11 +93,11 @@ class NodeApp:
         pieces = []
         for piece in self._metrics():
             pieces.append(piece)
-            await asyncio.sleep(0)  # thousands of partitions take a while: others have their turn
+            await asyncio.sleep(0)  # yield to the loop: thousands of partitions take a while
         return b"".join(pieces)
 
     async def stop(self) -> None:
-        """Let go of what the console holds; nobody may ask any more."""
+        """Release the console's resources. No request may follow."""
         console, self._console = self._console, None
         if console is not None:
             await console.stop()
@@ -127,7 +129,7 @@ class NodeApp:
 
     def _check_host(self, request: Request) -> None:
         host = request.headers.get("host")
-        # Only HTTP/1.0 may do without; no browser speaks it.
+        # Only HTTP/1.0 may omit Host, and browsers do not use it.
         if host is not None and not self._hosts.allow(host):
             raise Refused(
                 HTTPStatus.MISDIRECTED_REQUEST,
@@ -137,7 +139,7 @@ class NodeApp:
 
     async def _check_api(self, request: Request) -> None:
         if request.headers.get("sec-fetch-site", "none") not in {"same-origin", "none"}:
-            raise _forbidden("FORBIDDEN_ORIGIN", "a page of somebody else asked for this")
+            raise _forbidden("FORBIDDEN_ORIGIN", "cross-origin requests are not allowed")
         caller = await self._caller(request)
         request.scope["state"][CALLER] = caller
         if request.scope["path"] not in WITHOUT_LOGIN and not self._access.may_ask(caller):
@@ -146,7 +148,7 @@ class NodeApp:
             self._check_change(request, caller)
 
     def _unauthorized(self) -> Refused:
-        # Not "Basic", with which browsers would ask by themselves, and send the password with every request of every page.
+        # Do not offer "Basic": browsers would prompt for the password and then send it with requests from any page.
         text = "log in, or send a user's name and password" if self._access.has_users else "log in, or send the token"
         return Refused(HTTPStatus.UNAUTHORIZED, "LOGIN_REQUIRED", text, www_authenticate="Bearer")
 
@@ -170,7 +172,7 @@ class NodeApp:
     def _check_change(self, request: Request, caller: Caller) -> None:
         origin = request.headers.get("origin")
         if origin is not None and not is_same_origin(origin, request.headers.get("host", "")):
-            raise _forbidden("FORBIDDEN_ORIGIN", "a page of somebody else asked for this")
+            raise _forbidden("FORBIDDEN_ORIGIN", "cross-origin requests are not allowed")
         kind = request.headers.get("content-type", "").partition(";")[0].strip().lower()
         if kind != "application/json":
             raise Refused(
@@ -183,12 +185,12 @@ class NodeApp:
         token = request.headers.get("x-csrf-token")
         if token is None or caller.session_id is None or not self._access.is_csrf_token(caller.session_id, token):
             raise _forbidden(
-                "CSRF_TOKEN_INVALID", "X-CSRF-Token is not that of this session; GET /api/v1/session tells it"
+                "CSRF_TOKEN_INVALID", "X-CSRF-Token does not match this session; GET /api/v1/session returns it"
             )
 
 
 def _user_and_password(credentials: str) -> tuple[str, str]:
-    """RFC 7617; both empty for what is none."""
+    """Parse Basic credentials (RFC 7617). Both values are empty if the input is malformed."""
     try:
         user, _, password = b64decode(credentials.strip(), validate=True).decode().partition(":")
     except ValueError:

@@ -1,7 +1,7 @@
-"""One connection to the HTTP listener: uvicorn's protocol within our bounds.
+"""One connection to the HTTP listener: uvicorn's protocol with our limits.
 
-Layer 4. Whoever is slow, at sending or at reading, is cut at a deadline. A connection that is closed takes its request with it: the
-task is cancelled, so nobody goes on working for nobody.
+Layer 4. A client that sends or reads too slowly is disconnected at a deadline. Closing a connection cancels the task of
+its request, so no work continues for a client that has left.
 """
 
 from __future__ import annotations
@@ -26,12 +26,12 @@ if TYPE_CHECKING:
     from uvicorn.config import Config
 
 _quiet = logging.getLogger("raftkafka.http")
-"""uvicorn warns of each malformed request by itself; strangers must not fill the log."""
+"""uvicorn logs a warning for each malformed request, which would let any client fill the log."""
 _quiet.setLevel(logging.ERROR)
 
 
 class HttpConnection(H11Protocol):
-    """`app` of `config` finds it in the scope, as `CONNECTION` of the state."""
+    """The application finds its connection under `CONNECTION` in the state of the scope."""
 
     def __init__(self, config: Config, state: ServerState, limits: HttpLimits) -> None:
         super().__init__(config, state, {CONNECTION: self}, asyncio.get_running_loop())
@@ -43,7 +43,7 @@ class HttpConnection(H11Protocol):
         self._discarded = 0
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        # A cast, no check: uvloop's transports are not subclasses of asyncio's.
+        # Cast without a check: uvloop's transports are not subclasses of asyncio's.
         super().connection_made(cast(asyncio.Transport, transport))
         self._cut_after(self._limits.head_s)
 
@@ -69,7 +69,7 @@ class HttpConnection(H11Protocol):
         self._cut_after(self._limits.exchange_s)
 
     def endless(self) -> None:
-        """The answer is a stream: it ends when one of both sides has enough."""
+        """Mark the response as a stream, which has no deadline and lasts until either side closes it."""
         self._disarm()
 
     def on_response_complete(self) -> None:
@@ -78,12 +78,12 @@ class HttpConnection(H11Protocol):
             self._cut_after(self._limits.head_s)
 
     def send_400_response(self, msg: str) -> None:
-        """Called while h11's error is being handled, which knows better what is wrong than `msg`."""
+        """Called while h11's exception is being handled. That exception is more specific than `msg`."""
         error = sys.exc_info()[1]
         if self.conn.our_state not in {h11.IDLE, h11.SEND_RESPONSE} or (
             self.cycle is not None and (not self.cycle.response_complete)
         ):
-            # Something is being answered already: nothing can be said any more.
+            # A response has already started, so no error response can be sent.
             self.cut()
             return
         hint = error.error_status_hint if isinstance(error, h11.RemoteProtocolError) else HTTPStatus.BAD_REQUEST
@@ -109,7 +109,7 @@ class HttpConnection(H11Protocol):
 
 
 class Refusal(asyncio.Protocol):
-    """A connection too many: it is told so at once, whatever it wants. `ended` is called when it is gone."""
+    """Answers a connection above the limit with an immediate 503. `ended` is called when it closes."""
 
     def __init__(self, after_s: float, ended: Callable[[Refusal], None]) -> None:
         self._after_s = after_s
@@ -119,12 +119,12 @@ class Refusal(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = stream = cast(asyncio.Transport, transport)
-        body = error_body("TOO_MANY_CONNECTIONS", "this listener has as many connections as it takes")
+        body = error_body("TOO_MANY_CONNECTIONS", "this listener has reached its connection limit")
         head = b"".join(b"%s: %s\r\n" % each for each in plain_headers(body))
         stream.write(b"HTTP/1.1 503 Service Unavailable\r\n" + head + b"\r\n" + body)
         if stream.can_write_eof():
             stream.write_eof()
-        # What it sends is read and dropped for a moment: a reset would eat the answer.
+        # Read and discard input for a moment: a reset would destroy the response.
         self._deadline = asyncio.get_running_loop().call_later(self._after_s, stream.abort)
 
     def connection_lost(self, exc: Exception | None) -> None:
@@ -142,7 +142,7 @@ def error_body(code: str, message: str) -> bytes:
 
 
 def plain_headers(body: bytes) -> list[tuple[bytes, bytes]]:
-    """Of an answer that is made without a request that was understood."""
+    """The headers of a response that is sent without a parsed request."""
     return [
         (b"content-type", b"application/json"),
         (b"content-length", b"%d" % len(body)),

@@ -1,6 +1,6 @@
-"""Headers of every answer: what a browser may do with it. Layer 4, pure.
+"""The security headers of every response. Layer 4, pure.
 
-Nothing is loaded from elsewhere, nothing runs that is not a file of ours, and no page of others may show ours in a frame.
+They forbid resources from other origins, scripts other than our own files, and framing by other pages.
 """
 
 from __future__ import annotations

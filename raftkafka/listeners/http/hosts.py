@@ -1,7 +1,7 @@
-"""By which names a listener answers, and from which pages it takes changes. Layer 4, pure.
+"""Checks the Host and Origin headers of requests. Layer 4, pure.
 
-A web page may point a name of its own at this address (DNS rebinding); then the browser takes our answers for that page's. The name stands
-in `Host`, so only known ones are answered.
+A web page can point its own domain at this address (DNS rebinding), and the browser then lets it read our responses.
+That domain appears in `Host`, so the listener accepts only known names.
 """
 
 from __future__ import annotations
@@ -22,15 +22,16 @@ class AllowedHosts:
     every: bool = False
 
     def allow(self, host: str) -> bool:
-        """Whether a `Host` header of this value is answered."""
+        """Whether this value of the `Host` header is accepted."""
         name = host_name(host)
         return self.every or name in self.names or (self.loopback and is_loopback(name))
 
 
 def allowed_hosts(listener: Listener, *, given: Sequence[str], advertised: Iterable[str]) -> AllowedHosts:
-    """`given` is `http.allowed.hosts`, which goes before everything else; `*` in it allows every name.
+    """`given` is `http.allowed.hosts`, which overrides the defaults; `*` allows every name.
 
-    Without it, loopback names on loopback; elsewhere the name that the listener is bound to, loopback's and the advertised ones.
+    By default, a loopback listener allows loopback names. Other listeners also allow their bind name and the advertised
+    names.
     """
     loopback = is_loopback(listener.host)
     if given:
@@ -51,6 +52,6 @@ def host_name(host: str) -> str:
 
 
 def is_same_origin(origin: str, host: str) -> bool:
-    """Whether a page from `origin` is one that was served under `host`; a proxy in front may have added TLS."""
+    """Whether a page from `origin` was served by `host`. A proxy in front may have added TLS."""
     scheme, separator, authority = origin.strip().lower().partition("://")
     return bool(separator) and scheme in {"http", "https"} and authority == host.strip().lower()

@@ -1,6 +1,6 @@
-"""The HTTP listener: uvicorn's HTTP/1.1 protocol on the node's own event loop, with as many connections as we say.
+"""The HTTP listener: uvicorn's HTTP/1.1 protocol on the node's event loop, with a connection limit.
 
-Layer 4. No signal handlers, no threads and no access log of uvicorn's: only its protocol class is used, see ADR 23.
+Layer 4. Only uvicorn's protocol class is used, not its signal handlers, threads or access log; see ADR 23.
 """
 
 from __future__ import annotations
@@ -9,13 +9,12 @@ import asyncio
 import errno
 import logging
 from collections.abc import Awaitable, Callable
-from typing import Final
+from typing import Final, Protocol
 
 from starlette.types import Message, Receive, Scope, Send
 from uvicorn.config import Config
 from uvicorn.server import ServerState
 
-from raftkafka.listeners.http.app import NodeApp
 from raftkafka.listeners.http.connection import HttpConnection, Refusal, error_body, plain_headers
 from raftkafka.listeners.http.limits import HttpLimits
 from raftkafka.listeners.log_limit import LimitedLog
@@ -30,11 +29,19 @@ _EVENT_STREAM = b"text/event-stream"
 _App = Callable[[Scope, Receive, Send], Awaitable[None]]
 
 
+class HttpApp(Protocol):
+    """An ASGI application that stops with its server."""
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None: ...
+
+    async def stop(self) -> None: ...
+
+
 class HttpServer:
     """Serves `app` at `listener`."""
 
     def __init__(
-        self, *, listener: Listener, app: NodeApp, limits: HttpLimits | None = None, tls: Tls | None = None
+        self, *, listener: Listener, app: HttpApp, limits: HttpLimits | None = None, tls: Tls | None = None
     ) -> None:
         self._tls = tls
         self._listener = listener
@@ -59,7 +66,7 @@ class HttpServer:
             timeout_keep_alive=5,
             h11_max_incomplete_event_size=self._limits.head_max_bytes,
         )
-        self._config.timeout_keep_alive = self._limits.idle_s  # type: ignore[assignment]  # uvicorn's own is in whole seconds
+        self._config.timeout_keep_alive = self._limits.idle_s  # type: ignore[assignment]  # uvicorn declares an int
         self._config.load()
 
     async def start(self) -> None:
@@ -70,7 +77,8 @@ class HttpServer:
         """
         self._stopping = False
         loop = asyncio.get_running_loop()
-        # No host is every interface, IPv6 and IPv4; with a free port those would be two ports, so IPv4 alone then.
+        # An empty host means all IPv4 and IPv6 interfaces. With port 0 they would get different ports, so use only
+        # IPv4.
         host = self._listener.host or (None if self._listener.port else "0.0.0.0")
         try:
             if self._tls is None:
@@ -92,7 +100,7 @@ class HttpServer:
             raise StartupError(f"http.listener: cannot listen on {self._listener}: {why}") from error
 
     async def stop(self) -> None:
-        """Stop listening and cut what is still open; without effect when not started."""
+        """Stop listening and abort open connections. Does nothing if the server has not started."""
         server, self._server = self._server, None
         if server is None:
             return
@@ -102,7 +110,7 @@ class HttpServer:
             assert isinstance(connection, HttpConnection | Refusal)
             connection.cut()
         await server.wait_closed()
-        # Each is cancelled when its connection is lost, which the loop tells in its next turn.
+        # Each task is cancelled when its connection is lost, which the loop reports in its next turn.
         await asyncio.gather(*self._state.tasks, return_exceptions=True)
         await self._app.stop()
 
@@ -113,14 +121,14 @@ class HttpServer:
 
     @property
     def port(self) -> int:
-        """The port in force, also where the listener asked for port 0."""
+        """The bound port, which the system chooses if the configured port is 0."""
         assert self._server is not None, "not started"
         port: int = self._server.sockets[0].getsockname()[1]
         return port
 
     @property
     def connections(self) -> int:
-        """How many are open."""
+        """The number of open connections."""
         return len(self._state.connections)
 
     def _accept(self) -> asyncio.Protocol:
@@ -149,7 +157,7 @@ class HttpServer:
             await send(message)
 
         try:
-            # h11 bounds what it waits for; a head that came in one piece is measured here.
+            # h11 limits only incomplete heads, so a head that arrived in one piece is checked here.
             app: _App = self._app
             if _head_bytes(scope) > self._limits.head_max_bytes:
                 app = _too_large
@@ -157,7 +165,7 @@ class HttpServer:
                 app = _ambiguous
             await app(scope, receive, watched)
         except asyncio.CancelledError:
-            # The connection is gone, and with it whoever wanted an answer: for uvicorn that is an ordinary end.
+            # If the client has disconnected, end the request normally for uvicorn.
             if not connection.transport.is_closing():
                 raise
         finally:
@@ -170,14 +178,15 @@ def _head_bytes(scope: Scope) -> int:
 
 
 def _is_ambiguous(scope: Scope) -> bool:
-    """Two lengths of one body, or one that its version does not know: where a proxy in front believes the other one, a body can hide a
-    request (RFC 9112, section 6.3)."""
+    """Whether the body has two kinds of framing, or one that its HTTP version lacks. A proxy could read it differently,
+    which allows request smuggling (RFC 9112, section 6.3).
+    """
     names = [name for name, _ in scope["headers"]]
     return b"transfer-encoding" in names and (b"content-length" in names or scope["http_version"] == "1.0")
 
 
 async def _ambiguous(scope: Scope, receive: Receive, send: Send) -> None:
-    body = error_body("BAD_REQUEST", "Transfer-Encoding goes with no Content-Length, and not with HTTP/1.0")
+    body = error_body("BAD_REQUEST", "Transfer-Encoding is not allowed with Content-Length or HTTP/1.0")
     await send({"type": "http.response.start", "status": 400, "headers": plain_headers(body)})
     await send({"type": "http.response.body", "body": body})
 
@@ -189,7 +198,7 @@ async def _too_large(scope: Scope, receive: Receive, send: Send) -> None:
 
 
 class _Closed(asyncio.Protocol):
-    """A connection that nobody has room for, or that was accepted before `stop` and made after it."""
+    """Closes a connection that exceeds all limits, or that was accepted just before `stop`."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         transport.close()

@@ -1,4 +1,4 @@
-"""What a request line asks for, in both forms that clients use (RFC 9112, section 3.2). Layer 4, pure."""
+"""Normalizes the request target, which may be in origin form or absolute form (RFC 9112, section 3.2). Layer 4, pure."""
 
 from __future__ import annotations
 
@@ -6,12 +6,12 @@ from starlette.types import Scope
 
 
 def in_origin_form(scope: Scope) -> Scope:
-    """The same request with a path alone as its target, `path` with its escapes as they came: a %2F is no slash.
+    """Return the request with only a path as its target. `path` keeps its escapes, so %2F is not a slash.
 
-    With the whole address in the request line (absolute-form) its host counts, and the `Host` header is ignored.
+    In absolute form, the host in the URL replaces the `Host` header.
 
     Raises:
-        ValueError: the address has no host, or names a user, whose name could pass for a host.
+        ValueError: the URL has no host, or has a user name, which could be mistaken for a host.
     """
     target: bytes = scope["raw_path"]
     scheme, separator, rest = target.partition(b"://")

@@ -1,9 +1,9 @@
-"""The shell around one session of ZooKeeper's protocol: bytes in, requests to the service, replies and events out.
+"""One ZooKeeper connection: parses requests, passes them to the service, and sends replies and events.
 
-Layer 4. Invariants: replies leave in the order of the requests, events and replies in the order in which they are handed over; a
-request that is no change of the tree is not begun before all earlier ones are answered, so that it sees their effects and no reply
-is older than an event before it; what a connection may hold of this process is bounded (requests under way, bytes received, bytes
-unsent), and its faults touch nobody else.
+Layer 4. Invariants: replies are sent in request order, and events and replies in the order in which the service
+delivers them. A request that is not a write starts only after all earlier ones are answered, so it sees their effects
+and no reply is older than a preceding event. Pending requests, received bytes and unsent bytes are bounded. A failure
+affects only its own connection.
 """
 
 from __future__ import annotations
@@ -39,26 +39,26 @@ _LOG: Final = logging.getLogger("raftkafka.zookeeper")
 
 LISTENER: Final = "ZOOKEEPER"
 RING_BYTES: Final = 64 << 10
-"""A larger frame gets room of its own while it comes."""
+"""A larger frame gets a temporary buffer of its own."""
 REQUESTS_PER_TURN: Final = 256
 TURN_S: Final = 0.005
-"""After so long the others have their turn: what a request costs is for its sender to choose."""
+"""A connection yields to the others after this long, because the client controls how expensive its requests are."""
 OUTSTANDING_MAX: Final = 256
 OUTSTANDING_MAX_BYTES: Final = 4 << 20
-"""Changes that wait for their answer, and the bytes they came in; above, no further request is taken from the connection."""
+"""Limits on unanswered writes and their size. Above them, the connection accepts no further request."""
 UNSENT_HIGH_BYTES: Final = 1 << 20
-"""Unsent bytes above which no further request is taken: who does not read his answers gets no more of them."""
+"""Above this many unsent bytes, the connection accepts no further request until the client reads."""
 UNSENT_MAX_BYTES: Final = 64 << 20
-"""Events come unasked: who does not read them is cut at this."""
+"""Events cannot be paused, so a client with this many unsent bytes is disconnected."""
 
 _CHANGES: Final = (Create, Delete, SetData, SetAcl, Multi)
 _FREE: Final = (Auth, CloseSession, Ping)
-"""Nobody needs a right for these."""
+"""These requests need no permission."""
 
 
 @frozen
 class ConnectionSurroundings:
-    """What all connections of the listener share. `words` answers a four-letter word."""
+    """The state that all connections of the listener share. `words` answers a four-letter word."""
 
     service: ZooKeeperService
     writable: bool
@@ -72,7 +72,7 @@ class ConnectionSurroundings:
     complaints: LimitedLog
     traffic: Traffic
     guard: Guard | None
-    """None: everybody may do everything."""
+    """None disables authorization."""
     principal_of: Callable[[asyncio.Transport], str | None] | None
 
 
@@ -99,8 +99,8 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         self._host = self._address = ""
         self._slots: deque[_Slot] = deque()
         self._outstanding_bytes = 0
-        self._changes_only = True  # all of `_slots` are changes of the tree
-        self._waiting: Incoming | None = None  # taken, but not begun before all of `_slots` are answered
+        self._changes_only = True  # all requests in `_slots` are writes
+        self._waiting: Incoming | None = None  # parsed; starts when all of `_slots` are answered
         self._connecting = False
         self._session_id = NO_SESSION
         self._timeout_s = 0.0
@@ -111,7 +111,7 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         self._stalled = False  # reading is paused, and unread requests may wait in the ring
         self._writing_paused = False
         self._closing = False
-        self._ending = False  # closes with the turn; nothing more is taken
+        self._ending = False  # closes at the end of the turn and accepts no more requests
         self._turn_scheduled = False
         self._in_turn = False
         self._timer: asyncio.TimerHandle | None = None
@@ -124,10 +124,10 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         self._user = ANONYMOUS
         self._logging_in: asyncio.Task[None] | None = None
 
-    # The transport's side
+    # Called by the transport
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        # uvloop's transports are no subclass of asyncio.Transport, only of its shape.
+        # uvloop's transports have the interface of asyncio.Transport, but are not subclasses of it.
         self._transport = stream = cast(asyncio.Transport, transport)
         peer = stream.get_extra_info("peername")
         if isinstance(peer, tuple):
@@ -177,7 +177,7 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         self._writing_paused = False
         self._schedule_turn()
 
-    # What the service may do
+    # Called by the service
 
     @property
     def host(self) -> str:
@@ -195,10 +195,10 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
             _LOG.info("closing %s: %s", self._address, reason)
             self._end()
 
-    # What the server may do
+    # Called by the server
 
     def close(self) -> None:
-        """Close once what is ready has been sent."""
+        """Close after sending the frames that are ready."""
         if not self._closing and self._transport is not None:
             self._closing = True
             self._flush()
@@ -267,14 +267,14 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         )
 
     def _take(self) -> None:
-        """Hand out what has come, as far as the limits allow, then send what is ready and set reading on or off."""
+        """Dispatch received requests within the limits, send ready replies, and pause or resume reading."""
         stalled, left = False, REQUESTS_PER_TURN
         until_s = self._loop.time() + TURN_S
         ring = self._ring
         self._in_turn = True
         try:
             while ring.unread_bytes and not self._closing and not self._ending:
-                late = left < REQUESTS_PER_TURN and self._loop.time() > until_s  # one there is in every turn
+                late = left < REQUESTS_PER_TURN and self._loop.time() > until_s  # at least one request per turn
                 if left <= 0 or late or self._full():
                     stalled = True
                     break
@@ -350,7 +350,7 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         self._connecting = self._known_to_service = True
         try:
             self._around.service.connect(self, opening, self._connected)
-        except Exception:  # noqa: BLE001 - a bug behind the port must cost this connection only, and be seen
+        except Exception:  # noqa: BLE001 - log a bug in the service and close only this connection
             self._on_bug("connect request")
 
     def _connected(self, response: ConnectResponse | None) -> None:
@@ -394,7 +394,7 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
     def _handle(self, slot: _Slot, request: Request) -> None:
         try:
             self._around.service.handle(self, request, partial(self._answered, slot))
-        except Exception:  # noqa: BLE001 - a bug behind the port must cost this connection only, and be seen
+        except Exception:  # noqa: BLE001 - log a bug in the service and close only this connection
             self._on_bug(self._last_operation)
 
     def _may(self, request: Request, *, change: bool) -> bool:
@@ -418,7 +418,7 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
             return
         try:
             slot.frame = self._session.encode_reply(slot.incoming, reply)
-        except Exception:  # noqa: BLE001 - a reply that cannot be written is a bug of ours like any other
+        except Exception:  # noqa: BLE001 - a reply that cannot be encoded is also our bug
             self._on_bug(name_of(slot.incoming.op_code))
             return
         self._answered_s = now = self._loop.time()
@@ -434,7 +434,7 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         request = slot.incoming.request
         refused = isinstance(reply.answer, ErrorResult)
         if isinstance(request, CloseSession) or (isinstance(request, Auth) and refused):
-            self._end()  # as ZooKeeper does; both were alone under way
+            self._end()  # as ZooKeeper does; no other request is pending
         elif not slots and self._waiting is not None:
             waiting, self._waiting = self._waiting, None
             self._begin(waiting)
@@ -448,7 +448,7 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         self.close()
 
     def _send(self, frame: bytes) -> None:
-        """Into what leaves with the end of this turn of the loop: a change that fires a thousand watches is one `writelines`."""
+        """Queue a frame until the end of the loop turn, so that a thousand watch events need one `writelines`."""
         self._out.append(frame)
         self._out_bytes += len(frame)
         self._traffic.sent += 1
@@ -475,7 +475,7 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
                 self._complain(logging.INFO, "no request within the time for a handshake")
             self.abort()
             return
-        # Not while it waits for us, or while we do not listen.
+        # A client is not silent while it waits for a reply or while reading is paused.
         silent = not self._slots and not self._stalled
         left_s = self._heard_s + self._timeout_s - self._loop.time() if silent else self._timeout_s
         if left_s <= 0:
@@ -486,7 +486,7 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
 
 
 def _error_of(answer: Answer) -> ZkErrorCode:
-    """OK, or why the request was refused; of a Multi, why the one of its operations was that counts."""
+    """The error code of an answer, or OK. For a Multi, the code of the first failed operation."""
     if isinstance(answer, ErrorResult):
         return answer.code
     if isinstance(answer, MultiResult):

@@ -1,7 +1,7 @@
-"""The listening socket of the ZooKeeper port, and the connections that came by it.
+"""The listening socket of the ZooKeeper port, and its connections.
 
-Layer 4. Invariant: no more connections than the limit, in total and per address; one above it is closed before anything of it is
-read. Beyond loopback only those four-letter words are answered that name no client, no session and no path.
+Layer 4. Invariant: connections never exceed the total or per-address limit; an excess connection is closed before it is
+read. Beyond loopback, the port answers only four-letter words that reveal no client, session or path.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from raftkafka.wire.zookeeper.four_letter_words import Word
 
 _LOG: Final = logging.getLogger("raftkafka.zookeeper")
 HARMLESS_WORDS: Final = frozenset({Word.RUOK, Word.SRVR, Word.ISRO, Word.ENVI, Word.MNTR, Word.CONF, Word.WCHS})
-"""Answered to anybody. The others tell who is connected and what is watched, or reset counts."""
+"""Answered for any client. The other words reveal connections and watches, or reset counters."""
 
 
 @frozen
@@ -40,7 +40,9 @@ class ZooKeeperLimits:
 
 
 class ZooKeeperServer:
-    """`writable` None: on loopback, and where clients have rights. `conf` gives the pairs of the word `conf`."""
+    """By default the port is `writable` on loopback or with authorization. `conf` supplies the answer to the word
+    `conf`.
+    """
 
     def __init__(
         self,
@@ -86,7 +88,7 @@ class ZooKeeperServer:
         """Listen.
 
         Raises:
-            StartupError: the port is in use, or the address is not ours.
+            StartupError: the port is in use, or the address is not local.
         """
         self._started_s = asyncio.get_running_loop().time()
         await self._socket.open(
@@ -97,7 +99,7 @@ class ZooKeeperServer:
 
     @property
     def port(self) -> int:
-        """The port in force, also where the listener asked for port 0."""
+        """The bound port, which the system chooses if the configured port is 0."""
         return self._socket.port
 
     @property
@@ -105,7 +107,7 @@ class ZooKeeperServer:
         return len(self._socket)
 
     def statistics(self) -> ZooKeeperStatistics:
-        """For the metrics: the same numbers as of the words `mntr`, `srvr` and `stat`."""
+        """The numbers for the metrics, which match those of `mntr`, `srvr` and `stat`."""
         tree = self._service.status()
         return ZooKeeperStatistics(
             outstanding=self._outstanding(),
@@ -123,7 +125,7 @@ class ZooKeeperServer:
         return sum(each.outstanding for each in self._socket)
 
     async def stop(self) -> None:
-        """Stop listening, send what is ready, close all connections; returns within about a second."""
+        """Stop listening, flush ready replies and close all connections. Returns within about a second."""
         await self._socket.close()
 
     # Four-letter words

@@ -1,4 +1,4 @@
-"""Counts frames and times answers, of one connection or of all. Layer 4."""
+"""Frame counts and response times, for one connection or the whole port. Layer 4."""
 
 from __future__ import annotations
 

@@ -167,7 +167,7 @@ def test_a_journal_that_does_not_read_costs_records_and_no_time(journal: Journal
     log.info("at last")
     left_out = 3_000 - len(got)
     assert journal.entry()["MESSAGE"] == (
-        f"at last (and {left_out} records before this one, which the journal did not take in time)"
+        f"at last (and {left_out} records before this one were dropped because the journal was too slow)"
     )
     log.info("as before")
     assert journal.entry()["MESSAGE"] == "as before"

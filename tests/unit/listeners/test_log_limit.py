@@ -15,7 +15,7 @@ def test_a_flood_is_a_few_lines_and_the_next_one_says_how_many_were_left_out(cap
         complaints.say(logging.WARNING, f"stranger {number}", now=10.0)
     assert len(caplog.messages) == LINES_MAX
     complaints.say(logging.WARNING, "later", now=10.0 + EVERY_S)
-    assert caplog.messages[-1] == f"later (and {1_000 - LINES_MAX} connections more, of which nothing was said)"
+    assert caplog.messages[-1] == f"later (and {1_000 - LINES_MAX} more connections that were not logged)"
     complaints.say(logging.WARNING, "too soon", now=10.0 + EVERY_S)
     assert len(caplog.messages) == LINES_MAX + 1
 

@@ -546,9 +546,9 @@ async def test_only_a_node_that_is_there_and_up_to_date_is_added(tmp_path):
     async with cluster_of(tmp_path, 3) as cluster:
         leader = await cluster.leader()
         nobody = RaftVoter(node_id=NodeId(9), host="127.0.0.1", port=_free_port())
-        with pytest.raises(ApiError, match="nobody answers at"):
+        with pytest.raises(ApiError, match="cannot connect to"):
             await leader.add_voter(nobody, timeout_s=0.1)
-        with pytest.raises(ApiError, match="nobody answers at"):
+        with pytest.raises(ApiError, match="cannot connect to"):
             await leader.add_voter(replace(nobody, host="no\0host"), timeout_s=0.1)
         absent = RaftVoter(node_id=NodeId(9), host="127.0.0.1", port=leader.port)
         with pytest.raises(ApiError, match="node 9 is not connected as an observer") as refused:
