@@ -92,6 +92,8 @@ class ConnectionSurroundings:
     names_for: Callable[[RequestContext], TopicNames] | None
     """What one client may see of `names`; None where everybody sees everything."""
     arrivals: Arrivals | None
+    on_closed: Callable[[RequestContext, str], None] | None
+    """Called with the reason for which the node closed the connection, or with an empty string."""
 
 
 class _Slot:
@@ -128,6 +130,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._login_ends_at = 0.0  # 0: never
         self._transport: asyncio.Transport | None = None
         self._address = ""
+        self._complaint = ""
         self._slots: deque[_Slot] = deque()
         self._held_bytes = 0  # of answers that are ready, but behind one that is not
         self._parts_waiting = 0
@@ -186,6 +189,8 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._slots.clear()
         self._out.clear()
         self._around.held.forget(self)
+        if self._around.on_closed is not None:
+            self._around.on_closed(self._context, self._complaint)
         if self._admitted:
             self._admitted = False
             self._around.probe.connection_closed(self._around.listener)
@@ -245,6 +250,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._around.held.report(self, self.held_bytes)
 
     def _complain(self, level: int, reason: object) -> None:
+        self._complaint = str(reason)
         context = self._context
         client = (
             " ".join([each for each in (context.client_id, *context.software) if each]) if self._speaks_kafka else ""

@@ -49,6 +49,7 @@ class BrokerServer:
         on_refused_login: Callable[[RequestContext, str, str], None] = lambda context, user, mechanism: None,
         names_for: Callable[[RequestContext], TopicNames] | None = None,
         arrivals: Arrivals | None = None,
+        on_closed: Callable[[RequestContext, str], None] | None = None,
     ) -> None:
         self._arrivals = arrivals
         self._tls = tls
@@ -73,6 +74,7 @@ class BrokerServer:
             logins=logins,
             on_refused_login=on_refused_login,
             names_for=names_for,
+            on_closed=on_closed,
             # With TLS the handshake waits, which costs more than all that follows.
             arrivals=arrivals if tls is None else None,
         )

@@ -9,6 +9,7 @@ import asyncio
 import secrets
 from collections.abc import Callable
 from random import Random
+from typing import TYPE_CHECKING
 
 from raftkafka.adapters.peers import NodePeers
 from raftkafka.adapters.prometheus import PrometheusProbe
@@ -33,7 +34,6 @@ from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.broker.transactions.verifying import Verifier
 from raftkafka.broker.zookeeper.service import ZooKeeperService
 from raftkafka.client.connection.busy_polling import busy_poll
-from raftkafka.listeners.http.server import HttpServer
 from raftkafka.listeners.server import BrokerServer
 from raftkafka.listeners.zookeeper.server import ZooKeeperServer
 from raftkafka.model.features import SUPPORTED, FeatureRange
@@ -46,6 +46,7 @@ from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.groups import build_groups
 from raftkafka.node.parts.housekeeping import build_housekeeping
 from raftkafka.node.parts.http import http_port
+from raftkafka.node.parts.interceptor import Interceptor
 from raftkafka.node.parts.listeners import build_listeners
 from raftkafka.node.parts.raft import build_raft
 from raftkafka.node.parts.replication import build_replication
@@ -55,6 +56,9 @@ from raftkafka.node.parts.zookeeper import build_zookeeper_port
 from raftkafka.node.raft_files import raft_path
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.disk import Disk
+
+if TYPE_CHECKING:
+    from raftkafka.listeners.http.server import HttpServer
 
 
 @frozen
@@ -93,6 +97,7 @@ def assemble(
     on_registered: Callable[[str, BrokerEpoch], None],
     ready: Callable[[], tuple[bool, str]],
     features: FeatureRange = SUPPORTED,
+    interceptor: Interceptor | None = None,
 ) -> Parts:
     """Build a node on the running loop.
 
@@ -212,7 +217,9 @@ def assemble(
         clock=clock,
         random=given.new_random(),
     )
-    servers = build_listeners(given, services, cluster_id=cluster_id, tracing=tracing, security=security)
+    servers = build_listeners(
+        given, services, cluster_id=cluster_id, tracing=tracing, security=security, interceptor=interceptor
+    )
     zookeeper = build_zookeeper_port(given, raft=raft, has_lease=registration.has_lease, security=security)
     probe.watch(
         StatisticsReader(

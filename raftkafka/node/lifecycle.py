@@ -24,6 +24,7 @@ from raftkafka.model.ids import BrokerEpoch
 from raftkafka.model.settings.values import Listener, Settings
 from raftkafka.node.assembly import Parts, assemble
 from raftkafka.node.parts.http import ONLY_METRICS, serves_console
+from raftkafka.node.parts.interceptor import Interceptor
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.disk import Disk
 
@@ -44,9 +45,11 @@ class Node:
         clock: Clock | None = None,
         random: Random | None = None,
         features: FeatureRange = SUPPORTED,
+        interceptor: Interceptor | None = None,
     ) -> None:
         self.settings = settings
         self._features = features
+        self._interceptor = interceptor
         self._disk = disk if disk is not None else OsDisk()
         self._clock = clock if clock is not None else SystemClock()
         self._random = random if random is not None else Random(secrets.randbits(64))
@@ -117,6 +120,7 @@ class Node:
             on_registered=self._registered,
             ready=self.ready,
             features=self._features,
+            interceptor=self._interceptor,
         )
         self._parts = parts
         try:

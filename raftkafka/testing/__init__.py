@@ -12,16 +12,31 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from raftkafka.testing.blocking import BlockingCluster, ClusterFactory
     from raftkafka.testing.cluster import Cluster
-    from raftkafka.testing.errors import ClusterError
+    from raftkafka.testing.container import KafkaContainer
+    from raftkafka.testing.errors import ClusterError, NoEffectWarning, WaitTimeoutError
+    from raftkafka.testing.faults.plan import Fault
 
 _HOMES = {
     "BlockingCluster": "raftkafka.testing.blocking",
     "Cluster": "raftkafka.testing.cluster",
     "ClusterError": "raftkafka.testing.errors",
     "ClusterFactory": "raftkafka.testing.blocking",
+    "Fault": "raftkafka.testing.faults.plan",
+    "KafkaContainer": "raftkafka.testing.container",
+    "NoEffectWarning": "raftkafka.testing.errors",
+    "WaitTimeoutError": "raftkafka.testing.errors",
 }
 
-__all__ = ["BlockingCluster", "Cluster", "ClusterError", "ClusterFactory"]
+__all__ = [
+    "BlockingCluster",
+    "Cluster",
+    "ClusterError",
+    "ClusterFactory",
+    "Fault",
+    "KafkaContainer",
+    "NoEffectWarning",
+    "WaitTimeoutError",
+]
 
 
 def __getattr__(name: str) -> object:

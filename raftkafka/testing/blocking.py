@@ -7,6 +7,8 @@ and a call never outlives it.
 from __future__ import annotations
 
 import asyncio
+import atexit
+import os
 from collections.abc import Callable, Coroutine, Iterable, Mapping
 from concurrent.futures import Future
 from contextlib import suppress
@@ -17,8 +19,12 @@ from typing import Any, Protocol, Self, TypeVar
 
 import uvloop
 
-from raftkafka.testing.cluster import Cluster
+from raftkafka.client import ConsumerRecord, TopicPartition
+from raftkafka.testing.cluster import WAIT_S, Cluster
 from raftkafka.testing.errors import ClusterError
+from raftkafka.testing.faults.names import ErrorName
+from raftkafka.testing.faults.plan import Fault
+from raftkafka.testing.reported import REPORTED
 
 _T = TypeVar("_T")
 
@@ -34,9 +40,19 @@ class BlockingCluster:
         topics: Iterable[str] | Mapping[str, int] = (),
         properties: Mapping[str, str] | None = None,
         directory: Path | None = None,
+        load: str | os.PathLike[str] | None = None,
+        schema_registry: bool = False,
+        port: int = 0,
     ) -> None:
         self._cluster = Cluster(
-            nodes=nodes, processes=processes, topics=topics, properties=properties, directory=directory
+            nodes=nodes,
+            processes=processes,
+            topics=topics,
+            properties=properties,
+            directory=directory,
+            load=load,
+            schema_registry=schema_registry,
+            port=port,
         )
         self._born: Future[tuple[asyncio.AbstractEventLoop, Callable[[], None]]] = Future()
         self._started: Future[None] = Future()
@@ -46,22 +62,23 @@ class BlockingCluster:
     def __enter__(self) -> Self:
         if self._thread is not None:
             raise ClusterError("this cluster has been started before; make another")
-        # No daemon: who is interrupted still has the nodes ended and their files removed.
-        self._thread = Thread(target=self._run, name="raftkafka-cluster", daemon=False)
+        # Python waits for other threads before it runs exit handlers, so a cluster that is never stopped would hang it.
+        self._thread = Thread(target=self._run, name="raftkafka-cluster", daemon=True)
+        atexit.register(self._join)
         self._thread.start()
         try:
             self._started.result()
         except BaseException:
-            self._join(self._thread)
+            self._join()
             raise
+        REPORTED.started(self)
         return self
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        if self._thread is not None:
-            self._join(self._thread)
-        if error is None:
+        self._join()
+        if error is None and self._ended.done():
             self._ended.result()
 
     # As `Cluster`
@@ -74,11 +91,63 @@ class BlockingCluster:
     def bootstrap(self) -> str:
         return self._cluster.bootstrap
 
+    @property
+    def schema_registry_url(self) -> str:
+        return self._cluster.schema_registry_url
+
+    def records(
+        self, topic: str, *, at_least: int = 0, uncommitted: bool = False, timeout: float = WAIT_S
+    ) -> list[ConsumerRecord]:
+        return self._call(self._cluster.records(topic, at_least=at_least, uncommitted=uncommitted, timeout=timeout))
+
+    def committed(self, group: str) -> dict[TopicPartition, int]:
+        return self._call(self._cluster.committed(group))
+
+    def wait_until_consumed(self, topic: str, group: str, *, timeout: float = WAIT_S) -> None:
+        self._call(self._cluster.wait_until_consumed(topic, group, timeout=timeout))
+
+    def story(self, since: float = 0) -> str:
+        async def on_the_loop() -> str:
+            return self._cluster.story(since)
+
+        return self._cluster.story(since) if self._ended.done() else self._call(on_the_loop())
+
     def leader(self, topic: str, partition: int = 0) -> int:
         return self._call(self._cluster.leader(topic, partition))
 
     def logs(self) -> Mapping[int, str]:
         return self._cluster.logs()
+
+    def create_topic(self, name: str, partitions: int = 1, *, configs: Mapping[str, str] | None = None) -> str:
+        return self._call(self._cluster.create_topic(name, partitions, configs=configs))
+
+    def fail(
+        self,
+        api: str | int,
+        error: ErrorName,
+        times: int | None = 1,
+        *,
+        topic: str | None = None,
+        client_id: str | None = None,
+    ) -> Fault:
+        return self._call(self._cluster.fail(api, error, times, topic=topic, client_id=client_id))
+
+    def delay(
+        self,
+        api: str | int,
+        ms: float,
+        times: int | None = None,
+        *,
+        topic: str | None = None,
+        client_id: str | None = None,
+    ) -> Fault:
+        return self._call(self._cluster.delay(api, ms, times, topic=topic, client_id=client_id))
+
+    def hold(self, topic: str) -> Fault:
+        return self._call(self._cluster.hold(topic))
+
+    def release(self, topic: str) -> None:
+        self._call(self._cluster.release(topic))
 
     def kill(self, node_id: int) -> None:
         self._call(self._cluster.kill(node_id))
@@ -97,6 +166,10 @@ class BlockingCluster:
 
     def advance(self, seconds: float) -> None:
         self._call(self._cluster.advance(seconds))
+
+    def _recover(self) -> None:
+        if not self._cluster._forks.in_child:
+            self._call(self._cluster._recover())
 
     # The thread
 
@@ -124,18 +197,29 @@ class BlockingCluster:
             self._started.set_result(None)
             await leave.wait()
 
-    def _join(self, thread: Thread) -> None:
+    def _join(self) -> None:
+        atexit.unregister(self._join)
+        if self._thread is None or self._cluster._forks.in_child:
+            return
         with suppress(Exception):  # where it was not even born, `_started` has said why
             loop, end = self._born.result()
             loop.call_soon_threadsafe(end)
-        thread.join()
+        self._thread.join()
 
     def _call(self, work: Coroutine[Any, Any, _T]) -> _T:
-        if not self._started.done() or self._ended.done():
+        __tracebackhide__ = True  # pytest shows the line of the test and the message
+        try:
+            self._cluster._forks.check()
+            if not self._started.done() or self._ended.done():
+                raise ClusterError("the cluster does not run; use it in `with`")
+        except ClusterError:
             work.close()
-            raise ClusterError("the cluster does not run; use it in `with`")
+            raise
         loop, _ = self._born.result()
-        return asyncio.run_coroutine_threadsafe(work, loop).result()
+        try:
+            return asyncio.run_coroutine_threadsafe(work, loop).result()
+        except ClusterError as error:
+            raise error.with_traceback(None) from None
 
 
 class ClusterFactory(Protocol):
@@ -148,6 +232,9 @@ class ClusterFactory(Protocol):
         processes: bool = False,
         topics: Iterable[str] | Mapping[str, int] = (),
         properties: Mapping[str, str] | None = None,
+        load: str | os.PathLike[str] | None = None,
+        schema_registry: bool = False,
+        port: int = 0,
     ) -> BlockingCluster:
         """A running cluster, which ends with the test. The arguments are those of `Cluster`."""
         ...

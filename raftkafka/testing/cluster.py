@@ -1,41 +1,54 @@
-"""A cluster for one test, on the test's own event loop: made in a moment, broken on purpose, gone without a trace.
+"""A cluster on the test's own event loop. Layer 6.
 
-Layer 6. `async with Cluster(nodes=3) as cluster:` gives nodes that are ready; leaving it ends them and removes their files. For code
-that does not run on an event loop there is `blocking.BlockingCluster`, which is the same with plain calls.
+`async with Cluster(nodes=3) as cluster:` waits until the nodes are ready. Leaving the block ends them and removes their files.
+`blocking.BlockingCluster` offers the same with plain calls.
 """
+
+# ruff: noqa: ASYNC109 - a wait handles its own timeout, so that its error can say how far it got
 
 from __future__ import annotations
 
 import asyncio
+import os
+import shutil
 import tempfile
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
+from contextlib import AsyncExitStack
 from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
 
 from raftkafka.cli.up.layout import HOST
-from raftkafka.client import Admin, ApiError, NewTopic
+from raftkafka.client import ApiError, ConsumerRecord, TopicPartition
 from raftkafka.model.api.cluster import TopicMetadata
+from raftkafka.model.api.fetch import Fetch
+from raftkafka.testing.contents import Contents
 from raftkafka.testing.errors import ClusterError
+from raftkafka.testing.faults.names import ErrorName, api_named, error_named
+from raftkafka.testing.faults.plan import Fault, Rule
+from raftkafka.testing.forks import ForkGuard
 from raftkafka.testing.network import Network
-from raftkafka.testing.node_files import make_nodes
+from raftkafka.testing.node_files import make_nodes, own_connect, place_of
 from raftkafka.testing.nodes import Nodes
 from raftkafka.testing.ports import NodePorts
+from raftkafka.testing.reported import REPORTED
+from raftkafka.testing.story import Story
 
 NODES_MAX: Final = 9
 PATIENCE_S: Final = 60.0
 """For what takes a fraction of a second: only a hang may meet it."""
+WAIT_S: Final = 30.0
+"""The default timeout of calls that wait for the code under test."""
 _POLL_S: Final = 0.005
 _ANSWER_TIMEOUT_MS: Final = 5_000
 
 
 class Cluster:
-    """`nodes` are numbered from 1. They run on the loop that starts them, with `processes` as a process each.
+    """`nodes` are numbered from 1. They run on the loop that starts them, or with `processes` in a process each.
 
-    `topics` are created before the cluster is handed out: names, or names with their number of partitions. `properties` are keys of
-    `server.properties`, the same for all nodes; those that say where a node lives are the cluster's own. `directory` is
-    an empty or new directory for their files, which are then kept; without one they are temporary.
+    `topics` are created at the start: names, or names with partition counts. `properties` are keys of `server.properties` for all
+    nodes; the cluster sets addresses and paths itself. `directory` is a new or empty directory that keeps the nodes' files.
+    `load` is a file written by `rk capture`. `schema_registry` starts a schema registry. `port` fixes the port of node 1.
     """
 
     def __init__(
@@ -46,6 +59,9 @@ class Cluster:
         topics: Iterable[str] | Mapping[str, int] = (),
         properties: Mapping[str, str] | None = None,
         directory: Path | None = None,
+        load: str | os.PathLike[str] | None = None,
+        schema_registry: bool = False,
+        port: int = 0,
     ) -> None:
         if not 1 <= nodes <= NODES_MAX:
             raise ClusterError(f"a cluster has 1 to {NODES_MAX} nodes, not {nodes}")
@@ -54,7 +70,14 @@ class Cluster:
         self._topics = dict(topics) if isinstance(topics, Mapping) else dict.fromkeys(topics, -1)
         self._properties = dict(properties or {})
         self._directory = directory
-        self._temporary: tempfile.TemporaryDirectory[str] | None = None
+        self._load = load
+        self._wants_registry = schema_registry
+        self._port = port
+        self._registry_url: str | None = None
+        self._services = AsyncExitStack()
+        self._temporary: Path | None = None
+        self._forks = ForkGuard()
+        self._contents: Contents | None = None
         self._ports: dict[int, NodePorts] = {}
         self._up: set[int] = set()
         self._turn = asyncio.Lock()
@@ -65,31 +88,61 @@ class Cluster:
         if self._nodes is not None:
             raise ClusterError("this cluster has been started before; make another")
         try:
-            self._prepare()
-            for node_id in self.node_ids:
-                await self._launch(node_id)
-            await self._ready(*self.node_ids)
-            if self._topics:
-                await self._create_topics()
+            await self._start()
         except BaseException:
             await self._end()
             raise
+        REPORTED.started(self)
         return self
 
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
+        if self._forks.in_child:
+            return
+        self._tell("ends the cluster")
+        REPORTED.ended(self)
         failures = dict(self._of_nodes.failures())
         await self._end()
         if failures and error is None:
             raise ClusterError("; ".join(f"node {node_id} ended: {why}" for node_id, why in failures.items()))
 
-    # What a test asks
+    # Looking inside
 
     @property
     def bootstrap(self) -> str:
         """For `bootstrap_servers`: every node, also one that is down. The addresses stay through restarts."""
         return ",".join(f"{HOST}:{ports.client.outside.number}" for ports in self._ports.values())
+
+    @property
+    def schema_registry_url(self) -> str:
+        if self._registry_url is None:
+            raise ClusterError("this cluster has no schema registry; start it with schema_registry=True")
+        return self._registry_url
+
+    async def records(
+        self, topic: str, *, at_least: int = 0, uncommitted: bool = False, timeout: float = WAIT_S
+    ) -> list[ConsumerRecord]:
+        """All records of a topic, by partition and offset. A topic that does not exist has none.
+
+        `uncommitted` includes aborted and open transactions.
+
+        Raises:
+            WaitTimeoutError: the topic has fewer than `at_least` records after `timeout` seconds.
+        """
+        return await self._of_contents.records(topic, at_least=at_least, uncommitted=uncommitted, timeout=timeout)
+
+    async def committed(self, group: str) -> dict[TopicPartition, int]:
+        """The committed offsets of a group, by `(topic, partition)`."""
+        return await self._of_contents.committed(group)
+
+    async def wait_until_consumed(self, topic: str, group: str, *, timeout: float = WAIT_S) -> None:
+        """Wait until the group has committed every record of the topic. Raises WaitTimeoutError after `timeout` seconds."""
+        await self._of_contents.wait_until_consumed(topic, group, timeout=timeout)
+
+    def story(self, since: float = 0) -> str:
+        """What the clients, the nodes and the test have done, one event per line. `since` is a value of `time.time()`."""
+        return self._of_nodes.story().text(since)
 
     async def leader(self, topic: str, partition: int = 0) -> int:
         """The node that leads a partition; waits until there is one that is up.
@@ -122,19 +175,66 @@ class Cluster:
 
     async def _described_by(self, node_id: int, topic: str) -> TopicMetadata:
         address = f"{HOST}:{self._ports[node_id].client.outside.number}"
-        async with Admin(address, default_api_timeout_ms=_ANSWER_TIMEOUT_MS) as admin:
+        async with self._of_contents.admin(address, timeout_ms=_ANSWER_TIMEOUT_MS) as admin:
             return (await admin.describe_topics([topic]))[0]
 
     def logs(self) -> Mapping[int, str]:
         """What each process has said; empty in this process, where nodes say it to the logger `raftkafka`."""
         return self._of_nodes.logs()
 
-    # What a test does
+    # Changing and breaking
+
+    async def create_topic(self, name: str, partitions: int = 1, *, configs: Mapping[str, str] | None = None) -> str:
+        """Create a topic, wait for its leaders and return its name. Raises ApiError."""
+        await self._of_contents.create_topics({name: partitions}, configs or {})
+        return name
+
+    async def fail(
+        self,
+        api: str | int,
+        error: ErrorName,
+        times: int | None = 1,
+        *,
+        topic: str | None = None,
+        client_id: str | None = None,
+    ) -> Fault:
+        """Answer the next `times` requests of an API with an error, without carrying them out. None fails all of them.
+
+        `api` and `error` are Kafka's names or numbers. `topic` and `client_id` restrict the fault.
+        """
+        code = error_named(error)
+        return self._inject(
+            Rule(effect="fail", api=api_named(api), error=code, times=times, topic=topic, client_id=client_id)
+        )
+
+    async def delay(
+        self,
+        api: str | int,
+        ms: float,
+        times: int | None = None,
+        *,
+        topic: str | None = None,
+        client_id: str | None = None,
+    ) -> Fault:
+        """Carry out the requests of an API at once, but send their responses `ms` milliseconds late."""
+        return self._inject(
+            Rule(effect="delay", api=api_named(api), delay_ms=ms, times=times, topic=topic, client_id=client_id)
+        )
+
+    async def hold(self, topic: str) -> Fault:
+        """Deliver no records of a topic to consumers until `release`. Producers and other topics are not affected."""
+        return self._inject(Rule(effect="hold", api=Fetch, topic=topic))
+
+    async def release(self, topic: str) -> None:
+        """Deliver the records of a held topic again."""
+        self._of_nodes.faults().release(topic)
+        self._tell(f"releases {topic}")
 
     async def kill(self, node_id: int) -> None:
         """End a node as a crash does: it tells nobody and leaves its files as they are; who is connected notices at once."""
         async with self._turn:
             self._check_up(node_id)
+            self._tell(f"kills node {node_id}")
             self._up.discard(node_id)
             self._network.disconnect(node_id)
             await self._of_nodes.kill(node_id)
@@ -143,12 +243,14 @@ class Cluster:
         """End a node in order: its leaderships move to others first."""
         async with self._turn:
             self._check_up(node_id)
+            self._tell(f"stops node {node_id}")
             await self._stop(node_id)
 
     async def restart(self, node_id: int) -> None:
         """Start a node again and wait until it takes part; one that is up is stopped in order first."""
         async with self._turn:
             self._check_known(node_id)
+            self._tell(f"restarts node {node_id}")
             if node_id in self._up:
                 await self._stop(node_id)
             await self._launch(node_id)
@@ -161,12 +263,16 @@ class Cluster:
             self._check_known(other)
             if one == other:
                 raise ClusterError(f"node {one} cannot be cut off from itself")
+            self._tell(f"cuts the network between nodes {one} and {other}")
             self._network.partition(one, other)
 
     async def heal(self) -> None:
-        """Mend every cut; what was under way arrives."""
+        """End all network cuts, failures, delays and holds. Bytes that were held up arrive."""
         async with self._turn:
+            self._tell("heals the cluster")
             self._network.heal()
+            if not self._processes:
+                self._of_nodes.faults().clear()
 
     async def advance(self, seconds: float) -> None:
         """Move the wall clock of all nodes, and do what became due: retention, compaction, expiry. In this process only.
@@ -174,15 +280,34 @@ class Cluster:
         Time-outs, heartbeats and elections go on in real time. Records carry the time of their producer, which does not move.
         """
         async with self._turn:
+            self._tell(f"advances the clock by {seconds:g} s")
             await self._of_nodes.advance(seconds)
 
     # Inside
 
     @property
     def _of_nodes(self) -> Nodes:
+        self._forks.check()
         if self._nodes is None:
             raise ClusterError("the cluster does not run; use it in `with` or `async with`")
         return self._nodes
+
+    @property
+    def _of_contents(self) -> Contents:
+        self._forks.check()
+        if self._contents is None:
+            raise ClusterError("the cluster does not run; use it in `with` or `async with`")
+        if not self._up:
+            raise ClusterError("all nodes are down")
+        return self._contents
+
+    def _tell(self, action: str) -> None:
+        self._of_nodes.story().tell(Story.TEST, action)
+
+    def _inject(self, rule: Rule) -> Fault:
+        fault = self._of_nodes.faults().add(rule)
+        self._tell(str(rule))
+        return fault
 
     def _check_known(self, node_id: int) -> None:
         if node_id not in self.node_ids:
@@ -193,17 +318,52 @@ class Cluster:
         if node_id not in self._up:
             raise ClusterError(f"node {node_id} is down already")
 
-    def _prepare(self) -> None:
+    async def _start(self) -> None:
+        capture = None
+        if self._load is not None:
+            from raftkafka.capture.file import read_capture
+
+            capture = read_capture(self._load)
+        directories = self._prepare()
+        for node_id in self.node_ids:
+            await self._launch(node_id)
+        await self._ready(*self.node_ids)
+        if capture is not None:
+            from raftkafka.capture.loading import load
+
+            await load(capture, self.bootstrap, directories)
+        topics = {name: count for name, count in self._topics.items() if capture is None or name not in capture.topics}
+        if topics:
+            await self._of_contents.create_topics(topics, {})
+        if self._wants_registry:
+            from raftkafka.testing.registry import SchemaRegistry
+
+            self._registry_url = (await self._services.enter_async_context(SchemaRegistry(self.bootstrap))).url
+
+    def _prepare(self) -> dict[int, Path]:
+        """Reserve the ports and write the settings. Returns the log directory of each node."""
         if self._directory is None:
-            self._temporary = tempfile.TemporaryDirectory(prefix="raftkafka-")
-            self._directory = Path(self._temporary.name)
+            # A TemporaryDirectory would also be removed when a forked child exits.
+            self._directory = self._temporary = Path(tempfile.mkdtemp(prefix="raftkafka-"))
+        directory = Path(self._directory).absolute()
         several = len(self.node_ids) > 1
         for node_id in self.node_ids:
-            self._ports[node_id] = NodePorts.of(gated=several)
+            self._ports[node_id] = NodePorts.of(gated=several, client_port=self._port if node_id == 1 else 0)
         self._network = Network(self._ports)
-        self._nodes = make_nodes(
-            self._directory.absolute(), self._ports, processes=self._processes, given=self._properties
-        )
+        self._nodes = make_nodes(directory, self._ports, processes=self._processes, given=self._properties)
+        self._forks.protect([port.number for ports in self._ports.values() for port in ports.all], directory)
+        places = {node_id: place_of(node_id, directory, ports) for node_id, ports in self._ports.items()}
+        self._contents = Contents(self.bootstrap, own_connect(places[1], self._properties))
+        return {node_id: place.directory for node_id, place in places.items()}
+
+    async def _recover(self) -> None:
+        """Undo the faults of one test, for the next test on the same cluster."""
+        await self.heal()
+        down = sorted(set(self.node_ids) - self._up)
+        # All start before any is awaited: one alone may not make a quorum.
+        for node_id in down:
+            await self._launch(node_id)
+        await self._ready(*down)
 
     async def _launch(self, node_id: int) -> None:
         await self._network.connect(node_id)
@@ -223,20 +383,11 @@ class Cluster:
         self._up.discard(node_id)
         self._network.disconnect(node_id)
 
-    async def _create_topics(self) -> None:
-        wanted = [NewTopic(name=name, num_partitions=partitions) for name, partitions in self._topics.items()]
-        try:
-            async with asyncio.timeout(PATIENCE_S), Admin(self.bootstrap) as admin:
-                await admin.create_topics(wanted)
-                for name in self._topics:
-                    await _is_led(admin, name)
-        except TimeoutError:
-            raise ClusterError(f"the topics were not there within {PATIENCE_S:g} s") from None
-
     async def _end(self) -> None:
         """Nodes are killed rather than stopped: nobody will miss what they would put in order."""
         async with self._turn:
             try:
+                await self._services.aclose()
                 for node_id in self.node_ids:
                     self._network.disconnect(node_id)
                 if self._nodes is not None:
@@ -244,17 +395,9 @@ class Cluster:
                     self._up.clear()
                     await self._nodes.close()
             finally:
+                self._contents = None
+                self._forks.release()
                 for ports in self._ports.values():
                     ports.release()
                 if self._temporary is not None:
-                    self._temporary.cleanup()
-
-
-async def _is_led(admin: Admin, topic: str) -> None:
-    while True:
-        # The node that is asked may not have heard of it yet.
-        with suppress(ApiError):
-            (described,) = await admin.describe_topics([topic])
-            if all(each.leader_id >= 0 for each in described.partitions):
-                return
-        await asyncio.sleep(_POLL_S)
+                    shutil.rmtree(self._temporary, ignore_errors=True)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 
-from raftkafka.adapters.disk import OsDisk
+from raftkafka.adapters.disk import OsDisk, OsFile
 from raftkafka.ports.disk import Bytes, File
 
 
@@ -41,6 +41,12 @@ class UnsyncedDisk(OsDisk):
     async def sync_names(self, path: str) -> None: ...
 
     def sync(self, files: Sequence[File]) -> Awaitable[None]:
+        # Only synced files give up their descriptors.
+        for file in files:
+            if isinstance(file, OsFile):
+                file.note_synced(file.state())
+                file.entry_is_durable()
+        self.open_files.synced()
         done = asyncio.get_running_loop().create_future()
         done.set_result(None)
         return done

@@ -12,10 +12,15 @@ from dataclasses import dataclass
 from typing import Final
 
 from raftkafka.model.settings.values import Settings
+from raftkafka.node.descriptors import raise_limit
 from raftkafka.node.lifecycle import Node
 from raftkafka.testing.clock import MovableClock
 from raftkafka.testing.disk import UnsyncedDisk
 from raftkafka.testing.errors import ClusterError
+from raftkafka.testing.faults.plan import FaultPlan
+from raftkafka.testing.interceptor import NodeInterceptor
+from raftkafka.testing.new_topics import NewTopics
+from raftkafka.testing.story import Story
 
 _POLL_S: Final = 0.002
 
@@ -24,6 +29,7 @@ _POLL_S: Final = 0.002
 class _Running:
     node: Node
     disk: UnsyncedDisk
+    interceptor: NodeInterceptor
     watch: asyncio.Task[None]
 
 
@@ -31,21 +37,26 @@ class InProcessNodes:
     """Implements `nodes.Nodes`."""
 
     def __init__(self, settings: Mapping[int, Settings]) -> None:
+        raise_limit()
         self._settings = settings
         self._clock = MovableClock()
+        self._faults = FaultPlan()
+        self._story = Story()
         self._running: dict[int, _Running] = {}
+        self._new_topics = NewTopics(lambda: [each.node for each in self._running.values()])
         self._failures: dict[int, str] = {}
 
     async def launch(self, node_id: int) -> None:
         disk = UnsyncedDisk(moved_ms=lambda: self._clock.moved_ms)
-        node = Node(self._settings[node_id], disk=disk, clock=self._clock)
+        interceptor = NodeInterceptor(self._faults, self._story, self._new_topics)
+        node = Node(self._settings[node_id], disk=disk, clock=self._clock, interceptor=interceptor)
         try:
             await node.start()
         except BaseException:
             disk.close()
             raise
         watch = asyncio.create_task(self._watch(node_id, node), name=f"node {node_id} under test")
-        self._running[node_id] = _Running(node, disk, watch)
+        self._running[node_id] = _Running(node, disk, interceptor, watch)
 
     async def _watch(self, node_id: int, node: Node) -> None:
         try:
@@ -65,6 +76,8 @@ class InProcessNodes:
                     # Before that it answers no question about topics.
                     if ready:
                         reason = "" if node.parts.reconciler.is_current else "its metadata is not current"
+                    elif node.parts.consensus.waiting_for is None:
+                        node.parts.registration.report_soon()  # skips the pauses between its attempts
                     await asyncio.sleep(_POLL_S if reason else 0)
         except TimeoutError:
             raise ClusterError(f"node {node_id} was not ready within {timeout_s:g} s: {reason}") from None
@@ -81,6 +94,7 @@ class InProcessNodes:
 
     @staticmethod
     async def _let_go(running: _Running) -> None:
+        await running.interceptor.stop()
         running.watch.cancel()
         await asyncio.wait([running.watch])
         running.disk.close()
@@ -89,6 +103,14 @@ class InProcessNodes:
         self._clock.advance(seconds)
         for running in list(self._running.values()):
             await running.node.parts.housekeeping.run_now()
+
+    def faults(self) -> FaultPlan:
+        return self._faults
+
+    def story(self) -> Story:
+        for running in self._running.values():
+            running.interceptor.narrator.tell_rebalances()
+        return self._story
 
     def failures(self) -> Mapping[int, str]:
         return self._failures

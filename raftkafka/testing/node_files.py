@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
+from raftkafka.cli.as_node import as_node
 from raftkafka.cli.up.layout import NodePlace, Ports, write_secret
+from raftkafka.client.connection.pool import Connect
 from raftkafka.model.settings.load import load
 from raftkafka.node.main import with_secrets
 from raftkafka.testing.errors import ClusterError
@@ -13,7 +15,7 @@ from raftkafka.testing.in_process import InProcessNodes
 from raftkafka.testing.nodes import Nodes
 from raftkafka.testing.ports import NodePorts
 from raftkafka.testing.processes import ProcessNodes
-from raftkafka.testing.properties import node_properties, text_of
+from raftkafka.testing.properties import OWN_CLIENT_ID, node_properties, text_of
 
 
 def make_nodes(directory: Path, ports: Mapping[int, NodePorts], *, processes: bool, given: Mapping[str, str]) -> Nodes:
@@ -25,10 +27,11 @@ def make_nodes(directory: Path, ports: Mapping[int, NodePorts], *, processes: bo
     """
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     secret = directory / "cluster.secret"
-    if secret.exists():
-        raise ClusterError(f"{directory} has the files of another cluster")
-    write_secret(secret)
-    places = {node_id: _place(node_id, directory, its) for node_id, its in ports.items()}
+    try:
+        write_secret(secret)
+    except FileExistsError:
+        raise ClusterError(f"{directory} has the files of another cluster") from None
+    places = {node_id: place_of(node_id, directory, its) for node_id, its in ports.items()}
     for node_id, place in places.items():
         properties = node_properties(
             node_id, ports, directory=place.directory, secret=secret, http=processes, given=given
@@ -42,6 +45,14 @@ def make_nodes(directory: Path, ports: Mapping[int, NodePorts], *, processes: bo
     return ProcessNodes(places) if processes else InProcessNodes(settings)
 
 
-def _place(node_id: int, directory: Path, ports: NodePorts) -> NodePlace:
+def own_connect(place: NodePlace, given: Mapping[str, str]) -> Connect | None:
+    """How the cluster's own clients connect: as the first super user if the test has secured the listener, else as any client."""
+    is_secured = (
+        "super.users" in given if "authorizer.class.name" in given else "listener.security.protocol.map" in given
+    )
+    return as_node(str(place.properties), client_id=OWN_CLIENT_ID)[1] if is_secured else None
+
+
+def place_of(node_id: int, directory: Path, ports: NodePorts) -> NodePlace:
     numbers = Ports(ports.client.inside.number, ports.raft.inside.number, ports.http.number)
     return NodePlace(node_id=node_id, directory=directory / f"node-{node_id}", ports=numbers)

@@ -5,6 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Protocol
 
+from raftkafka.testing.faults.plan import FaultPlan
+from raftkafka.testing.story import Story
+
 
 class Nodes(Protocol):
     """Every call names one node. Ending a node that is down, or starting one that is up, is the caller's mistake."""
@@ -25,6 +28,14 @@ class Nodes(Protocol):
 
     async def advance(self, seconds: float) -> None:
         """Move the wall clock, and do at once what became due by it. Raises ClusterError where that cannot be."""
+        ...
+
+    def faults(self) -> FaultPlan:
+        """Raises ClusterError if the nodes cannot inject faults."""
+        ...
+
+    def story(self) -> Story:
+        """The story, complete up to now."""
         ...
 
     def failures(self) -> Mapping[int, str]:

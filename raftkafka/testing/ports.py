@@ -7,19 +7,28 @@ is refused, and a server may bind the same port: Linux allows that to sockets wi
 from __future__ import annotations
 
 import socket
+import sys
 
 from raftkafka.cli.up.layout import HOST
 from raftkafka.model.frozen import frozen
+from raftkafka.testing.errors import ClusterError
 
 
 class ReservedPort:
     """`number` is free for our own servers until `release`."""
 
-    def __init__(self) -> None:
+    def __init__(self, number: int = 0) -> None:
         self._socket = socket.socket()
         self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        self._socket.bind((HOST, 0))
+        try:
+            self._socket.bind((HOST, number))
+        except OSError as error:
+            self.release()
+            raise ClusterError(f"port {number} cannot be used ({error.strerror}); is another suite running?") from None
         self.number: int = self._socket.getsockname()[1]
+        if sys.platform != "linux":
+            # Other systems do not let the server bind a reserved port.
+            self.release()
 
     def release(self) -> None:
         self._socket.close()
@@ -33,8 +42,8 @@ class Door:
     inside: ReservedPort
 
     @staticmethod
-    def of(*, gated: bool) -> Door:
-        outside = ReservedPort()
+    def of(*, gated: bool, number: int = 0) -> Door:
+        outside = ReservedPort(number)
         return Door(outside=outside, inside=ReservedPort() if gated else outside)
 
 
@@ -45,9 +54,15 @@ class NodePorts:
     http: ReservedPort
 
     @staticmethod
-    def of(*, gated: bool) -> NodePorts:
-        return NodePorts(client=Door.of(gated=gated), raft=Door.of(gated=gated), http=ReservedPort())
+    def of(*, gated: bool, client_port: int = 0) -> NodePorts:
+        return NodePorts(
+            client=Door.of(gated=gated, number=client_port), raft=Door.of(gated=gated), http=ReservedPort()
+        )
+
+    @property
+    def all(self) -> tuple[ReservedPort, ...]:
+        return self.client.outside, self.client.inside, self.raft.outside, self.raft.inside, self.http
 
     def release(self) -> None:
-        for port in (self.client.outside, self.client.inside, self.raft.outside, self.raft.inside, self.http):
+        for port in self.all:
             port.release()

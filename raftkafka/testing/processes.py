@@ -14,6 +14,8 @@ from typing import Final, TypeVar
 from raftkafka.cli.up.layout import NodePlace
 from raftkafka.cli.up.processes import Children, last_words, readiness
 from raftkafka.testing.errors import ClusterError
+from raftkafka.testing.faults.plan import FaultPlan
+from raftkafka.testing.story import Story
 
 _T = TypeVar("_T")
 
@@ -25,6 +27,7 @@ class ProcessNodes:
 
     def __init__(self, places: Mapping[int, NodePlace]) -> None:
         self._places = places
+        self._story = Story()
         self._children = Children()
         self._thread = ThreadPoolExecutor(max_workers=1, thread_name_prefix="cluster-under-test")
 
@@ -51,6 +54,12 @@ class ProcessNodes:
 
     async def advance(self, seconds: float) -> None:
         raise ClusterError("the clock of nodes that are processes is the system's; use a cluster in this process")
+
+    def faults(self) -> FaultPlan:
+        raise ClusterError("fail, delay and hold need nodes in this process; leave out processes=True")
+
+    def story(self) -> Story:
+        return self._story
 
     def failures(self) -> Mapping[int, str]:
         return {each.node_id: last_words(each) for each in self._children.all_dead()}

@@ -13,7 +13,10 @@ from raftkafka.testing.ports import NodePorts
 SESSION_TIMEOUT_MS: Final = 3_000
 """Kafka's 9 s (broker) and 30 s (replica) are for production; a test waits for a fail-over that a partition causes."""
 
-_OWN: Final = frozenset(
+OWN_CLIENT_ID: Final = "raftkafka-testing"
+"""The client id of the cluster's own clients. Faults and the story leave them out."""
+
+OWN_KEYS: Final = frozenset(
     {
         "advertised.listeners",
         "broker.id",
@@ -40,7 +43,7 @@ def node_properties(
         ClusterError: `given` names a key that the cluster itself has to set.
     """
     for key in given:
-        if key in _OWN:
+        if key in OWN_KEYS:
             raise ClusterError(f"{key} is set by the cluster itself")
     nodes, own = len(ports), ports[node_id]
     found = {
@@ -57,17 +60,18 @@ def node_properties(
         # Kafka waits 3 s for further members of a new group, and makes 50 partitions for the offsets of all.
         "group.initial.rebalance.delay.ms": "0",
         "offsets.topic.num.partitions": "3",
+        "transaction.state.log.num.partitions": "3",
+        "cluster.secret.file": str(secret),
     }
     if nodes > 1:
         found["controller.listener"] = f"CONTROLLER://{HOST}:{own.raft.inside.number}"
         found["controller.quorum.voters"] = ",".join(
             f"{each}@{HOST}:{its.raft.outside.number}" for each, its in ports.items()
         )
-        found["cluster.secret.file"] = str(secret)
     return {**found, **given}
 
 
 def text_of(properties: Mapping[str, str]) -> str:
     """A file that Java properties readers take for the same pairs."""
-    # They would take a backslash in a path for an escape.
-    return "".join(f"{key}={value}\n".replace("\\", "\\\\") for key, value in properties.items())
+    escapes = str.maketrans({"\\": r"\\", "\n": r"\n", "\r": r"\r"})
+    return "".join(f"{key}={value}".translate(escapes) + "\n" for key, value in properties.items())

@@ -10,7 +10,8 @@ from dataclasses import replace
 from typing import Final
 
 from raftkafka.broker.authorization.authorizer import Owner
-from raftkafka.broker.authorization.rules import Access, Proceed, after, topic_rows
+from raftkafka.broker.authorization.rules import Access, topic_rows
+from raftkafka.broker.partial_refusals import Proceed, after
 from raftkafka.broker.services import Outcome
 from raftkafka.model.api import Response
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse

@@ -5,12 +5,13 @@ A rule passes on what the client may do, and puts the errors for the rest into t
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
-from dataclasses import replace
-from typing import Any, Final, cast
+from collections.abc import Callable
+from functools import partial
+from typing import Any, Final
 
 from raftkafka.broker.authorization.authorizer import Authorizer
 from raftkafka.broker.metadata_store import MetadataStore
+from raftkafka.broker.partial_refusals import Proceed, refuse_rows
 from raftkafka.broker.services import Outcome
 from raftkafka.model.api import Response, response_of
 from raftkafka.model.context import RequestContext
@@ -26,9 +27,6 @@ ERRORS: Final[dict[int, ErrorCode]] = {
     AclResourceType.TRANSACTIONAL_ID: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
 }
 _NONE: Final = ErrorCode.NONE
-
-Proceed = Callable[[Any], Outcome]
-"""Hands a request, or what is left of it, to its handler."""
 
 
 @frozen
@@ -73,19 +71,6 @@ SENTENCES: Final = {
 Rule = Callable[[Access, Any, Proceed], Outcome]
 
 
-def after(outcome: Outcome, change: Callable[[Any], Response]) -> Outcome:
-    """`change` applied to the response, now or when it is there."""
-    if outcome is None:
-        return None
-    if not hasattr(outcome, "__await__"):
-        return change(outcome)
-
-    async def later(response: Awaitable[Any]) -> Response:
-        return change(await response)
-
-    return later(cast(Awaitable[Any], outcome))
-
-
 def unrestricted(access: Access, request: Any, proceed: Proceed) -> Outcome:
     """No right is needed, or the handler itself refuses everybody but nodes."""
     return proceed(request)
@@ -120,22 +105,7 @@ def on_each(
     """For requests with rows that are answered one by one, in their order."""
 
     def check(access: Access, request: Any, proceed: Proceed) -> Outcome:
-        asked = getattr(request, rows)
-        refused = {at: code for at, row in enumerate(asked) if (code := why_not(access, row)) is not _NONE}
-        if not refused:
-            return proceed(request)
-        left = tuple([row for at, row in enumerate(asked) if at not in refused])
-
-        def merged(response: Any) -> Response:
-            passed = iter(getattr(response, answers))
-            every = [refusal(row, refused[at]) if at in refused else next(passed, None) for at, row in enumerate(asked)]
-            whole: Response = replace(response, **{answers: tuple([each for each in every if each is not None])})
-            return whole
-
-        if not left:
-            empty: Any = response_of(type(request))
-            return merged(empty(**{answers: ()}))
-        return after(proceed(replace(request, **{rows: left})), merged)
+        return refuse_rows(request, proceed, (rows, answers), partial(why_not, access), refusal)
 
     return check
 

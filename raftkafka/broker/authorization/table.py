@@ -13,7 +13,6 @@ from raftkafka.broker.authorization.fetch import check_fetch
 from raftkafka.broker.authorization.refusals import refused_election, refused_reassignment, refused_users
 from raftkafka.broker.authorization.rules import (
     Access,
-    Proceed,
     Rule,
     on_cluster,
     on_each,
@@ -21,6 +20,7 @@ from raftkafka.broker.authorization.rules import (
     topic_rows,
     unrestricted,
 )
+from raftkafka.broker.partial_refusals import Proceed
 from raftkafka.broker.services import Outcome
 from raftkafka.model.api import Request
 from raftkafka.model.api.acls import CreateAcls, DeleteAcls, DescribeAcls

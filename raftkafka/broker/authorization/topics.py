@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from raftkafka.broker.authorization.rules import ERRORS, Access, Proceed, after, topic_rows
+from raftkafka.broker.authorization.rules import ERRORS, Access, topic_rows
+from raftkafka.broker.partial_refusals import Proceed, after
 from raftkafka.broker.services import Outcome
 from raftkafka.model.api import Response
 from raftkafka.model.api.cluster import Metadata, MetadataResponse, TopicMetadata

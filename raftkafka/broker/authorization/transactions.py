@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from raftkafka.broker.authorization.rules import Access, Proceed, after, on_each
+from raftkafka.broker.authorization.rules import Access, on_each
+from raftkafka.broker.partial_refusals import Proceed, after
 from raftkafka.broker.services import Outcome
 from raftkafka.model.api.transactions import (
     AddOffsetsToTxn,

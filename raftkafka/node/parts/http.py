@@ -9,9 +9,6 @@ from raftkafka.adapters.prometheus import PrometheusProbe
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.replicas import ReplicaTable
 from raftkafka.listeners.http.access import USER, Access
-from raftkafka.listeners.http.app import Console, NodeApp
-from raftkafka.listeners.http.hosts import allowed_hosts
-from raftkafka.listeners.http.server import HttpServer
 from raftkafka.model.context import ANONYMOUS, RequestContext
 from raftkafka.model.rights import CLUSTER_NAME, USER_PREFIX, AclOperation, AclResourceType
 from raftkafka.model.settings.validate import is_every_interface, is_loopback
@@ -24,6 +21,8 @@ from raftkafka.ports.consensus import Consensus
 if TYPE_CHECKING:
     from raftkafka.client.connection.pool import Channel, Connect
     from raftkafka.console.callers import ConnectAs
+    from raftkafka.listeners.http.app import Console
+    from raftkafka.listeners.http.server import HttpServer
 
 ONLY_METRICS: Final = (
     "metrics and health only (the console beyond loopback needs http.auth.token.file or authorizer.class.name)"
@@ -54,6 +53,11 @@ def http_port(
     listener = settings.http_listener
     if listener is None:
         return None
+    # Imported late: nodes in tests have no HTTP listener, and start sooner without its libraries.
+    from raftkafka.listeners.http.app import NodeApp
+    from raftkafka.listeners.http.hosts import allowed_hosts
+    from raftkafka.listeners.http.server import HttpServer
+
     # By the port, which one host has once: browsers send a cookie to all ports of a host.
     access = Access(
         token=settings.http_auth_token or None,

@@ -21,6 +21,7 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.ids import TopicId
 from raftkafka.model.settings.values import Listener
 from raftkafka.node.parts.given import Given
+from raftkafka.node.parts.interceptor import Interceptor
 from raftkafka.node.parts.security import Security
 
 if TYPE_CHECKING:
@@ -28,7 +29,13 @@ if TYPE_CHECKING:
 
 
 def build_listeners(
-    given: Given, services: Services, *, cluster_id: Callable[[], str], tracing: Tracing | None, security: Security
+    given: Given,
+    services: Services,
+    *,
+    cluster_id: Callable[[], str],
+    tracing: Tracing | None,
+    security: Security,
+    interceptor: Interceptor | None,
 ) -> tuple[BrokerServer, ...]:
     settings = given.settings
     routes = all_routes(services)
@@ -60,6 +67,8 @@ def build_listeners(
             is_current=is_current,
         )
         more = {"names_for": partial(CallerNames, given.store, security.authorizer, is_current)}
+    if interceptor is not None:
+        dispatch = interceptor.wrap(dispatch, services)
     if tracing is not None:
         dispatch = _traced(given, dispatch, tracing)
 
@@ -83,6 +92,7 @@ def build_listeners(
                 logins=security.logins.get(listener.name),
                 on_refused_login=login_refused,
                 arrivals=_arrivals(given, listener),
+                on_closed=None if interceptor is None else interceptor.closed,
                 **more,
             )
             for listener in settings.listeners

@@ -1,0 +1,145 @@
+"""Reads the records and committed offsets of a running cluster, and creates its topics. Layer 6.
+
+It uses ordinary clients, so the nodes can be in any process. Invariant: reading changes nothing. It joins no group and creates no topic.
+"""
+
+# ruff: noqa: ASYNC109 - a wait handles its own timeout, so that its error can say how far it got
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Final
+
+from raftkafka.client import Admin, ApiError, Consumer, ConsumerRecord, NewTopic, TopicPartition
+from raftkafka.client.connection.pool import Connect
+from raftkafka.model.errors import ErrorCode
+from raftkafka.testing.errors import ClusterError, WaitTimeoutError
+from raftkafka.testing.properties import OWN_CLIENT_ID
+
+_POLL_MS: Final = 10
+_MARKERS_S: Final = 1
+_READ_S: Final = 30
+"""The limit for one look at the cluster, which may have to wait for a new leader."""
+
+
+class Contents:
+    """`connect` opens the connections if the listener needs TLS or a login. `Cluster` documents the calls."""
+
+    def __init__(self, bootstrap: str, connect: Connect | None = None) -> None:
+        self._bootstrap = bootstrap
+        self._connect = connect
+
+    def admin(self, address: str = "", *, timeout_ms: int = _READ_S * 1000) -> Admin:
+        servers = address or self._bootstrap
+        return Admin(servers, client_id=OWN_CLIENT_ID, default_api_timeout_ms=timeout_ms, connect=self._connect)
+
+    async def create_topics(self, partitions: Mapping[str, int], configs: Mapping[str, str]) -> None:
+        """Returns when every partition has a leader that answers."""
+        given = tuple([(key, str(value)) for key, value in configs.items()])
+        wanted = [NewTopic(name=name, num_partitions=count, configs=given) for name, count in partitions.items()]
+        async with self.admin() as admin, self._consumer() as consumer:
+            for topic in await admin.create_topics(wanted):
+                await consumer.end_offsets(await consumer.partitions_for(topic.name))
+
+    async def records(self, topic: str, *, at_least: int, uncommitted: bool, timeout: float) -> list[ConsumerRecord]:
+        now = asyncio.get_running_loop().time
+        deadline = now() + timeout
+        found: list[ConsumerRecord] = []
+        async with self.admin() as admin, self._consumer(uncommitted=uncommitted) as consumer:
+            await _wait_for_markers(admin)
+            while True:
+                partitions = await _partitions(admin, topic)
+                found += await _read_to_end(consumer, partitions)
+                if len(found) >= at_least:
+                    return sorted(found, key=lambda each: (each.partition, each.offset))
+                if now() >= deadline:
+                    state = f"it has {len(found)}" if partitions else "it does not exist"
+                    raise WaitTimeoutError(f"topic {topic} did not get {at_least} records in {timeout:g} s: {state}")
+                await asyncio.sleep(_POLL_MS / 1000)
+
+    async def committed(self, group: str) -> dict[TopicPartition, int]:
+        async with self.admin() as admin:
+            await _wait_for_markers(admin)
+            return await _committed(admin, group)
+
+    async def wait_until_consumed(self, topic: str, group: str, *, timeout: float) -> None:
+        now = asyncio.get_running_loop().time
+        deadline = now() + timeout
+        # The end of a log is no target: transaction markers and aborted records may follow the last visible record.
+        targets: dict[TopicPartition, int] = {}
+        async with self.admin() as admin, self._consumer() as consumer:
+            await _wait_for_markers(admin)
+            while True:
+                committed = await _committed(admin, group)
+                partitions = await _partitions(admin, topic)
+                for each in await _read_to_end(consumer, partitions):
+                    targets[TopicPartition(topic, each.partition)] = each.offset + 1
+                behind = [
+                    f"{each} is at {committed[each]} of {end}" if each in committed else f"{each} has no commit"
+                    for each, end in sorted(targets.items())
+                    if committed.get(each, 0) < end
+                ]
+                if partitions and not behind:
+                    return
+                if now() >= deadline:
+                    state = ", ".join(behind) or "the topic does not exist"
+                    raise WaitTimeoutError(f"group {group} did not consume {topic} in {timeout:g} s: {state}")
+                await asyncio.sleep(_POLL_MS / 1000)
+
+    def _consumer(self, *, uncommitted: bool = False) -> Consumer:
+        return Consumer(
+            self._bootstrap,
+            client_id=OWN_CLIENT_ID,
+            connect=self._connect,
+            auto_offset_reset="earliest",
+            allow_auto_create_topics=False,
+            isolation_level="read_uncommitted" if uncommitted else "read_committed",
+            # A waiting Fetch would hold up the other requests of its connection.
+            fetch_max_wait_ms=_POLL_MS,
+            default_api_timeout_ms=_READ_S * 1000,
+            busy_poll_us=0,
+        )
+
+
+async def _wait_for_markers(admin: Admin) -> None:
+    """A commit returns before its markers are written. A test that looks right after it still has to see the transaction."""
+    with suppress(TimeoutError, ApiError):  # a coordinator may be down
+        async with asyncio.timeout(_MARKERS_S):
+            while True:
+                if not await admin.list_transactions(states=("PrepareCommit", "PrepareAbort")):
+                    return
+                await asyncio.sleep(_POLL_MS / 1000)
+
+
+async def _partitions(admin: Admin, topic: str) -> list[TopicPartition]:
+    """Empty if the topic does not exist."""
+    try:
+        (described,) = await admin.describe_topics([topic])
+    except ApiError as error:
+        if error.code is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+            return []
+        raise
+    return [TopicPartition(topic, each.partition) for each in described.partitions]
+
+
+async def _committed(admin: Admin, group: str) -> dict[TopicPartition, int]:
+    return {key: each.offset for key, each in (await admin.list_consumer_group_offsets(group)).items()}
+
+
+async def _read_to_end(consumer: Consumer, partitions: list[TopicPartition]) -> list[ConsumerRecord]:
+    """The records that the consumer has not returned yet."""
+    found: list[ConsumerRecord] = []
+    if not partitions:
+        return found
+    with suppress(TimeoutError):
+        async with asyncio.timeout(_READ_S):
+            ends = await consumer.end_offsets(partitions)
+            consumer.assign(partitions)
+            for partition, end in ends.items():
+                while await consumer.position(partition) < end:
+                    for place, records in (await consumer.poll(_POLL_MS)).items():
+                        found += [ConsumerRecord._make((*place, *each[:-1], list(each.headers))) for each in records]
+            return found
+    raise ClusterError(f"topic {partitions[0].topic} could not be read in {_READ_S} s; is its leader down?")

@@ -1,0 +1,184 @@
+"""Applies the fault plan to the requests of one node. Layer 6.
+
+Invariants: a failed request or row never reaches its handler, unless it only reads. A delay holds back the response and never the
+request, so a connection's requests still take effect in order.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import replace
+from functools import partial
+from typing import Any, Final
+
+from raftkafka.broker.metadata_store import MetadataStore
+from raftkafka.broker.partial_refusals import after, refuse_rows
+from raftkafka.broker.services import Outcome
+from raftkafka.listeners.connection import Dispatch
+from raftkafka.model.api import Request, Response
+from raftkafka.model.api.cluster import Metadata, MetadataResponse
+from raftkafka.model.api.fetch import Fetch, FetchResponse
+from raftkafka.model.api.produce import Produce, ProducePartition
+from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import CorruptionError, ErrorCode
+from raftkafka.model.ids import TopicIdPartition
+from raftkafka.record.header import read_header
+from raftkafka.testing.faults.plan import Effect, FaultPlan, Rule
+from raftkafka.testing.faults.rows import ROWS, names_topics, refusal, refused_row
+
+_LOOK_S: Final = 0.02
+"""How soon a waiting response notices that its fault has ended."""
+_SESSIONS_MAX: Final = 10_000
+_SESSION_ERRORS: Final = (ErrorCode.FETCH_SESSION_ID_NOT_FOUND, ErrorCode.INVALID_FETCH_SESSION_EPOCH)
+
+
+def topic_of(store: MetadataStore, row: Any) -> str | None:
+    """The topic that a row of a request or response names, by name or by id."""
+    if isinstance(row, str):
+        return row
+    name: str | None = getattr(row, "name", None) or getattr(row, "resource_name", None)
+    return name or (store.topic_name(row.topic_id) if getattr(row, "topic_id", None) else None)
+
+
+class Injection:
+    def __init__(self, dispatch: Dispatch, *, plan: FaultPlan, store: MetadataStore) -> None:
+        self._dispatch = dispatch
+        self._plan = plan
+        self._store = store
+        self._topic_of = partial(topic_of, store)
+        self._sessions: dict[int, set[TopicIdPartition]] = {}
+        self._first_batch_failed: set[tuple[TopicIdPartition, int, int]] = set()
+
+    def begin(self, context: RequestContext, request: Request) -> Outcome:
+        """Refuse the request or pass it on."""
+        proceed, api = partial(self._dispatch, context), type(request)
+        if isinstance(request, Fetch):
+            return self._fetch(context, request)
+        rule = self._take("fail", context, request, self._topics(request))
+        if isinstance(request, Produce) and (rule is not None or self._first_batch_failed):
+            return self._produce(context, request, rule)
+        if rule is None:
+            return proceed(request)
+        if isinstance(request, Metadata):
+            # The handler runs, because clients need the list of brokers even if every topic fails.
+            return after(proceed(replace(request, allow_auto_topic_creation=False)), partial(_failed_topics, rule))
+        if api.__name__ not in ROWS:
+            return refusal(api, rule.error)
+        return refuse_rows(request, proceed, ROWS[api.__name__], partial(self._error, rule), partial(refused_row, api))
+
+    def is_delayed(self, context: RequestContext, request: Request) -> bool:
+        return self._plan.find("delay", type(request), context.client_id, self._topics(request)) is not None
+
+    async def finish(self, context: RequestContext, request: Request, response: Response) -> Response:
+        """The response as the client gets it. A Fetch meets its faults only here: it may have waited since before they began."""
+        topics = self._topics(request)
+        if isinstance(request, Fetch) and isinstance(response, FetchResponse):
+            partitions = self._fetched(request)
+            self._remember(response.session_id, partitions)
+            rule = self._take("fail", context, request, topics)
+            response = response if rule is None else self._failed_fetch(rule, partitions, response)
+        if (found := self._plan.find("delay", type(request), context.client_id, topics)) is not None:
+            delay, fault = found
+            fault.hits += 1
+            now = asyncio.get_running_loop().time
+            until = now() + delay.delay_ms / 1000
+            while not fault.cancelled and now() <= until:  # noqa: ASYNC110 - another thread may cancel the fault
+                await asyncio.sleep(min(_LOOK_S, until - now()))
+        return await self._without_held(context, request, response) if isinstance(response, FetchResponse) else response
+
+    def _take(self, effect: Effect, context: RequestContext, request: Request, topics: set[str | None]) -> Rule | None:
+        if not topics and names_topics(type(request)):
+            return None  # the response has no row that could carry an error
+        found = self._plan.find(effect, type(request), context.client_id, topics)
+        if found is None:
+            return None
+        rule, fault = found
+        fault.hits += 1
+        return rule
+
+    def _topics(self, request: Request) -> set[str | None]:
+        if not names_topics(type(request)):
+            return set()
+        field, _ = ROWS[type(request).__name__]
+        rows = self._fetched(request) if isinstance(request, Fetch) else getattr(request, field)
+        # Metadata without a list asks for all topics.
+        return set(map(self._topic_of, self._store.image.topic_ids if rows is None else rows))
+
+    def _error(self, rule: Rule | None, row: Any) -> ErrorCode:
+        return rule.error if rule is not None and rule.covers(self._topic_of(row)) else ErrorCode.NONE
+
+    # Produce
+
+    def _produce(self, context: RequestContext, request: Produce, rule: Rule | None) -> Outcome:
+        def why_not(row: ProducePartition) -> ErrorCode:
+            code = self._in_sequence(row, self._error(rule, row))
+            if not request.acks:
+                context.unanswered = context.unanswered or code
+            return code
+
+        proceed = partial(self._dispatch, context)
+        outcome = refuse_rows(request, proceed, ROWS["Produce"], why_not, partial(refused_row, Produce))
+        return outcome if request.acks else None
+
+    def _in_sequence(self, row: ProducePartition, code: ErrorCode) -> ErrorCode:
+        """A log accepts any sequence number from a new producer, so its second batch would overtake a failed first one."""
+        try:
+            header = read_header(row.records)
+        except CorruptionError:
+            return code
+        producer = TopicIdPartition(row.topic_id, row.partition), header.producer_id, header.producer_epoch
+        if header.producer_id >= 0 and header.base_sequence == 0:
+            (self._first_batch_failed.add if code.retriable else self._first_batch_failed.discard)(producer)
+        elif producer in self._first_batch_failed:
+            return code or ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+        return code
+
+    # Fetch
+
+    def _fetch(self, context: RequestContext, request: Fetch) -> Outcome:
+        will_fail = self._plan.find("fail", Fetch, context.client_id, self._topics(request)) is not None
+        return self._dispatch(context, replace(request, max_wait_ms=0) if will_fail else request)
+
+    def _fetched(self, request: Fetch) -> set[TopicIdPartition]:
+        """An incremental request lists only the changes to its session."""
+        before = self._sessions.get(request.session_id, set()) if request.session_epoch > 0 else set()
+        return (before | _keys(request.partitions)) - _keys(request.forgotten)
+
+    def _remember(self, session_id: int, partitions: set[TopicIdPartition]) -> None:
+        self._sessions.pop(session_id, None)
+        self._sessions[session_id] = partitions
+        if len(self._sessions) > _SESSIONS_MAX:
+            del self._sessions[next(iter(self._sessions))]
+
+    def _failed_fetch(self, rule: Rule, partitions: set[TopicIdPartition], response: FetchResponse) -> FetchResponse:
+        if rule.error in _SESSION_ERRORS:
+            return FetchResponse(error_code=rule.error, partitions=())
+        rows = {TopicIdPartition(each.topic_id, each.partition): each for each in response.partitions}
+        rows |= {each: refused_row(Fetch, each, rule.error) for each in partitions if self._error(rule, each)}
+        return replace(response, partitions=tuple(rows.values()))
+
+    async def _without_held(self, context: RequestContext, request: Request, response: FetchResponse) -> FetchResponse:
+        """The consumer's position stays where it is, so its next request reads the same records again."""
+        topics = {self._topic_of(each) for each in response.partitions if len(each.records)}
+        held = {topic for topic in topics if self._take("hold", context, request, {topic})}
+        if not held:
+            return response
+        if held == topics:
+            await asyncio.sleep(_LOOK_S)  # keeps the consumer from spinning
+        rows = [
+            replace(each, records=b"", aborted_transactions=()) if self._topic_of(each) in held else each
+            for each in response.partitions
+        ]
+        return replace(response, partitions=tuple(rows))
+
+
+def _keys(rows: tuple[Any, ...]) -> set[TopicIdPartition]:
+    return {TopicIdPartition(each.topic_id, each.partition) for each in rows}
+
+
+def _failed_topics(rule: Rule, response: MetadataResponse) -> MetadataResponse:
+    topics = [
+        replace(each, error_code=rule.error, partitions=()) if rule.covers(each.name) else each
+        for each in response.topics
+    ]
+    return replace(response, topics=tuple(topics))

@@ -1,0 +1,90 @@
+"""Sits between the listeners and the handlers of an in-process node: it injects faults and writes the story. Layer 6.
+
+Requests are decoded at this point, so every client and protocol is treated alike. Invariant: requests of nodes and of the cluster's
+own clients pass unchanged and unrecorded.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable
+from typing import Any
+
+from raftkafka.broker.services import Outcome, Services
+from raftkafka.listeners.connection import Dispatch
+from raftkafka.model.api import Request, Response
+from raftkafka.model.api.cluster import Metadata
+from raftkafka.model.api.fetch import Fetch
+from raftkafka.model.api.groups import FindCoordinator
+from raftkafka.model.api.partitions import CreatePartitions
+from raftkafka.model.api.topics import CreateTopics
+from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import ApiError
+from raftkafka.testing.faults.injection import Injection
+from raftkafka.testing.faults.plan import FaultPlan
+from raftkafka.testing.narrator import Narrator
+from raftkafka.testing.new_topics import NewTopics
+from raftkafka.testing.properties import OWN_CLIENT_ID
+from raftkafka.testing.story import Story
+
+
+class NodeInterceptor:
+    """Implements `node.parts.interceptor.Interceptor` for one run of one node."""
+
+    def __init__(self, plan: FaultPlan, story: Story, new_topics: NewTopics) -> None:
+        self._new_topics = new_topics
+        self._plan = plan
+        self._story = story
+        self._waiting: set[asyncio.Future[Any]] = set()
+
+    def wrap(self, dispatch: Dispatch, services: Services) -> Dispatch:
+        self._dispatch = dispatch
+        self._store = services.store
+        self._injection = Injection(dispatch, plan=self._plan, store=services.store)
+        self.narrator = Narrator(self._story, services)
+        return self._intercept
+
+    def closed(self, context: RequestContext, reason: str) -> None:
+        self.narrator.closed(context, reason)
+
+    async def stop(self) -> None:
+        """Drop the responses that are still waiting."""
+        for each in self._waiting:
+            each.cancel()
+        await asyncio.gather(*self._waiting, return_exceptions=True)
+
+    def _intercept(self, context: RequestContext, request: Request) -> Outcome:
+        if context.is_node or context.client_id == OWN_CLIENT_ID:
+            return self._dispatch(context, request)
+        self.narrator.asked(context)
+        try:
+            outcome = self._injection.begin(context, request)
+        except ApiError as error:
+            self.narrator.answered(context, request, error)
+            raise
+        if isinstance(outcome, Awaitable):
+            outcome = self._watched(outcome)
+        elif outcome is None or not (isinstance(request, Fetch) or self._injection.is_delayed(context, request)):
+            self.narrator.answered(context, request, outcome)
+            return outcome
+        return self._watched(self._finish(context, request, outcome))
+
+    async def _finish(
+        self, context: RequestContext, request: Request, outcome: Response | Awaitable[Response]
+    ) -> Response:
+        try:
+            response: Response = await outcome if isinstance(outcome, Awaitable) else outcome
+        except ApiError as error:
+            self.narrator.answered(context, request, error)
+            raise
+        if isinstance(request, Metadata | FindCoordinator | CreateTopics | CreatePartitions):
+            await self._new_topics.wait(self._store.image)
+        response = await self._injection.finish(context, request, response)
+        self.narrator.answered(context, request, response)
+        return response
+
+    def _watched(self, work: Awaitable[Response]) -> asyncio.Future[Response]:
+        future = asyncio.ensure_future(work)
+        self._waiting.add(future)
+        future.add_done_callback(self._waiting.discard)
+        return future

@@ -1,0 +1,52 @@
+"""The cluster that all workers of pytest-xdist share, as one worker sees it. Layer 6."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Coroutine, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any, NoReturn, TypeVar
+
+from raftkafka.client import ConsumerRecord, TopicPartition
+from raftkafka.testing.blocking import BlockingCluster
+from raftkafka.testing.cluster import WAIT_S
+from raftkafka.testing.contents import Contents
+from raftkafka.testing.errors import ClusterError
+
+_T = TypeVar("_T")
+
+
+class RemoteCluster:
+    """The calls of `BlockingCluster` that cannot disturb the tests of other workers."""
+
+    def __init__(self, bootstrap: str, schema_registry_url: str) -> None:
+        if schema_registry_url:
+            self.schema_registry_url = schema_registry_url
+        self.bootstrap = bootstrap
+        self._contents = Contents(bootstrap)
+
+    def create_topic(self, name: str, partitions: int = 1, *, configs: Mapping[str, str] | None = None) -> str:
+        _run(self._contents.create_topics({name: partitions}, configs or {}))
+        return name
+
+    def records(
+        self, topic: str, *, at_least: int = 0, uncommitted: bool = False, timeout: float = WAIT_S
+    ) -> list[ConsumerRecord]:
+        return _run(self._contents.records(topic, at_least=at_least, uncommitted=uncommitted, timeout=timeout))
+
+    def committed(self, group: str) -> dict[TopicPartition, int]:
+        return _run(self._contents.committed(group))
+
+    def wait_until_consumed(self, topic: str, group: str, *, timeout: float = WAIT_S) -> None:
+        _run(self._contents.wait_until_consumed(topic, group, timeout=timeout))
+
+    def __getattr__(self, name: str) -> NoReturn:
+        if name.startswith("_") or not hasattr(BlockingCluster, name):
+            raise AttributeError(name)
+        raise ClusterError(f"{name} is not available on a cluster that all workers share; use the fixture rk_cluster")
+
+
+def _run(work: Coroutine[Any, Any, _T]) -> _T:
+    """Uses a thread, because the caller may be running an event loop."""
+    with ThreadPoolExecutor(1) as thread:
+        return thread.submit(asyncio.run, work).result()
