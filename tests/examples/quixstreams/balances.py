@@ -1,0 +1,21 @@
+"""Keeps the balance of each account in a state store and publishes every change."""
+
+from quixstreams import Application
+
+
+def add_payment(payment, state):
+    balance = state.get("balance", 0) + payment["cents"]
+    state.set("balance", balance)
+    return {"balance": balance}
+
+
+def create_app(servers, state_dir, guarantee="exactly-once"):
+    app = Application(
+        broker_address=servers,
+        consumer_group="balances",
+        auto_offset_reset="earliest",
+        processing_guarantee=guarantee,
+        state_dir=state_dir,
+    )
+    app.dataframe(app.topic("payments")).apply(add_payment, stateful=True).to_topic(app.topic("balances"))
+    return app

@@ -1,0 +1,57 @@
+"""Runs the tests of each example project with the versions in its `requirements.txt`."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import site
+import subprocess
+import venv
+from pathlib import Path
+
+import pytest
+
+HERE = Path(__file__).parent
+PROJECTS = sorted(each.parent.name for each in HERE.glob("*/pytest.ini"))
+COMMAND_TIMEOUT_S = 300
+
+
+def run(directory: Path, python: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
+    return subprocess.run(
+        [python, "-m", *arguments],
+        cwd=directory,
+        env=environment,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        timeout=COMMAND_TIMEOUT_S,
+        check=False,
+    )
+
+
+def new_environment(directory: Path) -> Path:
+    """The interpreter of a virtual environment that falls back on this checkout and on our packages.
+
+    pip installs only the pins that we lack or have in another version, and leaves our environment unchanged.
+    """
+    venv.create(directory, symlinks=True)
+    [packages] = directory.glob("lib/python*/site-packages")
+    (packages / "parent.pth").write_text("\n".join([str(HERE.parents[1]), *site.getsitepackages()]), encoding="utf-8")
+    return directory / "bin" / "python"
+
+
+@pytest.mark.long
+@pytest.mark.timeout(3 * COMMAND_TIMEOUT_S)
+@pytest.mark.parametrize("name", PROJECTS)
+def test_the_project_passes_its_tests(name: str, tmp_path: Path) -> None:
+    project = shutil.copytree(HERE / name, tmp_path / "project", ignore=shutil.ignore_patterns(".*", "__pycache__"))
+    python = new_environment(tmp_path / "venv")
+    installed = run(project, python, "pip", "install", "--no-compile", "-r", "requirements.txt")
+    if installed.returncode and run(tmp_path, python, "pip", "download", "--no-deps", "pytest").returncode:
+        pytest.skip("needs the pinned packages from a registry, which does not answer")
+    assert installed.returncode == 0, installed.stdout
+
+    tested = run(project, python, "pytest", "--timeout=120", f"--basetemp={tmp_path / 'temporary'}")
+    assert tested.returncode == 0, tested.stdout
+    assert "skipped" not in tested.stdout.splitlines()[-1]
