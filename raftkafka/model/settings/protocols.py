@@ -14,7 +14,6 @@ from typing import Any, Final, Protocol
 from raftkafka.model.settings import logins, parsers
 from raftkafka.model.settings.sasl import OAUTHBEARER, PLAIN, SaslSettings
 from raftkafka.model.settings.tls import ClientAuth, SecurityProtocol, StoreSettings, TlsSettings
-from raftkafka.model.settings.validate import is_loopback
 from raftkafka.model.settings.values import Listener
 
 _PREFIXED: Final = re.compile(r"listener\.name\.[^.]+\.((?:ssl|sasl|plain)\..+)")
@@ -98,7 +97,7 @@ class ListenerSecurity:
         if protocol.encrypts:
             self._add_tls(key, name)
         if protocol.has_logins and name not in self._controllers:
-            self._add_sasl(key, listener, protocol)
+            self._add_sasl(key, name, protocol)
 
     def _protocol(self, name: str, default: str) -> SecurityProtocol | None:
         if name in self._controllers:
@@ -118,17 +117,12 @@ class ListenerSecurity:
             text = f"ssl.client.auth: {name} needs the certificates to trust; set ssl.truststore.location"
             self._keys.error("ssl.client.auth", text, *KEYS)
 
-    def _allows_clear_passwords(self, listener: Listener) -> bool:
-        """For tests of clients that use PLAIN without TLS: only on loopback, and only if the file opts in."""
-        return is_loopback(listener.host) and bool(self._keys.parsed("allow.insecure.listeners", parsers.boolean))
-
-    def _add_sasl(self, key: str, listener: Listener, protocol: SecurityProtocol) -> None:
-        name = listener.name
+    def _add_sasl(self, key: str, name: str, protocol: SecurityProtocol) -> None:
         jaas = self._keys.parsed(f"listener.name.{name.lower()}.{logins.JAAS}", logins.plain_users)
         sasl = self.sasl[name] = logins.sasl_of(
             lambda each: self._value(name, each, logins.KEYS[each]), jaas, encrypts=protocol.encrypts
         )
-        if not protocol.encrypts and PLAIN in sasl.mechanisms and not self._allows_clear_passwords(listener):
+        if not protocol.encrypts and PLAIN in sasl.mechanisms:
             text = f"sasl.enabled.mechanisms: PLAIN sends passwords in clear text, so {name} has to be SASL_SSL for it"
             self._keys.error("sasl.enabled.mechanisms", text, key, _MAP)
         if OAUTHBEARER in sasl.mechanisms and not sasl.oauth.jwks_url:
