@@ -45,7 +45,8 @@ def checked(value: Any, shape: Any, where: str) -> Any:
         value = compact(value)
     elif kind in (int, bool) and isinstance(value, str) and (value.isdecimal() or value in ("-1", "true", "false")):
         value = json.loads(value)
-    if type(value) is not kind or (kind is int and abs(value) >= 1 << 31):
+    actual = type(value)
+    if actual is not kind or (kind is int and abs(value) >= 1 << 31):
         raise ValueError(f"{where} must be {_NAMES[kind]}")
     if kind is list:
         return [checked(item, shape[0], f"{where}[{index}]") for index, item in enumerate(value)]

@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from typing import Final
 
-from raftkafka.client import Admin, Consumer, ConsumerRecord, Producer, TopicPartition
+from raftkafka.client import Admin, Consumer, Producer, TopicPartition
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.testing.registry.documents import compact
 from raftkafka.testing.registry.errors import Code, RegistryError
@@ -102,7 +102,7 @@ class Store:
     async def _follow(self) -> None:
         while True:
             try:
-                self._replay((await self._consumer.poll(_POLL_MS)).get(_PARTITION, []))
+                await self._replay_next()
                 # The position also passes offsets that compaction or a capture left without a record.
                 self._position = await self._consumer.position(_PARTITION)
                 self._advanced.set()
@@ -111,7 +111,8 @@ class Store:
                 _LOG.debug("cannot read %s: %s", TOPIC, error)
                 await asyncio.sleep(_POLL_MS / 1000)
 
-    def _replay(self, records: Sequence[ConsumerRecord]) -> None:
+    async def _replay_next(self) -> None:
+        records = (await self._consumer.poll(_POLL_MS)).get(_PARTITION, [])
         skipped = []
         for record in records:
             try:

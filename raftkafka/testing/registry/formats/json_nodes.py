@@ -105,7 +105,9 @@ class Graph:
         return self.node(schema, resolver)
 
     def _typed(self, kind: str, schema: Json, resolver: Any) -> Node:
-        node = Node(str(kind), dict(schema))
+        if kind not in (*BOUNDS, "integer", "boolean", "null"):
+            raise ValueError(f"{kind!r} is not a JSON type")
+        node = Node(kind, dict(schema))
         for bound, exclusive in (("maximum", "exclusiveMaximum"), ("minimum", "exclusiveMinimum")):
             # In draft 4 the exclusive keyword is a flag on the bound.
             if isinstance(schema.get(exclusive), bool):

@@ -49,7 +49,7 @@ class ParsedSchema:
             for each in (*self._imported, file):
                 self._pool.AddSerializedFile(each.SerializeToString())
             self._text = Printer(file, self._pool, normalize=False).text()
-        except (TypeError, LookupError, DecodeError) as error:
+        except (TypeError, LookupError, AttributeError, DecodeError) as error:
             raise ValueError(f"inconsistent descriptor: {error}") from None
         # Only the text is stored, so a descriptor is valid only if its text compiles.
         self._file = _load(_NAME, self._text, files) if _BASE64.fullmatch(text.strip()) else file

@@ -157,11 +157,11 @@ class Printer:
             return []
         try:
             # Only the schema's own pool knows its custom options.
-            descriptor = self._pool.FindMessageTypeByName(options.DESCRIPTOR.full_name)
+            kind = message_factory.GetMessageClass(self._pool.FindMessageTypeByName(options.DESCRIPTOR.full_name))
         except KeyError:
-            descriptor = options.DESCRIPTOR
+            kind = type(options)
         result = []
-        for field, values in message_factory.GetMessageClass(descriptor).FromString(serialized).ListFields():
+        for field, values in kind.FromString(serialized).ListFields():
             name = f"({field.full_name})" if field.is_extension else field.name
             for value in [values] if isinstance(values, str | bytes | int | float | Message) else values:
                 out = io.StringIO()
@@ -183,4 +183,4 @@ def _range(first: int, last: int) -> str:
 
 
 def _quoted(text: str) -> str:
-    return f'"{text_encoding.CEscape(text, as_utf8=True)}"'
+    return f'"{text_encoding.CEscape(text.encode(), as_utf8=False)}"'

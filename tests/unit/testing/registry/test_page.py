@@ -1,6 +1,13 @@
-"""The example in docs/schema-registry.md."""
+"""The example and the capture recipe in docs/schema-registry.md."""
 
 from __future__ import annotations
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
 
 from tests.clusters import ROOT
 from tests.pages.blocks import blocks
@@ -11,3 +18,14 @@ def test_the_example_passes(rk_cluster):
     names = {}
     exec(example.text, names)
     names["test_orders"](rk_cluster)
+
+
+@pytest.mark.long
+def test_captured_schemas_keep_their_ids(running, client, rk_cluster, tmp_path):
+    registered = client.register_schema_full_response("a", Schema('"int"'))
+    file = tmp_path / "schemas.rkcap"
+    options = ["--bootstrap-server", running.bootstrap, "--topic", "_schemas", "--mask", "none"]
+    subprocess.run([Path(sys.executable).with_name("rk"), "capture", *options, file], check=True)
+    with SchemaRegistryClient({"url": rk_cluster(load=file, schema_registry=True).schema_registry_url}) as loaded:
+        assert loaded.get_latest_version("a") == registered
+        assert loaded.register_schema("a", Schema('"long"')) == registered.schema_id + 1

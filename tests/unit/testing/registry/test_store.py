@@ -67,6 +67,7 @@ async def test_the_topic_of_another_registry_is_served(caplog):
     assert "first at offset 7: value must be an object" in caplog.text
 
 
+@pytest.mark.long
 async def test_only_writes_need_a_broker(monkeypatch):
     async with Cluster() as cluster, SchemaRegistry(cluster.bootstrap) as registry:
         first = await ask(registry, "/subjects/a/versions", '"int"')
@@ -96,6 +97,7 @@ async def test_it_ends_without_a_broker_and_leaves_nothing():
     assert not [each for each in threading.enumerate() if each.name.startswith("schema-registry")]
 
 
+@pytest.mark.long
 async def test_it_keeps_its_schemas_when_the_clock_advances():
     async with Cluster() as cluster, SchemaRegistry(cluster.bootstrap) as registry:
         await ask(registry, "/subjects/a/versions", '"int"')
