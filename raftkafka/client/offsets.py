@@ -1,4 +1,4 @@
-"""Asks the leaders of partitions for offsets (beginning, end, or by time), or to delete what lies below one. Layer 3."""
+"""Sends ListOffsets, DeleteRecords and similar requests to partition leaders. Layer 3."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ Targets = Mapping[TopicPartition, TimestampMs]
 Found = dict[TopicPartition, ListOffsetsPartitionResponse]
 _Target = TypeVar("_Target", bound=int)
 Row = tuple[TopicId, PartitionIndex, LeaderEpoch, _Target]
-"""What a leader is asked about one partition."""
+"""One partition's entry in a request."""
 
 
 class PartitionAnswer(Protocol):
@@ -71,10 +71,10 @@ async def list_offsets(router: Router, targets: Targets, *, timeout_s: float, is
 async def delete_records(
     router: Router, targets: Mapping[TopicPartition, Offset], *, timeout_s: float
 ) -> dict[TopicPartition, DeleteRecordsPartitionResponse]:
-    """Delete what lies below the offset of each partition; asking twice does no harm, so this retries as `list_offsets`.
+    """Delete the records below each offset. This is idempotent, so it retries like `list_offsets`.
 
     Raises:
-        ApiError: refused, or REQUEST_TIMED_OUT.
+        ApiError: the request is refused, or REQUEST_TIMED_OUT.
     """
 
     def request(rows: Sequence[Row[Offset]]) -> Request:
@@ -103,18 +103,18 @@ async def ask_leaders(
     broker: NodeId | None = None,
     may_repeat: bool = True,
 ) -> dict[TopicPartition, _Answer]:
-    """The answer for each partition, by its leader, or by the replica of `broker`; `targets` has what `request` is to say of it.
+    """Return each partition's result from its leader, or from `broker`. `targets` holds the arguments for `request`.
 
-    Retries while leadership moves, for at most `timeout_s` seconds. `may_repeat` False: an answer that is lost is an error.
+    Retries for up to `timeout_s` while leadership moves. Unless `may_repeat`, a lost response is an error.
 
     Raises:
-        ApiError: refused, or REQUEST_TIMED_OUT.
+        ApiError: the request is refused, or REQUEST_TIMED_OUT.
     """
     found: dict[TopicPartition, _Answer] = {}
     reason = "no leader is known"
 
     async def ask(leader: NodeId, part: Mapping[TopicPartition, _Target]) -> tuple[dict[TopicPartition, _Answer], str]:
-        """What this leader answered, and the reason for what it did not."""
+        """Return this leader's results, and the reason for any that are missing."""
         rows = [_row(router, tp, target) for tp, target in part.items()]
         try:
             channel = await router.channel(leader)
@@ -137,14 +137,14 @@ async def ask_leaders(
     try:
         async with asyncio.timeout(timeout_s):
             while len(found) < len(targets):
-                router.track({topic for topic, _ in targets})  # again, should an assignment have narrowed it meanwhile
+                router.track({topic for topic, _ in targets})  # an assignment may have untracked them meanwhile
                 missing = {tp: target for tp, target in targets.items() if tp not in found}
                 by_leader = _by_leader(router, missing, broker)
                 for answered, error in await asyncio.gather(*(ask(*each) for each in by_leader.items())):
                     found.update(answered)
                     reason = error or reason
                 if len(found) < len(targets):
-                    await router.updated()  # which keeps its distance by itself
+                    await router.updated()  # includes the backoff
     except TimeoutError:
         missing_names = ", ".join(str(tp) for tp in targets if tp not in found)
         raise ApiError(ErrorCode.REQUEST_TIMED_OUT, f"{missing_names}: {reason}") from None
@@ -154,10 +154,10 @@ async def ask_leaders(
 def _by_leader(
     router: Router, targets: Mapping[TopicPartition, _Target], broker: NodeId | None
 ) -> dict[NodeId, dict[TopicPartition, _Target]]:
-    """What to ask whom; partitions without a leader are left for the next round.
+    """Group the partitions by leader. Leaderless partitions wait for the next round.
 
     Raises:
-        ApiError: a topic or partition does not exist, or is refused by every node.
+        ApiError: a topic or partition does not exist, or every node refuses it.
     """
     by_leader: dict[NodeId, dict[TopicPartition, _Target]] = {}
     for tp, target in targets.items():

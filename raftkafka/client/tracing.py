@@ -1,8 +1,7 @@
-"""Traces of records, for applications that ask for them: the producer's trace travels in the headers, the consumer goes on
-with it.
+"""Optional tracing: the producer puts its trace context into record headers, and the consumer continues it. Layer 3.
 
-Layer 3. `traceparent` and `tracestate` are headers as W3C Trace Context has them, so producers and consumers of other makers
-understand each other. A producer that does not trace is not touched by any of this.
+The `traceparent` and `tracestate` headers follow W3C Trace Context, so other clients understand them. Producers that do
+not trace are unaffected.
 """
 
 from __future__ import annotations
@@ -20,14 +19,14 @@ from raftkafka.ports.tracer import Span, SpanKind, Tracer
 
 CARRIED: Final = frozenset({"traceparent", "tracestate"})
 CARRIED_MAX_BYTES: Final = 512
-"""The length of a `tracestate` that W3C Trace Context asks everybody to carry; longer ones come from nobody who keeps to it."""
+"""The `tracestate` length that W3C Trace Context asks implementations to propagate."""
 
 
 class TracedProducer:
-    """Sends by `producer`, which stays its owner's: start and stop that one.
+    """Wraps `producer`, which the caller must still start and stop.
 
-    Each record has a span `send <topic>` that ends with its acknowledgement, under the caller's active span, and takes its
-    context along in the headers, in the place of what the caller gave for those.
+    Each record gets a span `send <topic>` under the caller's active span, which ends with the acknowledgement. The
+    span's context replaces any trace headers of the record.
     """
 
     def __init__(self, producer: Producer, tracer: Tracer) -> None:
@@ -103,7 +102,7 @@ class TracedProducer:
 
 @contextmanager
 def process(tracer: Tracer, record: ConsumerRecord, *, group_id: str | None = None) -> Iterator[Span]:
-    """The span `process <topic>` around the application's work on one record; it goes on with the trace in its headers."""
+    """The span `process <topic>` for handling one record. It continues the trace in the record's headers."""
     span = tracer.begin(f"process {record.topic}", SpanKind.CONSUMER, carrier=carrier_of(record))
     if span.is_recording:
         _describe(span, "process", record.topic)
@@ -122,7 +121,7 @@ def process(tracer: Tracer, record: ConsumerRecord, *, group_id: str | None = No
 
 
 def carrier_of(record: ConsumerRecord) -> Mapping[str, str] | None:
-    """What the headers tell of the producer's trace; None where they tell nothing."""
+    """The trace context in the record's headers, if any."""
     found = {
         name: value.decode("ascii", "replace")
         for name, value in record.headers

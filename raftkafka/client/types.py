@@ -1,6 +1,6 @@
-"""What users of the client hold in their hands. Layer 3.
+"""The client's public types and errors. Layer 3.
 
-Tuples rather than dataclasses where one is made per record: building a frozen dataclass costs four times as much.
+Per-record types are tuples: building a frozen dataclass costs four times as much.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from raftkafka.model.ids import ProducerId, TimestampMs
 Headers = Sequence[tuple[str, bytes | None]]
 
 UNKNOWN_OFFSET: Final = -1
-"""The offset in an acknowledgement with acks=0: nobody told us."""
+"""The offset reported with acks=0, where the broker sends no response."""
 
 
 class TopicPartition(NamedTuple):
@@ -31,7 +31,7 @@ class TopicPartition(NamedTuple):
 
 @frozen_tuple
 class RecordMetadata(NamedTuple):
-    """Where an acknowledged record lies; `timestamp_ms` in milliseconds since the epoch, UTC."""
+    """The location of an acknowledged record. `timestamp_ms` is in milliseconds since the epoch, UTC."""
 
     topic: str
     partition: int
@@ -40,9 +40,10 @@ class RecordMetadata(NamedTuple):
 
 
 class BatchMetadata(NamedTuple):
-    """Where the values of one `send_batch` lie: all in one partition, in their order.
+    """The location of the values of one `send_batch`, which are in one partition and in order.
 
-    They are contiguous exactly when `last_offset - base_offset + 1 == record_count`; otherwise other producers wrote between.
+    They are contiguous exactly when `last_offset - base_offset + 1 == record_count`; otherwise other records are
+    interleaved.
     """
 
     topic: str
@@ -65,10 +66,10 @@ class ConsumerRecord(NamedTuple):
 
 
 class Batch(NamedTuple):
-    """Raw record batches of one partition, back to back.
+    """Concatenated raw record batches of one partition.
 
-    They hold the records from `first_offset` to below `next_offset`, but the first of them may begin before it
-    (batches are served whole).
+    They cover `first_offset` up to, but excluding, `next_offset`. The first batch may start earlier, because batches
+    are served whole.
     """
 
     topic_partition: TopicPartition
@@ -78,8 +79,9 @@ class Batch(NamedTuple):
 
 
 class Values(NamedTuple):
-    """Values of one partition from `first_offset` on, without keys, headers and times; the reader goes on at
-    `next_offset`. `values[i]` lies at `first_offset + i` unless compaction has left gaps.
+    """Values of one partition, without keys, headers or timestamps. Reading continues at `next_offset`.
+
+    `values[i]` has offset `first_offset + i` unless compaction has left gaps.
     """
 
     topic_partition: TopicPartition
@@ -89,8 +91,8 @@ class Values(NamedTuple):
 
 
 class OffsetAndMetadata(NamedTuple):
-    """A place that a group has committed: the offset of the record to read next, a note of the application (at most
-    `offset.metadata.max.bytes`), and the leader epoch of the record before, -1 where it is not known (KIP-320).
+    """A committed position: the offset of the next record to read, application metadata (at most
+    `offset.metadata.max.bytes`), and the previous record's leader epoch, or -1 if unknown (KIP-320).
     """
 
     offset: int
@@ -112,7 +114,7 @@ class OffsetAndTimestamp(NamedTuple):
 
 
 class BufferFullError(RaftKafkaError):
-    """`buffer_memory` is used up: nothing was taken. Wait for `Producer.ready` and send again."""
+    """`buffer_memory` is full and the record was not accepted. Wait for `Producer.ready` and send again."""
 
 
 class NotRunningError(RaftKafkaError):
@@ -128,7 +130,7 @@ class NotReachableError(RaftKafkaError):
 
 
 class AuthenticationFailedError(ApiError):
-    """The cluster does not accept this client's login, or one of them the other's certificate. Trying again would not help."""
+    """The cluster rejects the client's login, or one side rejects the other's certificate. Retrying does not help."""
 
     def __init__(self, message: str) -> None:
         super().__init__(ErrorCode.SASL_AUTHENTICATION_FAILED, message)

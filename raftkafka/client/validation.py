@@ -1,4 +1,4 @@
-"""Refuses records and names that could not be encoded, while the caller can still be told. Layer 3, pure."""
+"""Rejects records and names that cannot be encoded, while the error can still reach the caller. Layer 3, pure."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ from raftkafka.record.layout import RecordFields
 
 
 def checked_topic(name: str) -> str:
-    """A name that a request can hold. Brokers refuse a request that they cannot read as a whole, and each one after it.
+    """Check that the name fits in a request. A broker refuses an undecodable request and every request after it.
 
     Raises:
-        TypeError: it is no str.
-        ApiError: INVALID_TOPIC_EXCEPTION, it is longer than any topic's name.
+        TypeError: the name is not a str.
+        ApiError: INVALID_TOPIC_EXCEPTION if the name is too long.
     """
     if not isinstance(name, str):
-        raise TypeError(f"a topic's name is a str, not {type(name).__name__}")
+        raise TypeError(f"a topic's name must be a str, not {type(name).__name__}")
     if len(name) > NAME_MAX_CHARS:
         raise ApiError(
             ErrorCode.INVALID_TOPIC_EXCEPTION,
@@ -28,10 +28,10 @@ def checked_topic(name: str) -> str:
 
 
 def checked_record(key: bytes | None, value: bytes | None, timestamp_ms: int, headers: Headers) -> RecordFields:
-    """The record as it will be encoded. Buffers are copied: what the caller does to them later must not change it.
+    """Validate a record. Buffers are copied, so that the caller may reuse them.
 
     Raises:
-        TypeError: key or value is not bytes, a header is not `(str, bytes or None)`, or the time is no integer.
+        TypeError: key or value is not bytes, a header is not `(str, bytes or None)`, or the time is not an integer.
     """
     if value.__class__ is not bytes and value is not None:
         value = _as_bytes(value)
@@ -51,4 +51,4 @@ def _as_bytes(given: object) -> bytes:
 def _as_name(given: object) -> str:
     if isinstance(given, str):
         return given
-    raise TypeError(f"a header's name is a str, not {type(given).__name__}")
+    raise TypeError(f"a header's name must be a str, not {type(given).__name__}")

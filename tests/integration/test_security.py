@@ -373,9 +373,9 @@ async def test_options_that_do_not_go_together() -> None:
     for options, said in (
         ({"ssl_cafile": "ca.pem"}, "security_protocol is PLAINTEXT"),
         ({"security_protocol": "SASL_SSL"}, "needs sasl_plain_username and sasl_plain_password"),
-        ({"security_protocol": "TLS"}, "security_protocol is one of"),
+        ({"security_protocol": "TLS"}, "security_protocol must be one of"),
         ({"security_protocol": "SSL", "ssl_cafile": "/nowhere"}, "/nowhere: cannot be read"),
-        ({"security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": "GSSAPI"}, "sasl_mechanism is one of"),
+        ({"security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": "GSSAPI"}, "sasl_mechanism must be one of"),
     ):
         with pytest.raises(ConfigurationError, match=said):
             Admin("localhost:9092", **options)  # type: ignore[arg-type]

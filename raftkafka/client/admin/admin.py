@@ -1,8 +1,9 @@
-"""Topics and the cluster, for administrators; groups, users and transactions have modules of their own. Layer 3.
+"""Administration of topics and the cluster; groups, users and transactions have their own modules. Layer 3.
 
-Any node may be asked; those that do not lead forward what is for the controller. Errors are `ApiError`s with the broker's words.
-Requests that change something are sent once: when their answer is lost, a `RaftKafkaError` says so and the outcome is
-unknown (I18). What one call alone needs is imported by that call: most commands make a single one, and start-up is most of their time.
+Any node accepts a request and forwards it to the controller if needed. Errors are `ApiError`s with the broker's
+message. A request that changes state is sent once: if its response is lost, a `RaftKafkaError` reports an unknown
+outcome (I18). Methods import their dependencies lazily: most commands make a single call, so start-up dominates their
+run time.
 """
 
 from __future__ import annotations
@@ -125,10 +126,10 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
     # Changing
 
     async def create_topics(self, topics: Iterable[NewTopic], *, validate_only: bool = False) -> list[CreatedTopic]:
-        """Create topics; one outcome for each, in the order asked.
+        """Create topics and return one result per topic, in request order.
 
         Raises:
-            ApiError: of the first topic that was refused; the others may have been created.
+            ApiError: for the first refused topic; the others may have been created.
         """
         from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse
 
@@ -162,7 +163,7 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
         """Delete topics by name.
 
         Raises:
-            ApiError: of the first topic that was refused; the others may have been deleted.
+            ApiError: for the first refused topic; the others may have been deleted.
         """
         from raftkafka.model.api.topics import DeleteTopics, DeleteTopicsResponse, TopicToDelete
 
@@ -174,11 +175,11 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
         return list(response.topics)
 
     async def create_partitions(self, topics: Iterable[NewPartitions], *, validate_only: bool = False) -> None:
-        """Give topics more partitions (KIP-195). Records stay where they are: keys hash to other partitions from then on.
+        """Add partitions to topics (KIP-195). Existing records do not move, but keys may map to other partitions.
 
         Raises:
-            ApiError: INVALID_PARTITIONS (no growth), INVALID_REPLICA_ASSIGNMENT, UNKNOWN_TOPIC_OR_PARTITION, ... of the first
-                topic that was refused; the others may have grown.
+            ApiError: INVALID_PARTITIONS (no increase), INVALID_REPLICA_ASSIGNMENT, UNKNOWN_TOPIC_OR_PARTITION, ... for
+                the first refused topic; the others may have grown.
         """
         from raftkafka.model.api.partitions import CreatePartitions, CreatePartitionsResponse
 
@@ -194,12 +195,14 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
         *,
         allow_replication_factor_change: bool = True,
     ) -> None:
-        """Begin to move partitions to these replicas (node ids, the preferred leader first), in place of any move that is under
-        way (KIP-455); None cancels one. Returns when it is decided; `list_partition_reassignments` tells when it is done.
+        """Start moving partitions to these replicas (node ids, preferred leader first; KIP-455).
+
+        A new target replaces a running reassignment, and None cancels it. Returns once the controller has accepted the
+        change; `list_partition_reassignments` shows the progress.
 
         Raises:
-            ApiError: INVALID_REPLICA_ASSIGNMENT, NO_REASSIGNMENT_IN_PROGRESS, UNKNOWN_TOPIC_OR_PARTITION, ... of the first
-                partition that was refused; the others are on their way.
+            ApiError: INVALID_REPLICA_ASSIGNMENT, NO_REASSIGNMENT_IN_PROGRESS, UNKNOWN_TOPIC_OR_PARTITION, ... for the
+                first refused partition; the others proceed.
         """
         from raftkafka.client.admin import reassignments
         from raftkafka.model.api.reassignments import AlterPartitionReassignmentsResponse
@@ -218,11 +221,11 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
         election_type: ElectionType = ElectionType.PREFERRED,
         partitions: Iterable[TopicPartition] | None = None,
     ) -> dict[TopicPartition, ElectedPartition]:
-        """Elect leaders (KIP-183, KIP-460); None asks for all partitions, and leaves those without need out of the outcome.
+        """Elect leaders (KIP-183, KIP-460). None selects all partitions and reports only those that need an election.
 
-        PREFERRED lets the first replica lead again where it is in sync. UNCLEAN lets whoever is there lead a partition that has no
-        leader, whatever records it lacks. An outcome's `error_code` may be ELECTION_NOT_NEEDED, PREFERRED_LEADER_NOT_AVAILABLE,
-        ELIGIBLE_LEADERS_NOT_AVAILABLE, UNKNOWN_TOPIC_OR_PARTITION. Raises ApiError where nothing was decided.
+        PREFERRED elects the first replica if it is in sync. UNCLEAN elects any live replica of a leaderless partition,
+        even if it lacks records. A result's `error_code` may be ELECTION_NOT_NEEDED, PREFERRED_LEADER_NOT_AVAILABLE,
+        ELIGIBLE_LEADERS_NOT_AVAILABLE or UNKNOWN_TOPIC_OR_PARTITION. Raises ApiError if the whole request fails.
         """
         from raftkafka.client.admin import reassignments
         from raftkafka.model.api.elections import ElectLeadersResponse
@@ -235,11 +238,11 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
     async def alter_configs(
         self, changes: Mapping[ConfigResource, Sequence[AlterableConfig]], *, validate_only: bool = False
     ) -> None:
-        """Set, delete, append to or subtract from configs of topics and brokers (KIP-339); those not named stay as they are.
+        """Set, delete, append to or subtract from topic and broker configs (KIP-339). Other configs are unchanged.
 
         Raises:
-            ApiError: INVALID_CONFIG, INVALID_REQUEST, UNKNOWN_TOPIC_OR_PARTITION of the first resource that was refused; of
-                that one nothing was changed, the others may have been.
+            ApiError: INVALID_CONFIG, INVALID_REQUEST or UNKNOWN_TOPIC_OR_PARTITION for the first refused resource. That
+                resource is unchanged; the others may have changed.
         """
         from raftkafka.client.admin import configs
         from raftkafka.model.api.configs import IncrementalAlterConfigsResponse
@@ -250,10 +253,12 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
         )
 
     async def alter_client_quotas(self, entries: Iterable[QuotaAlteration], *, validate_only: bool = False) -> None:
-        """Set and take away quotas of users and client ids (KIP-546): `producer_byte_rate` and `consumer_byte_rate`, in bytes per
-        second and broker, and `request_percentage` of the time of a broker's event loop; of an `ip` `connection_creation_rate`.
+        """Set or remove quotas (KIP-546).
 
-        Raises ApiError: INVALID_REQUEST of the first entity that was refused; those of the others may have been altered.
+        Users and client ids have `producer_byte_rate` and `consumer_byte_rate` (bytes per second per broker) and
+        `request_percentage` (share of a broker's event loop time). An `ip` has `connection_creation_rate`.
+
+        Raises ApiError: INVALID_REQUEST for the first refused entity; the others may have changed.
         """
         from raftkafka.client.admin import quotas
         from raftkafka.model.api.quotas import AlterClientQuotas, AlterClientQuotasResponse
@@ -262,10 +267,12 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
         quotas.check_altered(await self._change(request, AlterClientQuotasResponse, quotas.first_error))
 
     async def delete_records(self, targets: Mapping[TopicPartition, int]) -> dict[TopicPartition, int]:
-        """Delete what lies below the given offsets (-1: the high watermark); the lowest log start among the live replicas.
+        """Delete records below these offsets (-1: the high watermark).
+
+        Returns each partition's lowest log start offset among its live replicas.
 
         Raises:
-            ApiError: OFFSET_OUT_OF_RANGE, POLICY_VIOLATION, or REQUEST_TIMED_OUT: some of it may be deleted then.
+            ApiError: OFFSET_OUT_OF_RANGE, POLICY_VIOLATION, or REQUEST_TIMED_OUT (some records may be deleted).
         """
         from raftkafka.client.offsets import delete_records
 
@@ -281,7 +288,7 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
         return sorted(topic.name for topic in response.topics if include_internal or not topic.is_internal)
 
     async def describe_topics(self, names: Iterable[str]) -> list[TopicMetadata]:
-        """Partitions with leaders, replicas and ISR. Raises ApiError for the first topic that cannot be had."""
+        """Return partitions with leaders, replicas and ISR. Raises ApiError for the first unavailable topic."""
         response = await self._read(Metadata(topics=tuple(names)), MetadataResponse)
         for topic in response.topics:
             if topic.error_code is not ErrorCode.NONE:
@@ -291,9 +298,9 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
     async def describe_configs(
         self, resources: Iterable[ConfigResource], *, include_synonyms: bool = False
     ) -> dict[ConfigResource, tuple[DescribedConfig, ...]]:
-        """Every config of these topics and brokers, with its source; with all that stands behind it where asked for.
+        """Return every config of these topics and brokers with its source, and optionally its synonyms.
 
-        Raises ApiError: UNKNOWN_TOPIC_OR_PARTITION, BROKER_NOT_AVAILABLE (only a broker itself knows its file), ...
+        Raises ApiError: UNKNOWN_TOPIC_OR_PARTITION, BROKER_NOT_AVAILABLE (only a broker knows its own file), ...
         """
         from raftkafka.client.admin import configs
         from raftkafka.model.api.configs import DescribeConfigsResponse
@@ -318,9 +325,9 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
     async def describe_log_dirs(
         self, brokers: Iterable[int] | None = None, *, topics: Iterable[str] | None = None
     ) -> dict[NodeId, tuple[DescribedLogDir, ...]]:
-        """What lies in the log directories of these brokers, or of all that are there, and what room they have (KIP-113).
+        """Return the replicas and disk space of the log directories of these brokers, or of all live ones (KIP-113).
 
-        Brokers that do not answer are left out. Sizes in bytes.
+        Brokers that do not respond are omitted. Sizes are in bytes.
         """
         from raftkafka.client.admin import log_dirs
 
@@ -328,12 +335,12 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
         return await log_dirs.describe(self._router, wanted, topics, timeout_s=self._timeout_s)
 
     async def known_topics(self, names: Iterable[str]) -> list[TopicMetadata]:
-        """Those of these topics that exist."""
+        """Describe these topics, omitting any that do not exist."""
         response = await self._read(Metadata(topics=tuple(sorted(names))), MetadataResponse)
         return [topic for topic in response.topics if topic.error_code is ErrorCode.NONE]
 
     async def describe_partition_history(self, partition: TopicPartition) -> DescribePartitionHistoryResponse:
-        """Who led the partition when, and why that changed, as far as it is remembered. Raises ApiError."""
+        """Return the partition's recent leader and ISR changes with their causes. Raises ApiError."""
         request = DescribePartitionHistory(topic=partition.topic, partition=PartitionIndex(partition.partition))
         response = await self._read(request, DescribePartitionHistoryResponse)
         _raise(response.error_code, response.error_message)
@@ -342,7 +349,7 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
     async def describe_client_quotas(
         self, components: Iterable[QuotaFilter] = (), *, strict: bool = False
     ) -> list[DescribedQuota]:
-        """The quotas whose user and client id meet all components; with `strict`, of entities that have no other part."""
+        """Return the quotas of entities that match all components. `strict` excludes entities with further components."""
         from raftkafka.client.admin import quotas
         from raftkafka.model.api.quotas import DescribeClientQuotas, DescribeClientQuotasResponse
 
@@ -357,13 +364,13 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
         return response
 
     async def describe_quorum(self) -> DescribeQuorumResponse:
-        """The Raft voters as their leader sees them; waits while there is none."""
+        """Return the Raft leader's view of the voters. Waits while there is no leader."""
         return await self._read(DescribeQuorum(), DescribeQuorumResponse, lambda answer: answer.error_code)
 
     async def add_voter(
         self, node_id: int, host: str, port: int, *, directory_id: bytes = NO_DIRECTORY, cluster_id: str | None = None
     ) -> None:
-        """Let a node that follows as an observer vote in Raft, once it has caught up (KIP-853). Raises ApiError."""
+        """Promote an observer to a Raft voter once it has caught up (KIP-853). Raises ApiError."""
         from raftkafka.model.api.quorum import AddRaftVoter, AddRaftVoterResponse
 
         request = AddRaftVoter(
@@ -380,7 +387,7 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
     async def remove_voter(
         self, node_id: int, *, directory_id: bytes = NO_DIRECTORY, cluster_id: str | None = None
     ) -> None:
-        """Make a voter an observer; the controller itself steps down for it (KIP-853). Raises ApiError."""
+        """Demote a voter to an observer; if it is the controller, it steps down (KIP-853). Raises ApiError."""
         from raftkafka.model.api.quorum import RemoveRaftVoter, RemoveRaftVoterResponse
 
         request = RemoveRaftVoter(
@@ -393,7 +400,7 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
         _raise(response.error_code, response.error_message)
 
     async def update_features(self, updates: Mapping[str, int], *, validate_only: bool = False) -> int:
-        """Raise the feature level (`{"metadata.version": level}`), once every broker knows it; the level in force.
+        """Raise the feature level (`{"metadata.version": level}`) if every broker supports it; return the active level.
 
         Raises ApiError: FEATURE_UPDATE_FAILED, INVALID_REQUEST.
         """
@@ -411,7 +418,7 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
     async def list_partition_reassignments(
         self, partitions: Iterable[TopicPartition] | None = None
     ) -> dict[TopicPartition, OngoingReassignment]:
-        """The reassignments that are under way, among these partitions or among all: what is not there is done, or never was."""
+        """Return the running reassignments of these partitions, or of all. Completed ones are not listed."""
         from raftkafka.client.admin import reassignments
         from raftkafka.model.api.reassignments import ListPartitionReassignmentsResponse
 
@@ -441,13 +448,13 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
         kind: type[_Response],
         error_of: Callable[[_Response], ErrorCode] = lambda _: ErrorCode.NONE,
     ) -> _Response:
-        """Ask until somebody answers; asking twice does no harm."""
+        """Retry until a node responds. The request must be idempotent."""
         return await self._until_answered(request, kind, error_of, may_repeat=True)
 
     async def _change(
         self, request: Request, kind: type[_Response], error_of: Callable[[_Response], ErrorCode]
     ) -> _Response:
-        """Ask once; a node that says it did nothing (NOT_CONTROLLER) is asked again."""
+        """Send once; retry only on NOT_CONTROLLER, which guarantees that nothing changed."""
         return await self._until_answered(request, kind, error_of, may_repeat=False)
 
     async def _until_answered(
@@ -465,7 +472,7 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
             except ApiError:
                 raise
             except NotReachableError as error:
-                # The last try may have been cut short: then an earlier one knows better why.
+                # The deadline may have interrupted the last attempt; an earlier error is then more informative.
                 if unreachable is None or error.__cause__ is None:
                     unreachable = error
             except RaftKafkaError as error:
@@ -490,5 +497,5 @@ def _raise(code: ErrorCode, message: str | None) -> None:
 
 
 def _first_error(response: CreateTopicsResponse | DeleteTopicsResponse | CreatePartitionsResponse) -> ErrorCode:
-    """A node that cannot reach the controller says so of every topic alike."""
+    """A node that cannot reach the controller returns the same error for every topic."""
     return response.topics[0].error_code if response.topics else ErrorCode.NONE

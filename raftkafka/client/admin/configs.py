@@ -1,4 +1,4 @@
-"""Configs, for administrators: questions to whoever can answer them, and what the answers mean. Layer 3."""
+"""Builds config requests and interprets their responses. Layer 3."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from raftkafka.model.ids import NodeId
 
 
 class ConfigResource(NamedTuple):
-    """A topic, a broker by its id, or with the empty name the default of all brokers."""
+    """A topic, or a broker by id. An empty broker name means the cluster-wide default."""
 
     type: ResourceType
     name: str
@@ -34,7 +34,7 @@ class ConfigResource(NamedTuple):
 
     @property
     def node_id(self) -> NodeId | None:
-        """The one broker that knows these configs; None where any does."""
+        """The only broker that knows these configs; None if every broker does."""
         return NodeId(int(self.name)) if self.type is ResourceType.BROKER and self.name.isdecimal() else None
 
 
@@ -55,7 +55,7 @@ def alter_request(
 
 
 def first_error(response: IncrementalAlterConfigsResponse) -> ErrorCode:
-    """A node that cannot reach the controller says so of every resource alike."""
+    """A node that cannot reach the controller returns the same error for every resource."""
     return response.resources[0].error_code if response.resources else ErrorCode.NONE
 
 
@@ -88,14 +88,14 @@ def described(response: DescribeConfigsResponse) -> Described:
 async def describe_broker(
     router: Router, resource: ConfigResource, *, include_synonyms: bool, timeout_s: float
 ) -> Described:
-    """The configs of one broker, asked of itself. Raises ApiError where it cannot be asked."""
+    """Ask a broker for its own configs. Raises ApiError if it is unreachable."""
     node_id = resource.node_id
     assert node_id is not None
-    # Only after an answer is it known who belongs to the cluster.
+    # The broker list is unknown until the first metadata response.
     await router.updated()
     if router.address(node_id) is None:
         raise ApiError(
-            ErrorCode.BROKER_NOT_AVAILABLE, f"broker {node_id} is not there, and nobody else knows its configs"
+            ErrorCode.BROKER_NOT_AVAILABLE, f"broker {node_id} is unavailable, and no other broker knows its configs"
         )
     try:
         channel = await router.channel(node_id)

@@ -1,6 +1,6 @@
-"""Groups, for administrators: list, describe, delete, and change what they have committed. Layer 3.
+"""Group administration: list, describe, delete, and change committed offsets. Layer 3.
 
-What does it is loaded when it is first used: most commands of `rk` ask for topics alone.
+The implementation is imported on first use: most `rk` commands need only topics.
 """
 
 from __future__ import annotations
@@ -33,37 +33,37 @@ class GroupAdministration:
         return Groups(router=self._router, random=self._random, timeout_s=self._timeout_s)
 
     async def list_consumer_groups(self, *, states: Iterable[str] = (), types: Iterable[str] = ()) -> list[ListedGroup]:
-        """All groups, by name, in these states and of these types where any are named; each broker knows its own.
+        """Collect the groups from all brokers, sorted by name and optionally filtered by state and type.
 
         Raises:
-            ApiError: a broker did not answer: without it the list would not be whole.
+            ApiError: a broker did not respond, so the list would be incomplete.
         """
         return await self._groups.list_consumer_groups(states=states, types=types)
 
     async def describe_consumer_groups(
         self, group_ids: Iterable[str], *, include_history: bool = False
     ) -> list[GroupDescription]:
-        """State, members and their shares; a group that does not exist is Dead. `include_history`: why it is so."""
+        """Return state, members and assignments; an unknown group is Dead. `include_history` adds recent events."""
         return await self._groups.describe_consumer_groups(group_ids, include_history=include_history)
 
     async def delete_consumer_groups(self, group_ids: Iterable[str]) -> None:
-        """Delete groups with what they have committed.
+        """Delete groups and their committed offsets.
 
         Raises:
-            ApiError: NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND of the first group that was refused; the others may be deleted.
+            ApiError: NON_EMPTY_GROUP or GROUP_ID_NOT_FOUND for the first refused group; the others may be deleted.
         """
         await self._groups.delete_consumer_groups(group_ids)
 
     async def list_consumer_group_offsets(
         self, group_id: str, partitions: Iterable[TopicPartition] | None = None
     ) -> dict[TopicPartition, OffsetAndMetadata]:
-        """What the group has committed, of these partitions or of all; partitions without a commit are left out."""
+        """Return the committed offsets of these partitions, or of all. Partitions without a commit are omitted."""
         return await self._groups.list_consumer_group_offsets(group_id, partitions)
 
     async def alter_consumer_group_offsets(
         self, group_id: str, offsets: Mapping[TopicPartition, int | OffsetAndMetadata]
     ) -> None:
-        """Commit in the group's name, while it has no members; a group that does not exist comes into being.
+        """Commit offsets for a group that has no members. An unknown group is created.
 
         Raises:
             ApiError: NON_EMPTY_GROUP, UNKNOWN_TOPIC_OR_PARTITION, ...
@@ -71,20 +71,20 @@ class GroupAdministration:
         await self._groups.alter_consumer_group_offsets(group_id, offsets)
 
     async def delete_consumer_group_offsets(self, group_id: str, partitions: Iterable[TopicPartition]) -> None:
-        """Forget what the group has committed in these partitions.
+        """Delete the group's committed offsets for these partitions.
 
         Raises:
-            ApiError: GROUP_SUBSCRIBED_TO_TOPIC while members want the topic, GROUP_ID_NOT_FOUND, UNKNOWN_TOPIC_OR_PARTITION, ...
+            ApiError: GROUP_SUBSCRIBED_TO_TOPIC, GROUP_ID_NOT_FOUND, UNKNOWN_TOPIC_OR_PARTITION, ...
         """
         await self._groups.delete_consumer_group_offsets(group_id, partitions)
 
     async def reset_consumer_group_offsets(
         self, group_id: str, partitions: Iterable[TopicPartition], reset: OffsetReset, *, dry_run: bool = False
     ) -> dict[TopicPartition, int]:
-        """Move what the group has committed in these partitions; the offsets that it is (or with `dry_run` would be) moved to.
+        """Reset the committed offsets of these partitions and return the new ones. `dry_run` only computes them.
 
         Raises:
-            ApiError: NON_EMPTY_GROUP while the group has members, INVALID_REQUEST where a partition has nothing to shift from, or
-                the partitions cannot be had.
+            ApiError: the group has members (NON_EMPTY_GROUP), a partition has no offset to shift from
+                (INVALID_REQUEST), or a partition is unavailable.
         """
         return await self._groups.reset_consumer_group_offsets(group_id, partitions, reset, dry_run=dry_run)

@@ -14,14 +14,14 @@ from raftkafka.model.ids import NodeId
 
 @frozen
 class MemberDescription:
-    """`partitions` are its share, `topics` its subscription; both empty while the group rebalances."""
+    """`partitions` is the member's assignment, `topics` its subscription. Both are empty during a rebalance."""
 
     member_id: str
     group_instance_id: str | None
     client_id: str
     host: str
     software: str = ""
-    """Name and version of its client library, where they are known."""
+    """Name and version of the member's client library, if known."""
     topics: tuple[str, ...]
     partitions: tuple[TopicPartition, ...]
 
@@ -68,7 +68,7 @@ def _member(member: DescribedMember, software: str, *, consumers: bool) -> Membe
 
 
 def _topics(metadata: bytes) -> tuple[str, ...]:
-    """What a foreign client has written and nobody can read is shown as nothing."""
+    """A subscription that cannot be decoded is shown as empty."""
     try:
         return decode_subscription(metadata).topics if metadata else ()
     except ProtocolError:

@@ -1,4 +1,4 @@
-"""A group beside what it has committed and where the logs end: its lag. Layer 3."""
+"""Computes a group's lag from its committed offsets and the log end offsets. Layer 3."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from raftkafka.model.frozen import frozen
 
 @frozen
 class PartitionReport:
-    """`current_offset` None: nothing committed; `log_end_offset` None: no leader says, or the topic is gone."""
+    """`current_offset` is None without a commit; `log_end_offset` is None without a leader or if the topic is deleted."""
 
     partition: TopicPartition
     current_offset: int | None
@@ -49,7 +49,7 @@ async def groups_of(admin: Admin, names: Sequence[str], *, history: bool = False
 
 
 async def report(admin: Admin, groups: Iterable[GroupDescription]) -> list[GroupReport]:
-    """With what each has committed, and where the logs end."""
+    """Add committed offsets and log end offsets to each group."""
     groups = list(groups)
     committed = {each.group_id: await admin.list_consumer_group_offsets(each.group_id) for each in groups}
     owners = {
@@ -76,7 +76,7 @@ async def report(admin: Admin, groups: Iterable[GroupDescription]) -> list[Group
 
 
 async def log_ends(admin: Admin, partitions: Iterable[TopicPartition]) -> dict[TopicPartition, int]:
-    """Of those that exist and have a leader."""
+    """Return the end offsets of the partitions that exist and have a leader."""
     wanted = sorted(partitions)
     if not wanted:
         return {}

@@ -1,6 +1,6 @@
-"""What `administration.GroupAdministration` does, loaded when it is first used. Layer 3.
+"""The implementation of `group_admin.GroupAdministration`, imported on first use. Layer 3.
 
-A group's coordinator is looked up for each question, and again where it has moved meanwhile.
+Each call looks up the group's coordinator, and repeats the lookup if the coordinator moves.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ _RESETTABLE: Final = ("Empty", "Dead")
 
 
 class Groups:
-    """Each method is documented where `Admin` has it."""
+    """See `Admin` for the documentation of each method."""
 
     def __init__(self, *, router: Router, random: Random, timeout_s: float) -> None:
         self._router = router
@@ -76,7 +76,7 @@ class Groups:
         return described(group, NodeId(-1) if coordinator.node is None else coordinator.node, software)
 
     async def _software(self, coordinator: Coordinator, group_id: GroupId) -> dict[str, str]:
-        """By member. A broker of an earlier version does not know this request."""
+        """Return each member's client software. Older brokers do not support this request."""
         request = DescribeMemberSoftware(group_id=group_id)
         try:
             response = await self._ask(coordinator, request, DescribeMemberSoftwareResponse, lambda it: it.error_code)

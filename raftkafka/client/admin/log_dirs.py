@@ -16,7 +16,7 @@ Found = dict[NodeId, tuple[DescribedLogDir, ...]]
 async def describe(
     router: Router, brokers: Iterable[NodeId] | None, topics: Iterable[str] | None, *, timeout_s: float
 ) -> Found:
-    """Of these brokers, or of all that are there. Those that do not answer within `timeout_s` are left out."""
+    """Query these brokers, or all live ones. Brokers that do not respond within `timeout_s` are omitted."""
     if brokers is None or not router.view.brokers:
         try:
             async with asyncio.timeout(timeout_s):

@@ -1,4 +1,4 @@
-"""Where the offsets of a group shall go: the choices of Kafka's `kafka-consumer-groups --reset-offsets`. Layer 3, pure."""
+"""Targets for an offset reset, as in `kafka-consumer-groups --reset-offsets`. Layer 3, pure."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class ToLatest:
 
 @frozen
 class ToCurrent:
-    """What is committed, or the end where nothing is."""
+    """The committed offset, or the log end if there is none."""
 
 
 @frozen
@@ -32,21 +32,21 @@ class ToOffset:
 
 @frozen
 class ToTimestamp:
-    """The first record with this time (milliseconds since the epoch, UTC) or a later one, or the end where there is none."""
+    """The first record at or after this time (milliseconds since the epoch, UTC), or the log end if there is none."""
 
     timestamp_ms: int
 
 
 @frozen
 class ShiftBy:
-    """So many records on from what is committed; back where it is negative."""
+    """The committed offset plus a number of records, which may be negative."""
 
     count: int
 
 
 @frozen
 class ToOffsets:
-    """An offset of its own for each partition, as a file gives them."""
+    """An explicit offset per partition, for example from a file."""
 
     offsets: Mapping[TopicPartition, int]
 
@@ -56,7 +56,7 @@ OffsetReset = ToEarliest | ToLatest | ToCurrent | ToOffset | ToTimestamp | Shift
 
 @frozen
 class Bounds:
-    """What the log of a partition holds: from `earliest` to below `latest`; `at_time` is -1 where nothing is as late."""
+    """A log's offset range; `latest` is exclusive. `at_time` is -1 if all records are older than the requested time."""
 
     earliest: int
     latest: int
@@ -64,15 +64,15 @@ class Bounds:
 
 
 def timestamps_of(reset: OffsetReset) -> tuple[int, ...]:
-    """What has to be asked of each log: beginning, end, and a time."""
+    """The ListOffsets timestamps that this reset needs: earliest, latest, and possibly a time."""
     return (EARLIEST, LATEST, reset.timestamp_ms) if isinstance(reset, ToTimestamp) else (EARLIEST, LATEST)
 
 
 def target(reset: OffsetReset, partition: TopicPartition, bounds: Bounds, committed: int | None) -> int:
-    """Offsets outside of what the log holds become its nearest end, as with Kafka's tool.
+    """Return the new offset, clamped to the log's range as Kafka's tool does.
 
     Raises:
-        ApiError: there is nothing to shift from, or the file does not name the partition.
+        ApiError: there is no offset to shift from, or the file does not list the partition.
     """
     match reset:
         case ToEarliest():

@@ -1,6 +1,7 @@
-"""Transactions that are open in partitions, each with what its coordinator says of it. Layer 3.
+"""Finds open transactions in partitions and matches them with their coordinators' state. Layer 3.
 
-An open transaction holds the last stable offset back. One that no coordinator knows is hanging: it stays open until an operator ends it.
+An open transaction holds back the last stable offset. A transaction that no coordinator knows is hanging: it stays open
+until an operator aborts it.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from raftkafka.model.ids import NO_NODE
 from raftkafka.model.topics import TRANSACTIONS_TOPIC
 
 PARTITIONS_MAX: Final = 500
-"""In one question to a broker."""
+"""Per request."""
 
 
 @frozen
@@ -57,12 +58,13 @@ async def open_transactions(
     broker_id: int | None = None,
     written_before_ms: int | None = None,
 ) -> list[OpenTransaction]:
-    """The transactions that are open in these partitions, by partition and first offset.
+    """Return the open transactions of these partitions, sorted by partition and first offset.
 
-    `broker_id` asks its replicas instead of the leaders. `written_before_ms`: only those without a record since then.
+    `broker_id` queries that broker's replicas instead of the leaders. `written_before_ms` selects transactions that
+    have written nothing since that time.
 
     Raises:
-        ApiError: a partition does not exist, or a coordinator is missing: its transactions would look as if they were hanging.
+        ApiError: a partition does not exist, or a coordinator is unavailable (its transactions would appear to hang).
     """
     wanted = list(dict.fromkeys(partitions))
     found = await _open_in(admin, wanted, broker_id)
@@ -84,7 +86,7 @@ async def holding_back(admin: Admin, partition: TopicPartition) -> OpenTransacti
 async def _explained(
     admin: Admin, found: dict[tuple[TopicPartition, int], ActiveProducer], broker_id: int | None
 ) -> list[OpenTransaction]:
-    """With what the coordinators know of them."""
+    """Add the coordinators' state to each transaction."""
     if not found:
         return []
     await _check_coordinators(admin)
@@ -101,7 +103,7 @@ async def _explained(
         for (place, _), producer in found.items()
     ]
     if suspects := {each.topic_partition for each in known if each.is_hanging}:
-        # One that has ended since the first look is unknown for that reason.
+        # A transaction may be unknown only because it ended after the first query.
         still = await _open_in(admin, suspects, broker_id)
         known = [each for each in known if not each.is_hanging or (each.topic_partition, each.start_offset) in still]
     return sorted(known, key=lambda each: (each.topic_partition, each.start_offset))
@@ -110,7 +112,7 @@ async def _explained(
 async def all_partitions(
     admin: Admin, topics: Iterable[str] = (), *, broker_id: int | None = None
 ) -> list[TopicPartition]:
-    """Of these topics, or of all; with `broker_id` those that have a replica there, else those that have a leader.
+    """Return the partitions of these topics (default: all) that have a leader, or a replica on `broker_id` if given.
 
     Raises:
         ApiError: a topic does not exist.
@@ -156,7 +158,7 @@ async def _check_coordinators(admin: Admin) -> None:
 
 
 async def _described(admin: Admin, names: Iterable[str]) -> dict[str, TransactionDescription]:
-    """Without those that have expired meanwhile."""
+    """Describe transactional ids, omitting any that have expired."""
     found: dict[str, TransactionDescription] = {}
     for name in names:
         try:
@@ -168,12 +170,12 @@ async def _described(admin: Admin, names: Iterable[str]) -> dict[str, Transactio
 
 
 def why_held(found: OpenTransaction) -> Iterator[str]:
-    """Why the last stable offset stays where it is, then how to end that."""
+    """Explain why the last stable offset is stuck and how to release it."""
     producer, described, start = found.producer, found.description, found.start_offset
     wait = f"Consumers with read_committed wait at offset {start}:"
     if described is None or found.is_hanging:
         yield (
-            f"{wait} a transaction of producer {producer.producer_id} is open there, and its last record is of {at(producer.last_timestamp)}. "
+            f"{wait} a transaction of producer {producer.producer_id} is open there, and its last record was written at {at(producer.last_timestamp)}. "
             "No coordinator knows it, so it never times out."
         )
         yield f"To end it: rk transaction abort --partition {found.topic_partition} --start-offset {start}"
@@ -183,7 +185,7 @@ def why_held(found: OpenTransaction) -> Iterator[str]:
     if described.state != "Ongoing" or started_ms is None:
         yield f"{whose} is decided, and coordinator {described.coordinator_id} is writing the outcome to its partitions."
         return
-    yield f"{whose} is open since {at(started_ms)} and times out at {at(started_ms + described.transaction_timeout_ms)}."
+    yield f"{whose} has been open since {at(started_ms)} and times out at {at(started_ms + described.transaction_timeout_ms)}."
     yield f"To end it now: rk transaction abort {name}"
 
 

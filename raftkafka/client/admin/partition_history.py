@@ -11,24 +11,24 @@ from raftkafka.model.ids import NO_NODE
 
 _WORDS: Final = {
     PartitionCause.CREATED: "the partition was created",
-    PartitionCause.BROKER_SILENT: "broker {node} was fenced: no heartbeat came in time",
+    PartitionCause.BROKER_SILENT: "broker {node} was fenced: its heartbeat timed out",
     PartitionCause.BROKER_UNREACHABLE: "broker {node} was fenced: its connection was closed and it did not answer",
     PartitionCause.BROKER_BACK: "broker {node} came back",
-    PartitionCause.BROKER_SHUTS_DOWN: "broker {node} was asked to stop and gave its leaderships away",
-    PartitionCause.BROKER_RESTARTED: "broker {node} was started again",
-    PartitionCause.LEADER_REPORTED: "leader {node} reported who is in sync",
+    PartitionCause.BROKER_SHUTS_DOWN: "broker {node} began a controlled shutdown and handed over leadership",
+    PartitionCause.BROKER_RESTARTED: "broker {node} restarted",
+    PartitionCause.LEADER_REPORTED: "leader {node} reported an ISR change",
     PartitionCause.PREFERRED_ELECTION: "the preferred leader, broker {node}, was elected",
-    PartitionCause.UNCLEAN_ELECTION: "an operator asked for a leader, whatever is lost",
+    PartitionCause.UNCLEAN_ELECTION: "an operator requested an unclean election",
     PartitionCause.REPLICA_DAMAGED: "the replica on broker {node} is damaged",
-    PartitionCause.REPLICA_OFFLINE: "the replica on broker {node} cannot be served",
-    PartitionCause.REASSIGNMENT: "a reassignment was begun, changed or taken back",
+    PartitionCause.REPLICA_OFFLINE: "the replica on broker {node} is offline",
+    PartitionCause.REASSIGNMENT: "a reassignment was started, changed or cancelled",
     PartitionCause.CONFIGS: "configs were changed",
 }
-_UNKNOWN: Final = "for a reason that this version does not know"
+_UNKNOWN: Final = "an event occurred that this version does not know"
 
 
 def sentences(name: str, told: DescribePartitionHistoryResponse) -> Iterator[str]:
-    """First what is so now, then what led to it, the newest last."""
+    """Describe the current state, then the events that led to it, oldest first."""
     events = told.events
     if told.leader == NO_NODE:
         yield f"{name} has no leader: {_why_nobody_leads(told)}."
@@ -75,12 +75,12 @@ def document(told: DescribePartitionHistoryResponse) -> dict[str, Any]:
 def _why_nobody_leads(told: DescribePartitionHistoryResponse) -> str:
     if not told.elr:
         return "no replica is known to have every committed record; see rk cluster elect-leaders --unclean"
-    return f"it waits for {_nodes(told.elr, 'broker', ' or ')}, where every committed record is"
+    return f"it waits for {_nodes(told.elr, 'broker', ' or ')}, which has every committed record"
 
 
 def _why_not_in_sync(told: DescribePartitionHistoryResponse, node_id: int) -> str:
     if node_id in told.fenced:
-        return "it is fenced, or not there"
+        return "it is fenced or down"
     left = None
     for before, event in zip(told.events, told.events[1:], strict=False):
         if node_id in before.isr and node_id not in event.isr:
@@ -91,8 +91,8 @@ def _why_not_in_sync(told: DescribePartitionHistoryResponse, node_id: int) -> st
 
 
 def changes(before: PartitionEvent | None, event: PartitionEvent) -> Iterator[str]:
-    """What became different by it."""
-    leads = f"broker {event.leader} leads" if event.leader != NO_NODE else "nobody leads"
+    """Describe the changes that the event made."""
+    leads = f"broker {event.leader} leads" if event.leader != NO_NODE else "no leader"
     if before is None or before.leader_epoch != event.leader_epoch:
         unclean = before is not None and bool(before.isr) and event.leader not in (NO_NODE, *before.isr)
         yield f"{leads} in epoch {event.leader_epoch}{' (it was not in sync before)' if unclean else ''}"

@@ -1,4 +1,4 @@
-"""What a broker is told of a password. Layer 3."""
+"""Derives the SCRAM credential that the broker receives instead of a password. Layer 3."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ SALT_BYTES: Final = 16
 def upsertion(
     user: str, password: str, mechanism: ScramMechanism, iterations: int, salt: bytes | None = None
 ) -> ScramUpsertion:
-    """Raises ValueError: no password."""
+    """Raises ValueError if the password is empty."""
     if not password:
-        raise ValueError("a password has at least one character")
+        raise ValueError("a password must have at least one character")
     salt = salt or secrets.token_bytes(SALT_BYTES)
     return ScramUpsertion(
         name=user,

@@ -1,4 +1,4 @@
-"""Client quotas, for administrators: what the answers mean. Layer 3."""
+"""Interprets responses to client quota requests. Layer 3."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 
 
 def first_error(response: AlterClientQuotasResponse) -> ErrorCode:
-    """A node that cannot reach the controller says so of every entity alike."""
+    """A node that cannot reach the controller returns the same error for every entity."""
     return response.entries[0].error_code if response.entries else ErrorCode.NONE
 
 

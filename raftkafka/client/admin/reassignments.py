@@ -1,4 +1,4 @@
-"""Reassignments and elections between the forms of users (a partition, its replicas) and of the protocol. Layer 3."""
+"""Converts reassignments and elections between the public types and protocol messages. Layer 3."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def alter_request(
 
 
 def check_altered(response: AlterPartitionReassignmentsResponse) -> None:
-    """Raises ApiError for the whole, or for the first partition that was refused."""
+    """Raises ApiError if the whole request failed, or for the first refused partition."""
     _check(response)
     for topic in response.topics:
         for each in topic.partitions:
@@ -57,7 +57,7 @@ def list_request(partitions: Iterable[TopicPartition] | None, *, timeout_ms: int
 
 
 def listed(response: ListPartitionReassignmentsResponse) -> dict[TopicPartition, OngoingReassignment]:
-    """Raises ApiError for the whole."""
+    """Raises ApiError if the whole request failed."""
     _check(response)
     return {TopicPartition(topic.name, each.partition): each for topic in response.topics for each in topic.partitions}
 
@@ -70,7 +70,7 @@ def elect_request(election_type: int, partitions: Iterable[TopicPartition] | Non
 
 
 def elected(response: ElectLeadersResponse) -> dict[TopicPartition, ElectedPartition]:
-    """Raises ApiError for the whole."""
+    """Raises ApiError if the whole request failed."""
     _check(response)
     return {TopicPartition(topic.name, each.partition): each for topic in response.topics for each in topic.partitions}
 

@@ -1,4 +1,4 @@
-"""A proposal where partitions could lie: spread evenly over chosen brokers, as Kafka's tool generates it. Layer 3."""
+"""Proposes an even replica placement over chosen brokers, as Kafka's tool does. Layer 3."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ Replicas = Sequence[int]
 
 
 class SpreadError(RaftKafkaError):
-    """Over these brokers the partitions cannot be spread; the message says why."""
+    """The partitions cannot be placed on these brokers; the message says why."""
 
 
 def spread(
@@ -41,7 +41,7 @@ def spread(
         raise SpreadError(f"unknown broker(s): {', '.join(map(str, unknown))}")
     racks = {each: known[each].rack if rack_aware else None for each in wanted}
     if None in racks.values() and len(set(racks.values())) > 1:
-        raise SpreadError("not all brokers have rack information; leave racks out of account with --disable-rack-aware")
+        raise SpreadError("not all brokers have rack information; ignore racks with --disable-rack-aware")
     chosen = [
         Broker(
             node_id=known[each].node_id,
@@ -49,7 +49,7 @@ def spread(
             incarnation_id=b"",
             listeners=(),
             rack=racks[each],
-            fenced=False,  # a broker that somebody names may be on its way up
+            fenced=False,  # a requested broker may still be starting
         )
         for each in wanted
     ]

@@ -17,7 +17,7 @@ _Response = TypeVar("_Response")
 
 
 class SecurityAdministration(ABC):
-    """The part of `Admin` that concerns who may log in, and who may do what."""
+    """The `Admin` methods for users and access control lists."""
 
     @property
     @abstractmethod
@@ -36,7 +36,7 @@ class SecurityAdministration(ABC):
     # Access control lists
 
     async def describe_acls(self, wanted: AclFilter | None = None) -> list[AclBinding]:
-        """Those that match, or all. Raises ApiError: SECURITY_DISABLED where the brokers have no `authorizer.class.name`."""
+        """Return the matching ACLs, or all. Raises ApiError (SECURITY_DISABLED) without `authorizer.class.name`."""
         from raftkafka.model.api.acls import DescribeAcls, DescribeAclsResponse
         from raftkafka.model.rights import AclFilter
 
@@ -45,7 +45,7 @@ class SecurityAdministration(ABC):
         return list(response.acls)
 
     async def create_acls(self, acls: Iterable[AclBinding]) -> None:
-        """One that exists is no error. Raises ApiError: of the first one that was refused; the others are there."""
+        """Create ACLs; duplicates are accepted. Raises ApiError for the first refused ACL; the others are created."""
         from raftkafka.model.api.acls import CreateAcls, CreateAclsResponse
 
         request = CreateAcls(creations=tuple(acls), timeout_ms=self._timeout_ms)
@@ -53,7 +53,7 @@ class SecurityAdministration(ABC):
             _check(each.error_code, each.error_message)
 
     async def delete_acls(self, filters: Iterable[AclFilter]) -> list[AclBinding]:
-        """Delete all that match one of the filters; what was deleted. Raises ApiError."""
+        """Delete and return the ACLs that match any filter. Raises ApiError."""
         from raftkafka.model.api.acls import DeleteAcls, DeleteAclsResponse
 
         request = DeleteAcls(filters=tuple(filters), timeout_ms=self._timeout_ms)
@@ -65,7 +65,7 @@ class SecurityAdministration(ABC):
     # Users
 
     async def describe_user_scram_credentials(self, users: Iterable[str] | None = None) -> list[DescribedUser]:
-        """The mechanisms with which these users, or all, can log in; one that is not known has the code RESOURCE_NOT_FOUND."""
+        """Return the SCRAM mechanisms of these users, or of all. An unknown user has the code RESOURCE_NOT_FOUND."""
         from raftkafka.model.api.scram import DescribeUserScramCredentials, DescribeUserScramCredentialsResponse
 
         request = DescribeUserScramCredentials(users=None if users is None else tuple(users))
@@ -76,7 +76,7 @@ class SecurityAdministration(ABC):
     async def alter_user_scram_credentials(
         self, *, deletions: Iterable[ScramDeletion] = (), upsertions: Iterable[ScramUpsertion] = ()
     ) -> None:
-        """KIP-554. Raises ApiError: of the first user that was refused; the others are altered."""
+        """Change credentials (KIP-554). Raises ApiError for the first refused user; the others are changed."""
         from raftkafka.model.api.scram import AlterUserScramCredentials, AlterUserScramCredentialsResponse
 
         request = AlterUserScramCredentials(
@@ -89,9 +89,9 @@ class SecurityAdministration(ABC):
     async def set_password(
         self, user: str, password: str, *, mechanisms: Iterable[ScramMechanism] | None = None, iterations: int = 0
     ) -> None:
-        """Let a user log in with this password, by all mechanisms unless some are named; the broker is never told it.
+        """Set a user's password, by default for all mechanisms. The password itself is never sent to the broker.
 
-        Raises ApiError, and ValueError for an empty password.
+        Raises ApiError, or ValueError for an empty password.
         """
         from raftkafka.client.admin.passwords import upsertion
         from raftkafka.model.rights import ITERATIONS_MIN, ScramMechanism
@@ -102,7 +102,7 @@ class SecurityAdministration(ABC):
         )
 
     async def delete_user(self, user: str) -> None:
-        """The user cannot log in with a password any more. Raises ApiError: RESOURCE_NOT_FOUND."""
+        """Delete the user's password credentials. Raises ApiError: RESOURCE_NOT_FOUND."""
         from raftkafka.model.api.scram import ScramDeletion
 
         [found] = await self.describe_user_scram_credentials([user])
@@ -113,7 +113,7 @@ class SecurityAdministration(ABC):
 
 
 def _first(rows: Sequence[object]) -> ErrorCode:
-    """A node that cannot reach the controller says so of every row alike."""
+    """A node that cannot reach the controller returns the same error for every row."""
     return ErrorCode(getattr(rows[0], "error_code")) if rows else ErrorCode.NONE  # noqa: B009
 
 

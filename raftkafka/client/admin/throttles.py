@@ -1,7 +1,6 @@
-"""Replication throttles for the time of a reassignment: set with it, cleared when it is verified (KIP-73). Layer 3.
+"""Replication throttles, set when a reassignment starts and cleared when it is verified (KIP-73). Layer 3.
 
-What is copied is held up on its way out of the replicas that are there and on its way into those that are added; members of the
-ISR are not held up, whatever is set.
+They limit traffic out of the existing replicas and into the new ones. ISR members are never throttled.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ FOLLOWERS: Final = "follower.replication.throttled.replicas"
 RATES: Final = ("leader.replication.throttled.rate", "follower.replication.throttled.rate")
 
 Moves = Mapping["TopicPartition", tuple[frozenset[int], frozenset[int]]]
-"""Of each partition: the brokers that have it, and those that get it."""
+"""The source brokers and destination brokers of each partition."""
 
 
 def moves_of(
@@ -31,7 +30,7 @@ def moves_of(
     targets: Mapping[TopicPartition, Replicas],
     now: Mapping[TopicPartition, Replicas],
 ) -> Moves:
-    """What is under way, and what is to begin in its place or beside it."""
+    """Merge the running reassignments with the proposed ones."""
     moves = {
         partition: (
             frozenset(map(int, each.replicas)) - frozenset(map(int, each.adding_replicas)),
@@ -46,7 +45,7 @@ def moves_of(
 
 
 def topic_values(moves: Moves) -> dict[str, tuple[str, str]]:
-    """The throttled replicas of each topic, those that lead and those that follow: `partition:broker,...`."""
+    """The leader-side and follower-side throttled replicas of each topic: `partition:broker,...`."""
     found: dict[str, tuple[list[str], list[str]]] = {}
     for partition in sorted(moves):
         leaders, followers = found.setdefault(partition.topic, ([], []))
@@ -73,12 +72,12 @@ async def set_throttles(admin: Admin, moves: Moves, bytes_per_second: int) -> No
 
 
 async def clear_throttles(admin: Admin, brokers: Iterable[int], topics: Iterable[str]) -> None:
-    """Of all these, since nobody knows any more what was set. Raises ApiError."""
+    """Clear the throttles of all these brokers and topics: there is no record of which were set. Raises ApiError."""
 
     def deletions(keys: Iterable[str]) -> list[AlterableConfig]:
         return [AlterableConfig(name=key, operation=AlterOperation.DELETE) for key in keys]
 
-    # The rates last: whoever sees that no broker has one sees that nothing is left.
+    # Clear the rates last, so that their absence implies that no throttle config remains.
     await admin.alter_configs(
         {ConfigResource(ResourceType.TOPIC, topic): deletions((LEADERS, FOLLOWERS)) for topic in topics}
     )

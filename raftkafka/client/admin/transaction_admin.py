@@ -1,6 +1,6 @@
-"""Transactions, for administrators: list, describe, abort. Layer 3.
+"""Transaction administration: list, describe, abort. Layer 3.
 
-What does it is loaded when it is first used: most commands of `rk` ask for topics alone.
+The implementation is imported on first use: most `rk` commands need only topics.
 """
 
 from __future__ import annotations
@@ -44,15 +44,15 @@ class TransactionAdministration:
         duration_ms: int = -1,
         transactional_id_pattern: str | None = None,
     ) -> list[TransactionListing]:
-        """Every transactional id that a coordinator knows, sorted; a filter that is not given lets everything pass.
+        """Return the transactional ids of all coordinators, sorted. All filters are optional.
 
-        `states` are those of `TransactionListing`. `duration_ms`: only transactions that are open for longer. `transactional_id_pattern` is a
-        regular expression for the whole id.
+        See `TransactionListing` for `states`. `duration_ms` selects transactions that have been open for longer.
+        `transactional_id_pattern` is a regular expression that must match the whole id.
 
         Raises:
-            ApiError: INVALID_REQUEST for a state that does not exist, REQUEST_TIMED_OUT where a broker does not answer: without it the list would
-                not be complete.
-            ValueError: the pattern is no regular expression.
+            ApiError: INVALID_REQUEST for an unknown state; REQUEST_TIMED_OUT if a broker does not respond, since the
+                list would be incomplete.
+            ValueError: the pattern is not a valid regular expression.
         """
         return await self._transactions.list(
             states=tuple(states),
@@ -62,20 +62,21 @@ class TransactionAdministration:
         )
 
     async def describe_transactions(self, transactional_ids: Iterable[str]) -> dict[str, TransactionDescription]:
-        """State, producer and partitions of these transactional ids, by their coordinators.
+        """Ask the coordinators for the state, producer and partitions of these transactional ids.
 
         Raises:
-            ApiError: TRANSACTIONAL_ID_NOT_FOUND, TRANSACTIONAL_ID_AUTHORIZATION_FAILED, ... of the first id that is refused.
+            ApiError: TRANSACTIONAL_ID_NOT_FOUND, TRANSACTIONAL_ID_AUTHORIZATION_FAILED, ... for the first refused id.
         """
         return await self._transactions.describe(transactional_ids)
 
     async def describe_producers(
         self, partitions: Iterable[TopicPartition], *, broker_id: int | None = None
     ) -> dict[TopicPartition, tuple[ActiveProducer, ...]]:
-        """The producers that have written to these partitions, as their leaders know them, or as the replica of broker `broker_id` does.
+        """Return the producer state of these partitions, from their leaders or from the replicas on `broker_id`.
 
         Raises:
-            ApiError: UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER where the broker has no replica, TOPIC_AUTHORIZATION_FAILED, ...
+            ApiError: UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER (the broker has no replica),
+                TOPIC_AUTHORIZATION_FAILED, ...
         """
         return await self._transactions.describe_producers(partitions, broker_id)
 

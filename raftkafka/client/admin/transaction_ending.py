@@ -1,4 +1,4 @@
-"""Ends open transactions after a look at what they are. Layer 3."""
+"""Aborts open transactions after checking their state. Layer 3."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ _DECIDED: Final = {"PrepareCommit": "is being committed", "PrepareAbort": "is be
 
 
 async def abort(admin: Admin, transactional_id: str) -> tuple[TopicPartition, ...]:
-    """Abort the open transaction of an id, and fence its producer; the partitions that it had.
+    """Abort the open transaction of an id, fence its producer, and return the transaction's partitions.
 
     Raises:
-        ApiError: TRANSACTIONAL_ID_NOT_FOUND, or INVALID_TXN_STATE where none can be aborted.
+        ApiError: TRANSACTIONAL_ID_NOT_FOUND, or INVALID_TXN_STATE if no transaction can be aborted.
     """
     found = (await admin.describe_transactions([transactional_id]))[transactional_id]
     if found.state != "Ongoing":

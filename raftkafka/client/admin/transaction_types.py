@@ -45,7 +45,7 @@ class AbortTransactionSpec:
 
 @frozen
 class FencedProducer:
-    """The id and epoch that the next producer with this transactional id follows."""
+    """The producer id and epoch of a transactional id after fencing."""
 
     producer_id: int
     producer_epoch: int

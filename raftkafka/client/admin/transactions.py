@@ -1,4 +1,4 @@
-"""What `transaction_admin.TransactionAdministration` does, loaded when it is first used. Layer 3."""
+"""The implementation of `transaction_admin.TransactionAdministration`, imported on first use. Layer 3."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ from raftkafka.model.ids import LeaderEpoch, NodeId, ProducerId
 _Response = TypeVar("_Response")
 _BACKOFF: Final = Backoff(first_s=0.05, max_s=1.0)
 _FENCE_TIMEOUT_MS: Final = 1_000
-"""The time-out of transactions that a fenced id gets until its next producer sets its own."""
+"""The transaction timeout of a fenced id until its next producer sets one."""
 
 
 @frozen
@@ -56,7 +56,7 @@ class _Marked:
 
 
 class Transactions:
-    """Each method is documented where `Admin` has it."""
+    """See `Admin` for the documentation of each method."""
 
     def __init__(self, *, router: Router, random: Random, timeout_s: float) -> None:
         self._router = router
@@ -69,7 +69,7 @@ class Transactions:
         try:
             wanted = None if pattern is None else re.compile(pattern)
         except re.error as error:
-            raise ValueError(f"{pattern!r} is no regular expression: {error}") from error
+            raise ValueError(f"{pattern!r} is not a valid regular expression: {error}") from error
         request = ListTransactions(
             state_filters=tuple(states),
             producer_id_filters=tuple([ProducerId(each) for each in producer_ids]),
@@ -131,7 +131,7 @@ class Transactions:
         return dict(zip(names, found, strict=True))
 
     async def _fence(self, transactional_id: str) -> FencedProducer:
-        """CONCURRENT_TRANSACTIONS until the transaction is aborted everywhere."""
+        """The coordinator returns CONCURRENT_TRANSACTIONS until the transaction is aborted in all partitions."""
         request = InitProducerId(transactional_id=transactional_id, transaction_timeout_ms=_FENCE_TIMEOUT_MS)
         _, response = await self._ask_coordinator(
             transactional_id, request, InitProducerIdResponse, lambda answer: answer.error_code
@@ -171,7 +171,7 @@ class Transactions:
         return {place: answer.active_producers for place, answer in found.items()}
 
     async def abort(self, spec: AbortTransactionSpec) -> None:
-        """Sent once: after a marker, the producer may open a transaction that a second one would end."""
+        """Never retried: a second marker could abort the producer's next transaction."""
 
         def request(rows: Sequence[Row[int]]) -> Request:
             marker = TxnMarker(
@@ -198,10 +198,10 @@ class Transactions:
     async def _ask_coordinator(
         self, transactional_id: str, request: Request, kind: type[_Response], code_of: Callable[[_Response], ErrorCode]
     ) -> tuple[NodeId, _Response]:
-        """Ask until there is an answer; a coordinator is looked up for each try, because it moves as leaders do.
+        """Retry until the coordinator responds. Each attempt looks it up again, because it may have moved.
 
         Raises:
-            ApiError: refused, or REQUEST_TIMED_OUT with the last reason.
+            ApiError: the request is refused, or REQUEST_TIMED_OUT with the last error.
         """
         reason: RaftKafkaError | None = None
         failures = 0
@@ -236,7 +236,7 @@ class Transactions:
         request = FindCoordinator(key_type=KEY_TYPE_TRANSACTION, coordinator_keys=(transactional_id,))
         response = await self._router.ask_any(request, timeout_s=self._timeout_s)
         if not isinstance(response, FindCoordinatorResponse) or len(response.coordinators) != 1:
-            raise ProtocolError("the answer to FindCoordinator does not fit")
+            raise ProtocolError("unexpected response to FindCoordinator")
         place = response.coordinators[0]
         if place.error_code is not ErrorCode.NONE:
             raise ApiError(place.error_code, place.error_message or f"transactional id {transactional_id!r}")
@@ -247,5 +247,5 @@ class Transactions:
 
 _REASONS: Final = {
     ErrorCode.TRANSACTIONAL_ID_NOT_FOUND: "there is no transactional id {!r}",
-    ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED: "no right to the transactional id {!r}",
+    ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED: "not authorized for transactional id {!r}",
 }

@@ -1,4 +1,4 @@
-"""Where a broker listens, and how users write it. Layer 3, pure."""
+"""Broker addresses and their parsing. Layer 3, pure."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ class Address(NamedTuple):
 
 
 def parse_bootstrap(servers: str | Sequence[str]) -> tuple[Address, ...]:
-    """`"host:port,host:port"`, or a sequence of such; IPv6 hosts in brackets; a port left out is 9092.
+    """Parse `"host:port,host:port"` or a sequence of such strings. IPv6 hosts need brackets; the default port is 9092.
 
-    A security protocol may stand before a host (`SASL_SSL://host:9093`), as in `listeners`.
+    A host may have a security protocol prefix (`SASL_SSL://host:9093`), as in `listeners`.
 
     Raises:
-        ConfigurationError: no server is named, a port is not valid, or another protocol is asked for.
+        ConfigurationError: the list is empty, a port is invalid, or the protocol is unknown.
     """
     entries = servers.split(",") if isinstance(servers, str) else list(servers)
     addresses = [_address(entry) for entry in filter(None, (entry.strip() for entry in entries))]
@@ -37,7 +37,7 @@ def parse_bootstrap(servers: str | Sequence[str]) -> tuple[Address, ...]:
 
 
 def protocol_of(servers: str | Sequence[str]) -> str | None:
-    """The security protocol that stands before the first host, None where there is none."""
+    """The security protocol prefix of the first host, if any."""
     found = _PROTOCOL.match(servers if isinstance(servers, str) else next(iter(servers), ""))
     return None if found is None else found[1].upper()
 
@@ -46,7 +46,9 @@ def _address(entry: str) -> Address:
     protocol = _PROTOCOL.match(entry)
     if protocol is not None and protocol[1].upper() not in SecurityProtocol.__members__:
         known = ", ".join(SecurityProtocol.__members__)
-        raise ConfigurationError(f"bootstrap_servers: {entry!r}: there are {known}, not {protocol[1]}")
+        raise ConfigurationError(
+            f"bootstrap_servers: {entry!r}: the protocol must be one of {known}, not {protocol[1]}"
+        )
     place = entry if protocol is None else entry[protocol.end() :].rstrip("/")
     host, _, port = place.rpartition(":") if ":" in place and not place.endswith("]") else (place, "", DEFAULT_PORT)
     if not host or not port.isdecimal() or not 0 < int(port) < 65536:

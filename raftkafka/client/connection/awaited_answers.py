@@ -1,7 +1,7 @@
-"""Notices leaders that owe an answer. Layer 3.
+"""Detects overdue responses from leaders. Layer 3.
 
-A process that is stopped, or a machine that is cut off, keeps its connections open; waiting for the request time-out would hold
-its partitions up for half a minute although another leader was elected long before.
+A suspended process or a partitioned machine keeps its connections open. Waiting for the request timeout would stall its
+partitions for half a minute, long after a new leader was elected.
 """
 
 from __future__ import annotations
@@ -13,18 +13,18 @@ from typing import Final, Generic, TypeVar
 from raftkafka.client.connection.router import Router
 
 OVERDUE_AFTER_S: Final = 1.0
-"""After so long without an answer that was due, look whether leadership has moved meanwhile."""
+"""When a response is this late, check whether leadership has moved."""
 
 LOOK_AGAIN_S: Final = 0.3
-"""While an answer is overdue, how often to look."""
+"""The interval between checks while a response is overdue."""
 
 _Asked = TypeVar("_Asked")
 
 
 class AwaitedAnswers(Generic[_Asked]):
-    """Requests without an answer. While one is overdue the view is refreshed again and again.
+    """Tracks pending requests and keeps refreshing metadata while one is overdue.
 
-    Once `moved` says that something it asked for is led elsewhere by now, `abandon` is called for it.
+    Calls `abandon` for a request once `moved` reports that one of its partitions has a new leader.
     """
 
     def __init__(
@@ -51,7 +51,7 @@ class AwaitedAnswers(Generic[_Asked]):
             self._timer = self._loop.call_later(self._overdue_after_s, self._watch)
 
     def discard(self, asked: _Asked) -> None:
-        """It was answered, or failed."""
+        """Stop tracking a request that has completed or failed."""
         self._due.pop(asked, None)
 
     def stop(self) -> None:

@@ -1,4 +1,4 @@
-"""How long to wait before the next try. Layer 3, pure: chance is an argument."""
+"""Retry delays. Layer 3, pure: randomness is an argument."""
 
 from __future__ import annotations
 

@@ -46,7 +46,7 @@ class BlockingConnection:
             raise ConnectionFailedError(f"cannot connect to {address}: {error}") from error
 
     def _log_in(self, login: Login) -> None:
-        """With the last token, where there are tokens: the function that gives them may need the event loop."""
+        """Reuse the last token, if any: the token provider may need the event loop."""
         from raftkafka.client.connection.login import next_message
 
         login.check_offered(self.request(SaslHandshake(mechanism=login.mechanism)))
@@ -56,11 +56,11 @@ class BlockingConnection:
             message = next_message(exchange, self.request(SaslAuthenticate(auth_bytes=message)))
 
     def request(self, request: Request) -> Response:
-        """The response.
+        """Send a request and wait for its response.
 
         Raises:
-            ApiError: the broker's answer is an error.
-            ConnectionClosedError: no answer; the outcome is unknown, and the connection is of no use any more.
+            ApiError: the broker returned an error.
+            ConnectionClosedError: no response arrived; the outcome is unknown and the connection is unusable.
         """
         self._correlation_id += 1
         received = bytearray()

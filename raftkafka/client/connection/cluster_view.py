@@ -1,6 +1,7 @@
-"""What a client believes about the cluster: brokers, topics, leaders with their epochs. Layer 3, pure.
+"""The client's metadata cache: brokers, topics, leaders and their epochs. Layer 3, pure.
 
-Answers come from any node, and some nodes lag. Invariant: within one topic id, a partition's leader epoch never goes back.
+Responses come from any node, and some nodes lag. Invariant: for one topic id, a partition's leader epoch never
+decreases.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from raftkafka.model.ids import NO_EPOCH, NO_NODE, LeaderEpoch, NodeId, Partitio
 
 @dataclass(slots=True)
 class Leadership:
-    """Who leads a partition; `leader` is -1 while nobody does."""
+    """The leader of a partition; `leader` is -1 while there is none."""
 
     leader: NodeId = NO_NODE
     leader_epoch: LeaderEpoch = NO_EPOCH
@@ -50,7 +51,7 @@ class ClusterView:
         return self._topics.get(name)
 
     def error(self, name: str) -> ErrorCode:
-        """Why a topic is not known, as the last answer said; NONE when nobody was asked or it is known."""
+        """The topic's error in the last response; NONE if the topic is known or was never requested."""
         return self._errors.get(name, ErrorCode.NONE)
 
     def name_of(self, topic_id: TopicId) -> str | None:
@@ -64,7 +65,7 @@ class ClusterView:
         return topic.partitions[partition]
 
     def apply(self, response: MetadataResponse) -> bool:
-        """Take over an answer; True when a leader epoch moved forward or a topic was new."""
+        """Merge a response. Return True if a leader epoch advanced or a topic is new."""
         if response.brokers:
             self.brokers = {broker.node_id: broker for broker in response.brokers}
         self.cluster_id = response.cluster_id
@@ -79,7 +80,7 @@ class ClusterView:
         if answer.error_code is not ErrorCode.NONE and not answer.partitions:
             self._errors[answer.name] = answer.error_code
             if known is not None and answer.error_code is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
-                # Deleted, or a node that lags: keep the epochs, so that the next answer cannot lead backwards.
+                # The topic is deleted or the node lags. Keep the epochs, so that a later response cannot lower them.
                 for leadership in known.partitions:
                     leadership.leader = NO_NODE
             return False
@@ -96,7 +97,7 @@ class ClusterView:
                 known.partitions.append(Leadership())
             mine = known.partitions[partition.partition]
             if partition.leader_epoch < mine.leader_epoch:
-                continue  # an answer of a node that lags
+                continue  # a stale response
             moved = moved or partition.leader_epoch > mine.leader_epoch
             mine.leader = partition.leader_id
             mine.leader_epoch = partition.leader_epoch
@@ -108,13 +109,13 @@ class ClusterView:
         self._names.pop(topic.topic_id, None)
 
     def forget_except(self, names: Iterable[str]) -> None:
-        """Drop what nobody is interested in any more, so that the view stays as small as its user's needs."""
+        """Drop all other topics to keep the view small."""
         wanted = set(names)
         for topic in [topic for name, topic in self._topics.items() if name not in wanted]:
             self._forget(topic)
 
     def hint(self, topic_id: TopicId, partition: PartitionIndex, leader: NodeId, leader_epoch: LeaderEpoch) -> bool:
-        """A broker that does not lead named the one that does; True when that was news (KIP-951)."""
+        """Apply a leader hint from an error response (KIP-951). Return True if the view changed."""
         name = self._names.get(topic_id)
         mine = self.leadership(name, partition) if name is not None else None
         if mine is None or leader == NO_NODE or leader not in self.brokers or leader_epoch <= mine.leader_epoch:

@@ -1,8 +1,7 @@
-"""One pipelined connection to a broker, driven by the sans-IO `wire.session.ClientSession`.
+"""One pipelined connection to a broker, driven by the sans-IO `wire.session.ClientSession`. Layer 3.
 
-Layer 3. Invariants: responses resolve in the order of their requests; every request ends, by its answer, by its timeout
-or with the connection; while answers are due, requests of one turn of the loop leave in one `writelines`; nothing here
-copies records.
+Invariants: responses resolve in request order. Every request ends with a response, a timeout or a closed connection.
+While responses are pending, all requests of one loop iteration go out in one `writelines`. Records are not copied.
 """
 
 from __future__ import annotations
@@ -39,11 +38,11 @@ SCRATCH_BYTES: Final = 32 << 10
 RESPONSE_MAX_BYTES: Final = 128 << 20
 WRITE_HIGH_WATER_BYTES: Final = 4 << 20
 TIMEOUT_STEP_S: Final = 0.01
-"""Timeouts are kept by one timer per connection, which does not fire more often than this."""
+"""The resolution of the single timer that enforces a connection's timeouts."""
 
 
 class ConnectionFailedError(RaftKafkaError):
-    """No usable connection: refused, unreachable, out of time, or the proof of identity failed."""
+    """The connection attempt was refused, timed out, found no route, or failed authentication."""
 
 
 class ConnectionClosedError(RaftKafkaError):
@@ -56,7 +55,7 @@ class RequestTimedOutError(RaftKafkaError):
 
 @frozen
 class NodeCredentials:
-    """What a node proves itself with. `expected` is the node that must be at the other end, None for any."""
+    """Credentials for authentication between nodes. `expected` is the required peer; None accepts any node."""
 
     node_id: NodeId
     secret: bytes
@@ -66,11 +65,11 @@ class NodeCredentials:
 
 
 OnAnswer = Callable[[Response | RaftKafkaError], None]
-"""Told once: the response, or why there is none."""
+"""Called once, with the response or an error."""
 
 
 class _Pending:
-    """A request without an answer. One that is told already (its time was up) keeps its place until the answer comes."""
+    """A pending request. After a timeout it stays in the queue until its response arrives."""
 
     __slots__ = ("deadline", "tell", "told")
 
@@ -87,13 +86,13 @@ class _Pending:
 
 def _settle(future: asyncio.Future[Response], answer: Response | RaftKafkaError) -> None:
     if future.done():
-        return  # given up by who asked
+        return  # the caller has cancelled
     if not isinstance(answer, RaftKafkaError):
         future.set_result(answer)
         return
     future.set_exception(answer)
     if isinstance(answer, ConnectionClosedError):
-        future.exception()  # retrieved: who waits still gets it, who gave up causes no log line
+        future.exception()  # mark as retrieved: asyncio must not log it if the caller is gone
 
 
 def _current_task() -> asyncio.Task[None] | None:
@@ -114,7 +113,7 @@ def _hint(received: memoryview) -> str:
 
 
 def _refusal(error: BaseException) -> str | None:
-    """What one side does not accept of the other; None for what may go better the next time."""
+    """Describe a permanent TLS failure; None if a retry may succeed."""
     if isinstance(error, SSLCertVerificationError):
         return f"the broker's certificate is refused: {error.verify_message}"
     if isinstance(error, SSLError) and not isinstance(error, SSLEOFError):
@@ -166,13 +165,13 @@ class Connection(asyncio.BufferedProtocol):
         tls: SSLContext | None = None,
         login: Login | None = None,
     ) -> Connection:
-        """A connection that is ready for requests, encrypted with `tls` and logged in with `login`.
+        """Open a connection that is ready for requests, encrypted with `tls` and logged in with `login`.
 
-        With `node_auth` both sides have proved themselves as nodes.
+        With `node_auth`, both sides authenticate as nodes.
 
         Raises:
-            ConnectionFailedError: not within `connect_timeout_s` seconds, or not to the node that was meant.
-            AuthenticationFailedError: to no node, and one side does not accept the other.
+            ConnectionFailedError: no connection within `connect_timeout_s`, or the peer is not the expected node.
+            AuthenticationFailedError: without `node_auth`, one side rejects the other's credentials.
         """
         loop = asyncio.get_running_loop()
         connection: Connection | None = None
@@ -195,7 +194,7 @@ class Connection(asyncio.BufferedProtocol):
                 raise AuthenticationFailedError(f"{host}:{port}: {refusal}") from error
             reason = str(error)
             if not reason:
-                closed = "closed by the broker during the TLS handshake; it may expect none, see security_protocol"
+                closed = "closed by the broker during the TLS handshake; it may not use TLS, see security_protocol"
                 late = isinstance(error, TimeoutError)
                 reason = f"no answer within {connect_timeout_s:g} s" if late or tls is None else closed
             raise ConnectionFailedError(f"cannot connect to {host}:{port}: {reason}") from error
@@ -242,7 +241,7 @@ class Connection(asyncio.BufferedProtocol):
         try:
             await self._log_in(login, timeout_s=timeout_s)
         except RaftKafkaError as error:
-            # The broker would close it soon; the next connection says what is wrong.
+            # The broker would close the connection soon anyway. The next connection attempt reports the cause.
             self._fail(f"the login could not be renewed: {error}")
             self.abort()
 
@@ -255,10 +254,10 @@ class Connection(asyncio.BufferedProtocol):
         return answer.auth_bytes
 
     def request(self, request: Request, *, timeout_s: float = 30) -> asyncio.Future[Response]:
-        """Send without blocking; the future ends with the response, which comes in the order of the requests.
+        """Send without blocking and return a future of the response. Responses arrive in request order.
 
-        Buffers in the request are not copied: leave them alone until the answer is there. The future fails with
-        ApiError (an error in place of a response), RequestTimedOutError or ConnectionClosedError.
+        The request's buffers are not copied: do not modify them until the response arrives. The future fails with
+        ApiError (the broker returned an error), RequestTimedOutError or ConnectionClosedError.
         """
         future: asyncio.Future[Response] = self._loop.create_future()
         if self.closed:
@@ -268,7 +267,7 @@ class Connection(asyncio.BufferedProtocol):
         return future
 
     def ask(self, request: Request, *, timeout_s: float, on_answer: OnAnswer) -> None:
-        """As `request`, for who wants to hear in the turn of the loop in which the answer comes, not in the next one.
+        """Like `request`, but call `on_answer` in the loop iteration that receives the response, one sooner.
 
         Raises:
             ConnectionClosedError: the connection is closed; `on_answer` is not called.
@@ -280,7 +279,7 @@ class Connection(asyncio.BufferedProtocol):
         if self._pending or self._out or self._transport is None or self._transport.is_closing():
             self._write(frame)
         else:
-            # Nothing is under way: the next turn of the loop would be late, and join nothing.
+            # Nothing is in flight: waiting for the next loop iteration would only add latency.
             self._transport.writelines(frame)
             if self._busy_poll is not None:
                 self._busy_poll.rest()
@@ -291,10 +290,10 @@ class Connection(asyncio.BufferedProtocol):
             self._arm(deadline)
 
     def send(self, request: Request) -> None:
-        """Send a request that is never answered (Produce with acks=0).
+        """Send a request that has no response (Produce with acks=0).
 
         Raises:
-            ConnectionClosedError: the connection is closed. Bytes that were taken may still be lost with it.
+            ConnectionClosedError: the connection is closed. Buffered bytes may also be lost if it closes later.
         """
         if self.closed:
             raise ConnectionClosedError(self.close_reason)
@@ -324,7 +323,7 @@ class Connection(asyncio.BufferedProtocol):
             raise ConnectionClosedError(self.close_reason)
 
     async def close(self) -> None:
-        """Send what is waiting, then close. Futures that are open fail with ConnectionClosedError."""
+        """Flush buffered bytes, then close. Pending futures fail with ConnectionClosedError."""
         if not self.closed:
             self._flush()
             self._fail("closed by this side")
@@ -334,7 +333,7 @@ class Connection(asyncio.BufferedProtocol):
             async with asyncio.timeout(1):
                 await asyncio.shield(self._gone)
         except TimeoutError:
-            # The other side does not read: what it has not taken by now, it will not get.
+            # The peer is not reading: drop the unsent bytes.
             self.abort()
 
     def abort(self) -> None:
@@ -370,7 +369,7 @@ class Connection(asyncio.BufferedProtocol):
     # Reading
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        # uvloop's transports are no subclass of asyncio.Transport, only of its shape.
+        # uvloop's transports implement the interface of asyncio.Transport without subclassing it.
         transport = cast(asyncio.Transport, transport)
         self._transport = transport
         transport.set_write_buffer_limits(high=WRITE_HIGH_WATER_BYTES)
@@ -418,7 +417,7 @@ class Connection(asyncio.BufferedProtocol):
         self._has_answered = self._has_answered or bool(answers)
         for answer in answers:
             if not self._pending:
-                break  # closed by who heard the answer before
+                break  # the callback of the previous response closed the connection
             self._pending.popleft().end(answer.response)
         return consumed, needed
 

@@ -1,7 +1,8 @@
-"""Finds the coordinator of a group or of a transactional id, and asks it. Layer 3.
+"""Finds the coordinator of a group or transactional id and sends requests to it. Layer 3.
 
-The coordinator is the leader of a partition of `__consumer_offsets` or `__transaction_state`: it moves as leaders do. After an answer that says so, or
-without an answer, it is forgotten, and the next request looks it up. While a coordinator is silent, other nodes are asked whether it still is the one.
+The coordinator is the leader of a partition of `__consumer_offsets` or `__transaction_state`, so it can move. If a
+response reports a move or no response arrives, the next request looks it up again. While a response is overdue, the
+client asks other nodes whether the coordinator has moved.
 """
 
 from __future__ import annotations
@@ -24,20 +25,20 @@ from raftkafka.model.ids import NodeId
 _log = logging.getLogger("raftkafka.client")
 
 PURPOSE: Final = "coordinator"
-"""Heartbeats, commits: what is answered soon."""
+"""The connection for quick requests, such as heartbeats and commits."""
 
 LOOK_S: Final = 1.0
-"""After so long without an answer, and again and again, look whether the coordinator has moved."""
+"""While a response is pending, check at this interval whether the coordinator has moved."""
 
 MOVED: Final = frozenset({ErrorCode.NOT_COORDINATOR, ErrorCode.COORDINATOR_NOT_AVAILABLE})
 LATER: Final = MOVED | {ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.REQUEST_TIMED_OUT}
-"""The same request may be answered soon, by this coordinator or by the next."""
+"""Retriable errors: this coordinator or its successor may soon accept the same request."""
 
 _Response = TypeVar("_Response")
 
 
 class KeyCoordinator:
-    """Of one key: a group's id (`key_type` 0) or a transactional id (1)."""
+    """The coordinator of one group id (`key_type` 0) or transactional id (1)."""
 
     def __init__(
         self, *, router: Router, key: str, key_type: int, backoff: Backoff, random: Random, request_timeout_s: float
@@ -53,11 +54,11 @@ class KeyCoordinator:
         self._finding = asyncio.Lock()
 
     async def find(self) -> NodeId:
-        """Look it up unless it is known; one try.
+        """Return the cached coordinator, or look it up once.
 
         Raises:
-            ApiError: COORDINATOR_NOT_AVAILABLE and the like.
-            RaftKafkaError: no node answered.
+            ApiError: COORDINATOR_NOT_AVAILABLE, ...
+            RaftKafkaError: no node responded.
         """
         async with self._finding:
             if self.node is None:
@@ -66,7 +67,7 @@ class KeyCoordinator:
             return self.node
 
     def forget(self, node: NodeId) -> None:
-        """That one is not, or does not answer."""
+        """Drop `node` from the cache: it is no longer the coordinator, or does not respond."""
         if self.node == node:
             self.node = None
 
@@ -101,7 +102,7 @@ class KeyCoordinator:
         except ApiError:
             raise
         except RaftKafkaError:
-            # What is still under way there must not be carried out after what is sent next.
+            # Requests still in flight on this connection must not take effect after later ones.
             self.forget(node)
             channel.abort()
             raise
@@ -124,12 +125,13 @@ class KeyCoordinator:
         later: Collection[ErrorCode] = LATER,
         on_retry: Callable[[RaftKafkaError], None] | None = None,
     ) -> _Response:
-        """Ask again until it is answered; what is asked must do no harm when it is carried out twice.
+        """Retry until the coordinator responds. The request must be idempotent.
 
-        `code_of`: a code that is in `later`, where any part of the answer has one. `on_retry` is told why an attempt is repeated.
+        `code_of` must return a code from `later` if any part of the response has one. `on_retry` receives the reason
+        for each retry.
 
         Raises:
-            ApiError: refused for good, or REQUEST_TIMED_OUT with the last reason.
+            ApiError: a permanent error, or REQUEST_TIMED_OUT with the last error.
         """
         failures = 0
         reason: RaftKafkaError | None = None
@@ -158,7 +160,7 @@ class KeyCoordinator:
             raise ApiError(ErrorCode.REQUEST_TIMED_OUT, text) from reason
 
     def delay_s(self, failures: int) -> float:
-        """How long to wait after so many failures in a row."""
+        """The delay after this many consecutive failures."""
         return self._backoff.delay_s(failures, self._random)
 
     async def _moved(self, node: NodeId) -> bool:
@@ -171,7 +173,7 @@ class KeyCoordinator:
         request = FindCoordinator(key_type=self._key_type, coordinator_keys=(self._key,))
         response = await self._router.ask_any(request, timeout_s=self._request_timeout_s)
         if not isinstance(response, FindCoordinatorResponse) or len(response.coordinators) != 1:
-            raise ProtocolError("the answer to FindCoordinator does not fit")
+            raise ProtocolError("unexpected response to FindCoordinator")
         place: Place = response.coordinators[0]
         if place.error_code is not ErrorCode.NONE:
             raise ApiError(place.error_code, place.error_message or self._name)

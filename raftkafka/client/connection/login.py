@@ -1,4 +1,4 @@
-"""How a client proves who it is: one exchange of messages for each mechanism. Layer 3."""
+"""The client side of SASL: one message exchange per mechanism. Layer 3."""
 
 from __future__ import annotations
 
@@ -19,21 +19,21 @@ if TYPE_CHECKING:
 
 DEFAULT_MECHANISM: Final = "SCRAM-SHA-512"
 RENEWED_AT: Final = 0.85
-"""Of its lifetime a login is renewed after this part, as Kafka's clients do it (KIP-368)."""
+"""A login is renewed after this fraction of its lifetime, as in Kafka's clients (KIP-368)."""
 _NONCE_BYTES: Final = 18
 
 Exchange = Generator[bytes, bytes, None]
-"""Yields what to send, and is sent what the broker answers."""
+"""Yields the client's messages and receives the broker's replies."""
 
 
 class Login:
-    """Raises ConfigurationError: a mechanism that does not exist, or one without what it needs."""
+    """Raises ConfigurationError if the mechanism is unknown or its credentials are missing."""
 
     def __init__(
         self, *, mechanism: str, user: str | None, password: str | None, token: TokenProvider | None = None
     ) -> None:
         if mechanism not in MECHANISMS:
-            raise ConfigurationError(f"sasl_mechanism is one of {', '.join(MECHANISMS)}, not {mechanism}")
+            raise ConfigurationError(f"sasl_mechanism must be one of {', '.join(MECHANISMS)}, not {mechanism}")
         if mechanism == OAUTHBEARER:
             if token is None:
                 raise ConfigurationError("OAUTHBEARER needs sasl_oauth_token_provider")
@@ -57,7 +57,7 @@ class Login:
         elif self.mechanism == OAUTHBEARER:
             refusal = yield f"n,,\x01auth=Bearer {self._token}\x01\x01".encode()
             if refusal:
-                yield b"\x01"  # the broker says what is wrong, and is to be answered (RFC 7628)
+                yield b"\x01"  # acknowledge the broker's error message (RFC 7628)
         else:
             scram = ScramClient(
                 SCRAM_MECHANISMS[self.mechanism],
@@ -74,10 +74,12 @@ class Login:
             raise ProtocolError("expected an answer to SaslHandshake")
         if answer.error_code is ErrorCode.UNSUPPORTED_SASL_MECHANISM:
             offered = ", ".join([each for each in answer.mechanisms if each in MECHANISMS])
-            text = f"the broker offers {offered}, not {self.mechanism}" if offered else "this listener has no logins"
+            text = (
+                f"the broker offers {offered}, not {self.mechanism}" if offered else "this listener does not use SASL"
+            )
             raise AuthenticationFailedError(text)
         if answer.error_code is not ErrorCode.NONE:
-            raise AuthenticationFailedError(f"the broker does not take a login now ({answer.error_code.name})")
+            raise AuthenticationFailedError(f"the broker does not accept a login now ({answer.error_code.name})")
 
 
 def next_message(exchange: Exchange, answer: object) -> bytes | None:

@@ -1,7 +1,7 @@
-"""Partitions that an application names and a topic does not have. Layer 3, pure: the time is an argument.
+"""Decides when a partition that the application requests does not exist. Layer 3, pure: time is an argument.
 
-A partition that was added a moment ago may be missing in the view as well, because the node that was asked lags. So a missing one is
-refused only when further refreshes have not brought it.
+A newly added partition may be missing from the view because the queried node lags. A partition is therefore rejected
+only if it is still missing after further refreshes.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ REFRESHES: Final = 2
 
 
 class MissingPartitions:
-    """`refreshes` counts the answers that the view has taken over."""
+    """`refreshes` counts the metadata responses applied to the view."""
 
     def __init__(self, view: ClusterView) -> None:
         self.refreshes = 0
@@ -24,7 +24,7 @@ class MissingPartitions:
         self._since: dict[tuple[str, int], tuple[float, int]] = {}
 
     def refusal(self, topic: str, partition: int, now: float) -> ApiError | None:
-        """Why not to wait for a partition any longer; None while it may still come. Ask again after the next refresh."""
+        """Return the error for a missing partition; None while it may still appear. Call again after each refresh."""
         known = self._view.topic(topic)
         if known is None or not known.partitions or partition < len(known.partitions):
             self._since.pop((topic, partition), None)

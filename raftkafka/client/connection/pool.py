@@ -1,4 +1,4 @@
-"""Open connections of one client, by address and purpose, and the race between addresses that may all answer. Layer 3."""
+"""A client's open connections by address and purpose, and hedged attempts across addresses. Layer 3."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ __all__ = ["Address", "Channel", "ChannelPool", "Connect", "parse_bootstrap"]
 _T = TypeVar("_T")
 
 HEDGE_S: Final = 0.1
-"""A node that has not answered for so long is not waited for alone; the next one is asked beside it."""
+"""If a node has not responded after this time, the next node is tried in parallel."""
 
 
 class Channel(Protocol):
-    """A connection as the client's upper half sees it; `client.connection.connection.Connection` is the real one."""
+    """The connection interface that the clients use; `client.connection.connection.Connection` implements it."""
 
     closed: bool
     on_close: list[Callable[[Any], None]]
@@ -49,10 +49,10 @@ Connect = Callable[[str, int], Awaitable[Channel]]
 
 
 class ChannelPool:
-    """One connection for each address and purpose, opened when first asked for; whoever asks meanwhile shares the attempt.
+    """One connection per address and purpose, opened on first use. Concurrent callers share the attempt.
 
-    A purpose separates what may wait long (produce, fetch) from what must not: answers keep order per connection.
-    `is_advertised`: whether the cluster has named an address, and not the application.
+    Purposes separate slow requests (produce, fetch) from quick ones, because a connection delivers responses in order.
+    `is_advertised` tells whether an address came from the cluster rather than the application.
     """
 
     def __init__(
@@ -72,7 +72,7 @@ class ChannelPool:
         return None if channel is None or channel.closed else channel
 
     def connecting(self, address: Address, purpose: str) -> asyncio.Task[Channel]:
-        """The attempt to connect that is under way, begun now if there was none."""
+        """Return the running connection attempt, starting one if needed."""
         key = (address, purpose)
         task = self._connecting.get(key)
         if task is None:
@@ -123,13 +123,13 @@ class ChannelPool:
         *,
         connected_first: bool = True,
     ) -> _T:
-        """The first success, attempts being started one after the other without waiting long for any of them.
+        """Start staggered attempts and return the first success.
 
-        Connected addresses go first unless told otherwise, and last those that were overtaken the last time.
+        By default, connected addresses are tried first. Addresses that lost the previous race are tried last.
 
         Raises:
-            AuthenticationFailedError: every attempt failed, and one of them because of that.
-            NotReachableError: every attempt failed; the message names each with its reason.
+            AuthenticationFailedError: every attempt failed, at least one of them in authentication.
+            NotReachableError: every attempt failed; the message lists each address with its error.
         """
         live = {address for (address, _), channel in self._channels.items() if connected_first and not channel.closed}
         waiting = sorted(addresses, key=lambda address: (address in self._slow, address not in live))
@@ -167,6 +167,6 @@ class ChannelPool:
 
 
 def _retrieve(task: asyncio.Task[Channel]) -> None:
-    """A failed attempt to connect that nobody waits for any more is no news."""
+    """Keep asyncio from logging the failure of an attempt that no caller awaits."""
     if not task.cancelled():
         task.exception()

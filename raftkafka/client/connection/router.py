@@ -1,8 +1,8 @@
-"""Connections to brokers, and the view of the cluster that says which one to ask. Layer 3.
+"""Routes requests to brokers and keeps the view of the cluster up to date. Layer 3.
 
-One refresh is under way at a time, whoever asked for it. It goes to several nodes, staggered: a node that is dead or stopped
-costs a fraction of a second and never the answer. Consecutive refreshes keep a growing distance, so that a cluster
-without a leader is not flooded; the distance starts small again when the last demand is long past or leadership moves.
+Only one metadata refresh runs at a time. It queries several nodes, staggered, so a dead or suspended node only delays
+it by a fraction of a second. Consecutive refreshes back off to avoid flooding a leaderless cluster. The backoff resets
+after an idle period or when leadership moves.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ class Router:
         self.on_update: list[Callable[[], None]] = []
         """Called after every refresh that brought an answer."""
         self.on_refused: list[Callable[[AuthenticationFailedError], None]] = []
-        """Called after every refresh that failed because nobody accepts this client, or the other way round."""
+        """Called after every refresh that failed in authentication."""
         self._bootstrap = tuple(bootstrap)
         self._missing = MissingPartitions(self.view)
         self._pool = ChannelPool(
@@ -71,7 +71,7 @@ class Router:
         self._on_abandoned = on_abandoned
         self._last_failure: RaftKafkaError | None = None
         self._last_was_in_vain = False
-        """A node that is cut off from the others goes on answering, to no avail: the next one asked may be any."""
+        """A partitioned node keeps sending useless responses, so the next request does not prefer connected nodes."""
 
     async def start(self) -> None:
         if self._refresher is None:
@@ -109,11 +109,11 @@ class Router:
             self.request_update()
 
     def request_update(self) -> None:
-        """The view is wrong or incomplete; a refresh follows soon. Cheap, call it at will."""
+        """Schedule a refresh because the view is stale or incomplete. Cheap to call repeatedly."""
         self._demand.set()
 
     async def updated(self) -> None:
-        """Ask for a refresh and wait until one brought an answer. Raises AuthenticationFailedError."""
+        """Request a refresh and wait until one succeeds. Raises AuthenticationFailedError."""
         waiter = asyncio.get_running_loop().create_future()
         self._waiters.append(waiter)
         self.request_update()
@@ -124,7 +124,7 @@ class Router:
                 self._waiters.remove(waiter)
 
     async def wait_until(self, condition: Callable[[], bool], *, timeout_s: float) -> bool:
-        """Refresh until `condition` holds; False when time is up first."""
+        """Refresh until `condition` holds. Return False on timeout."""
         try:
             async with asyncio.timeout(timeout_s):
                 while not condition():
@@ -146,7 +146,7 @@ class Router:
         return used
 
     def why_missing(self, topic: str, partition: int) -> ApiError | None:
-        """For a partition without a leadership in the view: why it is not worth waiting for; None while it may still come."""
+        """Return the error for a partition that is missing from the view; None while it may still appear."""
         return self._missing.refusal(topic, partition, asyncio.get_running_loop().time())
 
     # Connections
@@ -161,7 +161,7 @@ class Router:
         return None if address is None else self._pool.live(address, purpose)
 
     def dial(self, node_id: NodeId, *, purpose: str, on_done: Callable[[RaftKafkaError | None], None]) -> None:
-        """Connect in the background; `on_done` is told None, or why not (then a refresh has been asked for)."""
+        """Connect in the background and call `on_done` with None or the error. A failure also schedules a refresh."""
         address = self.address(node_id)
         if address is None:
             self.request_update()
@@ -194,11 +194,11 @@ class Router:
         return await self._pool.get(address, purpose)
 
     async def ask_any(self, request: Request, *, timeout_s: float) -> Response:
-        """Send to one node that answers: connected ones first. Safe for requests that must not be sent twice.
+        """Send to one responsive node, preferring connected ones. The request is sent at most once.
 
         Raises:
-            NotReachableError: nobody answered, so nothing was sent.
-            RaftKafkaError: the answer did not come; the outcome is unknown (I18).
+            NotReachableError: no node responded, so the request was not sent.
+            RaftKafkaError: the response did not arrive; the outcome is unknown (I18).
         """
         candidates = self._candidates()
         try:
@@ -215,13 +215,13 @@ class Router:
         return response
 
     async def _answering(self, address: Address) -> Channel:
-        """A connection with somebody awake behind it: the kernel accepts, and keeps open, for a process that is stopped."""
+        """Return a connection to a responsive node. The kernel accepts connections even for a suspended process."""
         channel = await self._pool.get(address, CONTROL)
         await channel.request(Metadata(topics=()), timeout_s=METADATA_TIMEOUT_S)
         return channel
 
     def _candidates(self) -> list[Address]:
-        """Everybody who may know: the brokers, then the bootstrap servers."""
+        """The addresses to query: known brokers, then the bootstrap servers."""
         brokers = [Address(broker.host, broker.port) for broker in self.view.brokers.values()]
         bootstrap = list(self._bootstrap)
         self._random.shuffle(brokers)

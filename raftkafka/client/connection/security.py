@@ -1,4 +1,4 @@
-"""How a client encrypts its connections and who it is, in the words of Kafka's Python clients. Layer 3."""
+"""TLS and login options, named as in Kafka's Python clients. Layer 3."""
 
 from __future__ import annotations
 
@@ -15,15 +15,15 @@ if TYPE_CHECKING:
     from raftkafka.client.connection.login import Login
 
 TokenProvider = Callable[[], str | Awaitable[str]]
-"""Gives a token that is valid now; asked for each connection, and again before a login expires."""
+"""Returns a valid token. Called for each connection, and again before a login expires."""
 
 
 class SecurityOptions(TypedDict, total=False):
     """`security_protocol` is PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL.
 
-    With TLS the authorities of the system are trusted, or those in `ssl_cafile`; `ssl_certfile` with `ssl_keyfile` is shown to brokers that
-    ask for a certificate. `ssl_context` takes the place of all other `ssl_` options. `sasl_mechanism` is SCRAM-SHA-512 (the default),
-    SCRAM-SHA-256, PLAIN or OAUTHBEARER, which takes `sasl_oauth_token_provider` in place of user name and password.
+    TLS trusts the CAs in `ssl_cafile`, by default the system's. `ssl_certfile` and `ssl_keyfile` hold the client
+    certificate. `ssl_context` replaces all other `ssl_` options. `sasl_mechanism` is SCRAM-SHA-512 (the default),
+    SCRAM-SHA-256, PLAIN or OAUTHBEARER, which uses `sasl_oauth_token_provider` instead of a user name and password.
     """
 
     security_protocol: str
@@ -50,11 +50,11 @@ OPEN: Final = ClientSecurity()
 
 
 def client_security(options: SecurityOptions, *, protocol: str | None = None) -> ClientSecurity:
-    """`protocol` is what the addresses of the servers say.
+    """Validate the options. `protocol` is the prefix of the bootstrap servers, if any.
 
     Raises:
-        TypeError: an option that does not exist.
-        ConfigurationError: options that do not go together, or a file that cannot be read.
+        TypeError: an option is unknown.
+        ConfigurationError: options conflict, or a file cannot be read.
     """
     given = cast(Mapping[str, Any], options)
     for name in given:
@@ -64,7 +64,9 @@ def client_security(options: SecurityOptions, *, protocol: str | None = None) ->
         return OPEN
     name = str(given.get("security_protocol") or protocol or SecurityProtocol.PLAINTEXT.value).upper()
     if name not in SecurityProtocol.__members__:
-        raise ConfigurationError(f"security_protocol is one of {', '.join(SecurityProtocol.__members__)}, not {name}")
+        raise ConfigurationError(
+            f"security_protocol must be one of {', '.join(SecurityProtocol.__members__)}, not {name}"
+        )
     if protocol is not None and protocol != name:
         raise ConfigurationError(f"bootstrap_servers says {protocol}://, and security_protocol is {name}")
     chosen = SecurityProtocol[name]
@@ -75,7 +77,7 @@ def client_security(options: SecurityOptions, *, protocol: str | None = None) ->
 
 
 def _check_needed(given: Mapping[str, Any], protocol: SecurityProtocol) -> None:
-    """An option without effect would leave a connection unprotected."""
+    """Reject options that the protocol would ignore: the connection would silently be unprotected."""
     for name, value in given.items():
         if value is None or name in {"security_protocol", "ssl_check_hostname"}:
             continue
@@ -89,9 +91,9 @@ def _context(given: Mapping[str, Any]) -> SSLContext:
     context = given.get("ssl_context")
     if context is not None:
         if not isinstance(context, SSLContext):
-            raise ConfigurationError(f"ssl_context is an ssl.SSLContext, not {type(context).__name__}")
+            raise ConfigurationError(f"ssl_context must be an ssl.SSLContext, not {type(context).__name__}")
         return context
-    # Loaded with the first certificate: the library for them takes longer than everything else here.
+    # Imported on first use: the certificate library loads more slowly than everything else here.
     from raftkafka.client.connection.tls import client_context
 
     def pem(*names: str) -> str:
@@ -115,7 +117,7 @@ def _text(name: str, path: str) -> str:
     except OSError as error:
         raise ConfigurationError(f"{name} {path}: cannot be read: {error.strerror}") from error
     except UnicodeDecodeError as error:
-        raise ConfigurationError(f"{name} {path}: is no PEM file") from error
+        raise ConfigurationError(f"{name} {path}: is not a PEM file") from error
 
 
 def _login(given: Mapping[str, Any]) -> Login:

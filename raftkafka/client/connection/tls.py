@@ -49,7 +49,7 @@ def restrict(context: ssl.SSLContext, settings: TlsSettings) -> None:
     unknown = [each for each in settings.protocols if each not in _VERSIONS]
     if unknown or not settings.protocols:
         raise ConfigurationError(
-            f"ssl.enabled.protocols: {', '.join(unknown) or 'empty'}; supported are {', '.join(_VERSIONS)}"
+            f"ssl.enabled.protocols: {', '.join(unknown) or 'empty'}; the choices are {', '.join(_VERSIONS)}"
         )
     versions = [_VERSIONS[each] for each in settings.protocols]
     context.minimum_version, context.maximum_version = min(versions), max(versions)

@@ -1,6 +1,6 @@
-"""Tells the application when it cannot reach a broker at the address that the cluster advertises. Layer 3.
+"""Warns when a broker is unreachable at its advertised address. Layer 3.
 
-The client retries without end, and with a wrong `advertised.listeners` nothing else would say why records neither leave nor come.
+The client retries indefinitely, so a wrong `advertised.listeners` would otherwise stall it silently.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from raftkafka.model.errors import RaftKafkaError
 _log = logging.getLogger("raftkafka.client")
 
 PATIENCE_S: Final = 3.0
-"""A broker that restarts is no news."""
+"""Long enough that a broker restart causes no warning."""
 
 
 class UnreachableBrokers:

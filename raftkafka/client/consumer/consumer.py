@@ -1,8 +1,8 @@
-"""The consumer that applications use: alone, for partitions they assign themselves, or as a member of a group. Layer 3.
+"""The public consumer, with manually assigned partitions or as a member of a group. Layer 3.
 
-Invariant: the position of a partition is the offset after the last record handed out, and moves by `seek` or a reset only
-otherwise; leaders may change without the application noticing. What is committed without being asked for was
-handed out before the poll under way, so the application is done with it.
+Invariant: a partition's position is the offset after the last record returned, unless a `seek` or a reset moved it.
+Leader changes are invisible to the application. Auto-commit covers only records returned before the current poll, which
+the application has finished processing.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ from raftkafka.record.iterate import Record
 from raftkafka.wire.busy_poll import BusyPoll
 
 if TYPE_CHECKING:
-    # What groups need is loaded where a group is named: most consumers that a command starts have none.
+    # Group support is imported only with a `group_id`: most consumers that commands start have none.
     from raftkafka.client.consumer.group.assignment import Participation
     from raftkafka.client.consumer.group.assignors.values import Assignor
     from raftkafka.client.consumer.group.listener import ConsumerRebalanceListener
@@ -56,11 +56,11 @@ if TYPE_CHECKING:
 _log = logging.getLogger("raftkafka.client")
 
 DEFAULT_STRATEGY: Final = ("range", "cooperative-sticky")
-"""Kafka's default: a group of such members moves to the cooperative protocol by taking "range" away, one member at a time."""
+"""Kafka's default. To switch a group to the cooperative protocol, remove "range" from one member at a time."""
 _RESETS: Final[Mapping[str, TimestampMs | None]] = {"latest": LATEST, "earliest": EARLIEST, "none": None}
 _ISOLATION_LEVELS: Final[Mapping[str, int]] = {"read_uncommitted": 0, "read_committed": 1}
 _NOTHING_TO_READ_S: Final = 1.0
-"""A consumer that reads before it has subscribed or been assigned anything: another task may do so in this time."""
+"""How long a read waits for another task to subscribe or assign partitions."""
 _Taken = TypeVar("_Taken")
 _NO_RUN: Final[Iterator[ConsumerRecord]] = iter(())
 
@@ -68,21 +68,22 @@ _NO_RUN: Final[Iterator[ConsumerRecord]] = iter(())
 class Consumer(Positions):
     """Use `async with Consumer(...)`, or `start` and `stop`, inside a running event loop; one task reads at a time.
 
-    Names and defaults are Kafka's, times in milliseconds and sizes in bytes. Three ways to read: records (`poll`,
-    `async for`), values alone (`poll_values`, several times faster), and record batches as they lie in the log
-    (`poll_batches`, for who decodes elsewhere or not at all).
+    Names and defaults are Kafka's; times are in milliseconds and sizes in bytes. There are three ways to read: records
+    (`poll`, `async for`), values only (`poll_values`, several times faster), and undecoded record batches
+    (`poll_batches`).
 
-    With `client_rack` set to the `broker.rack` of a broker near by, partitions are read from the replica there, where the
-    brokers have a `replica.selector.class` (KIP-392). All assignors but `roundrobin` give a member partitions with a replica in its own
-    rack, as far as the shares stay even (KIP-881).
+    If `client_rack` matches a `broker.rack` and the brokers have a `replica.selector.class`, the consumer reads from
+    the replica in that rack (KIP-392). All assignors except `roundrobin` prefer partitions with a replica in the
+    member's rack, as long as the assignment stays balanced (KIP-881).
 
-    `busy_poll_us`: for so many microseconds an answer that is likely to come at once is asked for before the loop sleeps; 0 for never.
+    `busy_poll_us` is how many microseconds the client polls for an imminent response before the loop sleeps; 0 disables
+    this.
 
-    `options` are those of `client.connection.security.SecurityOptions`: TLS and logins, named as in Kafka's Python clients.
+    `options` configure TLS and logins; see `client.connection.security.SecurityOptions`.
 
-    With a `group_id` it may `subscribe`, and shares the topics' partitions with the other members of that group; who
-    assigns by hand can have the group keep the positions, and no more. A handler may block the event loop for up to
-    `max_poll_interval_ms`: a thread keeps the session alive meanwhile.
+    With a `group_id`, the consumer can `subscribe` and share the topics' partitions with the other members. With
+    `assign`, the group only stores its offsets. A handler may block the event loop for up to `max_poll_interval_ms`: a
+    thread keeps the session alive meanwhile.
     """
 
     def __init__(
@@ -121,9 +122,11 @@ class Consumer(Positions):
         **options: Unpack[SecurityOptions],
     ) -> None:
         if auto_offset_reset not in _RESETS:
-            raise ConfigurationError(f"auto_offset_reset is latest, earliest or none, not {auto_offset_reset!r}")
+            raise ConfigurationError(f"auto_offset_reset must be latest, earliest or none, not {auto_offset_reset!r}")
         if isolation_level not in _ISOLATION_LEVELS:
-            raise ConfigurationError(f"isolation_level is {' or '.join(_ISOLATION_LEVELS)}, not {isolation_level!r}")
+            raise ConfigurationError(
+                f"isolation_level must be {' or '.join(_ISOLATION_LEVELS)}, not {isolation_level!r}"
+            )
         if group_id is None and group_instance_id is not None:
             raise ConfigurationError("group_instance_id is set without a group_id")
 
@@ -189,13 +192,13 @@ class Consumer(Positions):
             )
         self._group: Participation | None = None
         self._run: Iterator[ConsumerRecord] = _NO_RUN
-        """What `async for` is in the midst of reading, without a group."""
+        """The records that `async for` is currently iterating over; used only without a group."""
         self._running = False
         self._has_choice = False
-        """The application has said what to read, be it nothing."""
+        """The application has subscribed or assigned, even if to nothing."""
         self._without_choice_since: float | None = None
         self._handed_out: list[tuple[PartitionFetch, int, int]] = []
-        """By the last read, for a group: partitions, and their positions and generations before."""
+        """With a group: the partitions of the last read, with their previous positions and generations."""
 
     async def start(self) -> None:
         if self._running:
@@ -226,11 +229,11 @@ class Consumer(Positions):
         await self._router.start()
 
     async def stop(self) -> None:
-        """With auto-commit on, what was handed out is committed; then the group is left."""
+        """Commit the positions if auto-commit is on, then leave the group."""
         await self._stop(processed=True)
 
     async def _stop(self, *, processed: bool) -> None:
-        """`processed`: the application is done with what the last read gave it."""
+        """`processed` means that the application has finished with the records of the last read."""
         if not self._running:
             return
         try:
@@ -241,7 +244,7 @@ class Consumer(Positions):
                 self._running = False
                 await self._fetcher.stop()
                 await self._router.stop()
-                self._fetcher.arrived.set()  # whoever waits for records learns that none will come
+                self._fetcher.arrived.set()  # wake waiting readers
 
     def _abandoned(self) -> None:
         if self._group is not None:
@@ -266,15 +269,15 @@ class Consumer(Positions):
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """After an error, what the last read has given counts as not processed: it is not committed."""
+        """After an exception, the records of the last read count as unprocessed and are not committed."""
         await self._stop(processed=error is None)
 
     # What to read
 
     def assign(self, partitions: Iterable[TopicPartition]) -> None:
-        """Read these partitions and no others.
+        """Read exactly these partitions.
 
-        New ones begin at what the group has committed, else, or without a group, where `auto_offset_reset` says, unless sought.
+        Unless the caller seeks, a new partition starts at the group's committed offset, or else at `auto_offset_reset`.
         """
         self._check_running()
         wanted = [TopicPartition(checked_topic(topic), index(partition)) for topic, partition in partitions]
@@ -283,7 +286,7 @@ class Consumer(Positions):
         if self._group is None:
             self._fetcher.assign(wanted)
         elif self._group.subscribed:
-            raise ValueError("this consumer has subscribed; unsubscribe() before partitions are assigned by hand")
+            raise ValueError("this consumer has subscribed; unsubscribe() before assigning partitions manually")
         else:
             self._group.assign(wanted)
 
@@ -294,17 +297,17 @@ class Consumer(Positions):
         pattern: str | re.Pattern[str] | None = None,
         listener: ConsumerRebalanceListener | None = None,
     ) -> None:
-        """Share these topics with the other members of the group, in place of those subscribed to before; the next poll joins.
+        """Replace the subscription with these topics. The next poll joins the group.
 
-        `pattern`: all topics whose whole name matches this regular expression, those that come later too (noticed within
-        `metadata_max_age_ms`).
+        `pattern` selects all topics whose whole name matches the regular expression. New topics are noticed within
+        `metadata_max_age_ms`.
         """
         from raftkafka.client.consumer.group.subscription import checked_topics, pattern_of
 
         self._check_running()
         group = self._needed_group("subscribe")
         if not group.subscribed and self._fetcher.states:
-            raise ValueError("partitions are assigned by hand; unsubscribe() before topics are subscribed to")
+            raise ValueError("partitions are assigned manually; unsubscribe() before subscribing to topics")
         wanted = checked_topics(topics)
         if bool(wanted) == (pattern is not None):
             raise ValueError("subscribe to topics, or to a pattern")
@@ -312,7 +315,7 @@ class Consumer(Positions):
         group.subscribe(wanted if pattern is None else pattern_of(pattern), listener)
 
     async def unsubscribe(self) -> None:
-        """Read nothing: leave the group (with a last commit where that is automatic), or drop what was assigned by hand."""
+        """Leave the group, after a final auto-commit if enabled, or drop the manual assignment."""
         self._check_running()
         if self._group is not None and self._group.subscribed:
             await self._group.unsubscribe()
@@ -321,7 +324,7 @@ class Consumer(Positions):
             self._fetcher.assign(())
 
     def subscription(self) -> list[str]:
-        """The topics subscribed to; of a pattern those that match now."""
+        """The subscribed topics; for a pattern, the topics that currently match."""
         return [] if self._group is None else list(self._group.topics)
 
     def assignment(self) -> list[TopicPartition]:
@@ -329,19 +332,20 @@ class Consumer(Positions):
         return list(self._fetcher.states)
 
     def enforce_rebalance(self, reason: str = "enforced by the application") -> None:
-        """Let the whole group join again, with the next poll (KIP-568)."""
+        """Trigger a rebalance of the group at the next poll (KIP-568)."""
         self._needed_group("enforce_rebalance").rejoin(reason)
 
     # Commits
 
     async def commit(self, offsets: Mapping[TopicPartition, int | OffsetAndMetadata] | None = None) -> None:
-        """Commit these, or the positions of all assigned partitions: the offsets after the last records handed out.
+        """Commit these offsets, by default the positions of all assigned partitions.
 
         Raises:
-            CommitFailedError: the group has gone on without this consumer.
-            RebalanceInProgressError: poll, and commit again.
+            CommitFailedError: the group has rebalanced without this consumer.
+            RebalanceInProgressError: poll, then commit again.
             FencedInstanceIdError: another consumer has this `group_instance_id`.
-            ApiError: refused, or REQUEST_TIMED_OUT after `default_api_timeout_ms`: the outcome is unknown.
+            ApiError: the commit is refused, or its outcome is unknown (REQUEST_TIMED_OUT after
+                `default_api_timeout_ms`).
         """
         self._check_running()
         group = self._needed_group("commit")
@@ -355,42 +359,42 @@ class Consumer(Positions):
         *,
         timeout_s: float,
     ) -> bool:
-        """`Transaction.send_offsets` of a producer calls this. As `commit`, but the offsets count once the transaction of `writer` is committed.
+        """Like `commit`, but the offsets take effect when the transaction of `writer` commits.
 
-        False: there was nothing to commit.
+        Called by `Transaction.send_offsets`. Returns False if there was nothing to commit.
         """
         self._check_running()
         group = self._needed_group("a transaction with offsets")
         if self._group_settings is not None and self._group_settings.enable_auto_commit:
             raise ConfigurationError(
-                "offsets in a transaction need a consumer with enable_auto_commit=False: else they are committed without the transaction as well"
+                "offsets in a transaction need a consumer with enable_auto_commit=False: otherwise they are also committed outside the transaction"
             )
         places = group.positions() if offsets is None else _places(offsets)
         await group.commits.commit(places, timeout_s=timeout_s, writer=writer)
         return bool(places)
 
     async def seek_to_committed(self, *partitions: TopicPartition) -> None:
-        """Read on where the group has committed, in all assigned partitions when none is named; after a transaction that was aborted.
+        """Seek these partitions (default: all assigned) to their committed offsets. Use after an aborted transaction.
 
-        Where nothing is committed, it goes back to where it began to read. Raises ApiError.
+        A partition without a committed offset returns to where reading started. Raises ApiError.
         """
         places = await self.committed(partitions or self.assignment())
         self._run = _NO_RUN
         for each, place in places.items():
             state = self._fetcher.states.get(each)
             if state is None:
-                continue  # given up meanwhile
+                continue  # no longer assigned
             if place is not None:
                 state.seek(place.offset)
                 state.buffered.epoch = place.leader_epoch
             elif state.began_at >= 0:
                 state.seek(state.began_at)  # "latest" would skip what has been read and not committed
             else:
-                self._fetcher.lose_position(state, f"the group has committed nothing in {each} any more")
+                self._fetcher.lose_position(state, f"the group no longer has a committed offset for {each}")
         self._fetcher.found()
 
     async def committed(self, partitions: Iterable[TopicPartition]) -> dict[TopicPartition, OffsetAndMetadata | None]:
-        """What the group has committed; None where nothing. The partitions need not be assigned. Raises ApiError."""
+        """Return each partition's committed offset, or None. The partitions need not be assigned. Raises ApiError."""
         self._check_running()
         group = self._needed_group("committed")
         wanted = [TopicPartition(*each) for each in partitions]
@@ -399,11 +403,11 @@ class Consumer(Positions):
     # Reading
 
     async def poll(self, timeout_ms: int = 0, max_records: int | None = None) -> dict[TopicPartition, list[Record]]:
-        """Records that are there, or that come within `timeout_ms`; at most `max_records` (default `max_poll_records`).
+        """Return up to `max_records` records (default `max_poll_records`), waiting up to `timeout_ms` for the first.
 
         Raises:
-            ApiError: OFFSET_OUT_OF_RANGE under auto_offset_reset "none", CORRUPT_MESSAGE, or a refusal by the broker; what
-                came before it has been handed out, and the next poll tries again.
+            ApiError: OFFSET_OUT_OF_RANGE with auto_offset_reset "none", CORRUPT_MESSAGE, or another broker error. All
+                earlier records have been returned, and the next poll retries.
         """
         limit = self._max_poll_records if max_records is None else max_records
 
@@ -423,7 +427,7 @@ class Consumer(Positions):
         return await self._poll(take, timeout_ms)
 
     async def poll_values(self, timeout_ms: int = 0) -> list[Values]:
-        """All values that are there, or that come within `timeout_ms`. Raises as `poll`."""
+        """Return all buffered values, waiting up to `timeout_ms` for the first. Raises like `poll`."""
 
         def take() -> list[Values]:
             taken = [self._read(state, state.buffered.take_values) for state in self._readable()]
@@ -432,7 +436,7 @@ class Consumer(Positions):
         return await self._poll(take, timeout_ms)
 
     async def poll_batches(self, timeout_ms: int = 0) -> list[Batch]:
-        """All record batches that are there, or that come within `timeout_ms`, undecoded. Raises as `poll`."""
+        """Return all buffered record batches undecoded, waiting up to `timeout_ms` for the first. Raises like `poll`."""
 
         def take() -> list[Batch]:
             return [batch for state in self._readable() for batch in self._read(state, state.buffered.take_batches)]
@@ -443,7 +447,7 @@ class Consumer(Positions):
         return self
 
     async def __anext__(self) -> ConsumerRecord:
-        """The next record of any assigned partition, waiting without end. Raises as `poll`."""
+        """Return the next record of any assigned partition, waiting indefinitely. Raises like `poll`."""
         for following in self._run:
             # Most records are followed by another of the same batch: nothing else has changed then.
             return following
@@ -492,7 +496,7 @@ class Consumer(Positions):
                 return take()
 
     def _begin_read(self, group: Participation) -> None:
-        """The application is done with what the last read gave it."""
+        """Mark the records of the previous read as processed."""
         self._handed_out.clear()
         group.last_poll = self._loop.time()
 
@@ -517,7 +521,7 @@ class Consumer(Positions):
             group.last_poll = self._loop.time()
 
     def _expect_choice(self) -> float:
-        """Until when the application may still subscribe or assign. Raises NothingToReadError."""
+        """Return the deadline for the application to subscribe or assign. Raises NothingToReadError."""
         now = self._loop.time()
         if self._without_choice_since is None:
             self._without_choice_since = now
@@ -532,7 +536,7 @@ class Consumer(Positions):
         return [state for state in self._fetcher.states.values() if state.buffered and not state.paused]
 
     def _read(self, state: PartitionFetch, take: Callable[[], _Taken]) -> _Taken:
-        """`take`; what cannot be decoded is fetched again from the position, at the next poll."""
+        """Call `take`. If decoding fails, the next poll fetches again from the position."""
         if self._group is not None:
             self._handed_out.append((state, state.buffered.position, state.generation))
         try:
@@ -542,17 +546,17 @@ class Consumer(Positions):
             raise ApiError(ErrorCode.CORRUPT_MESSAGE, f"{state.topic_partition}: {error}") from error
 
     def _last_in_turn(self, state: PartitionFetch) -> None:
-        """Others come first next time, so that no partition starves."""
+        """Move the partition to the back, so that no partition starves."""
         states = self._fetcher.states
         states[state.topic_partition] = states.pop(state.topic_partition)
 
     def _raise_error(self) -> None:
-        """Raise what a partition met, once everything that came before it has been read."""
+        """Raise a partition's error once all records before it have been read."""
         for state in self._fetcher.states.values():
             if state.error is not None and not state.buffered and not state.paused:
                 error, state.error = state.error, None
                 if state.fetch_offset < 0 and state.reset_to is None:
-                    state.error = error  # only `seek` mends a position that nobody may choose for the application
+                    state.error = error  # without a reset policy, only `seek` clears this error
                 raise error
 
     def _check_running(self) -> None:

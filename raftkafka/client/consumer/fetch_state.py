@@ -1,4 +1,4 @@
-"""How far one assigned partition has been fetched, and what keeps it from going on. Layer 3, pure."""
+"""The fetch progress and errors of one assigned partition. Layer 3, pure."""
 
 from __future__ import annotations
 
@@ -38,15 +38,15 @@ class PartitionFetch:
         self.high_watermark = -1
         """With `read_committed` the last stable offset."""
         self.began_at = -1
-        """The offset that the application or the reset policy chose last; -1 where reading went on at a committed offset."""
+        """The offset of the last seek or reset; -1 if reading resumed at a committed offset."""
         self.generation = 0
-        """Counts seeks: what was asked for before one is not wanted after it."""
+        """Counts seeks, so that responses to earlier requests can be discarded."""
         self.reset_to: TimestampMs | None = None
         self.looking_up = False
         self.in_flight = False
         self.paused = False
         self.error: ApiError | None = None
-        """Raised to the application once it has read what came before."""
+        """Raised once the application has read the buffered records."""
         self.failures = 0
         self.not_before = 0.0
         self.tried_epoch = -1
@@ -56,7 +56,7 @@ class PartitionFetch:
         self.leader_only_until = 0.0
 
     def read_from(self, leader: NodeId, now: float) -> NodeId:
-        """The node to fetch from: the preferred replica, as long as its time lasts, else the leader."""
+        """The node to fetch from: the preferred replica until it expires, then the leader."""
         if self.preferred == NO_NODE:
             return leader
         if now >= self.preferred_until:
@@ -65,7 +65,7 @@ class PartitionFetch:
         return self.preferred
 
     def back_to_leader(self, *, until: float) -> None:
-        """The preferred replica did not serve; until then no other one is wanted."""
+        """The preferred replica failed: fetch only from the leader before `until`."""
         self.preferred = NO_NODE
         self.leader_only_until = until
 

@@ -1,7 +1,7 @@
-"""What was fetched for one partition and not yet read. Layer 3, pure.
+"""The buffer of fetched, unread records of one partition. Layer 3, pure.
 
-Invariant: records come out in offset order, none below `position` and none twice, whichever of the ways reads them. With the last record before them,
-`position` passes batches without records: transaction markers, and what aborted transactions have written.
+Invariant: every read method returns records in offset order, never below `position` and never twice. `position` skips
+transaction markers and aborted batches as soon as the record before them is read.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ new_record = cast(Callable[[tuple[object, ...]], ConsumerRecord], partial(tuple.
 
 
 class _Chunk:
-    """One answer's worth: record batches back to back, those before `next_batch` are read."""
+    """The record batches of one response. The batches before `next_batch` have been read."""
 
     __slots__ = ("batches", "next_batch", "records")
 
@@ -56,7 +56,7 @@ def receive(records: memoryview | bytes, fetch_offset: int, *, check_crcs: bool)
 
 
 class Buffered:
-    """The chunks of one partition, oldest first; `position` is the offset of the next record that somebody reads."""
+    """The chunks of one partition, oldest first. `position` is the offset of the next record to read."""
 
     __slots__ = ("_chunks", "_decoded", "_decoded_at", "_position", "_run", "bytes", "epoch", "topic_partition")
 
@@ -71,7 +71,7 @@ class Buffered:
         """Records of the batch before the first chunk's `next_batch`; those from `_decoded_at` on are not read yet."""
         self._decoded_at = 0
         self._run: Iterator[Record] | None = None
-        """Stands in `_decoded` where the `run` that is being read has come to."""
+        """The iterator over `_decoded` that tracks the progress of the current `run`."""
 
     @property
     def position(self) -> int:
@@ -110,10 +110,10 @@ class Buffered:
         return None
 
     def run(self) -> Iterator[ConsumerRecord]:
-        """The rest of the batch that is being read but for its last record, which `take_record` gives, as it ends the batch.
+        """Iterate over the rest of the current batch, except its last record: `take_record` must finish the batch.
 
-        Reading it runs no Python code per record: how far it was read is looked up when somebody asks. It ends early when
-        records are taken in another way, or the position moves.
+        Iteration runs no Python code per record; the position is computed on demand. It ends early if another method
+        takes records or the position moves.
         """
         self.end_run()
         left = len(self._decoded) - self._decoded_at - 1
@@ -122,11 +122,11 @@ class Buffered:
         run = iter(self._decoded)
         cast(Any, run).__setstate__(self._decoded_at)
         self._run = run
-        # The count comes first, so that its end is met before one more record has been taken.
+        # The counter comes first, so that `map` stops before it consumes an extra record.
         return map(new_record, map(add, repeat(self.topic_partition, left), run))
 
     def end_run(self) -> None:
-        """The `run` that was given last gives nothing any more; what it has given is read."""
+        """Exhaust the current `run` and count the records it yielded as read."""
         run = self._run
         if run is not None:
             self._count_run(run)
@@ -140,10 +140,10 @@ class Buffered:
             self._position = self._decoded[at - 1].offset + 1
 
     def take_records(self, limit: int) -> list[Record]:
-        """Up to `limit` records.
+        """Return up to `limit` records.
 
         Raises:
-            CorruptionError: the next batch cannot be decoded, and nothing before it was left to give.
+            CorruptionError: the next batch cannot be decoded, and no earlier record remains.
         """
         self.end_run()
         taken: list[Record] = []
@@ -164,12 +164,12 @@ class Buffered:
         return taken
 
     def take_values(self) -> Values | None:
-        """The values of all that is contiguous, decoded batch by batch; None when there is nothing."""
+        """Return the values of all contiguous batches; None if the buffer is empty."""
         self.end_run()
         values: list[bytes | None] = []
         first = end = self._position
         while self._chunks and not (values and self._follows() > end):
-            if self._decoded_at < len(self._decoded):  # somebody read a part of this batch record by record
+            if self._decoded_at < len(self._decoded):  # this batch was partly read record by record
                 rest = self._decoded[self._decoded_at :]
                 self._decoded_at = len(self._decoded)
                 end = self._chunks[0].batches[self._chunks[0].next_batch - 1][1].next_offset
@@ -203,7 +203,7 @@ class Buffered:
         return Values(self.topic_partition, first, self._position, values) if values else None
 
     def take_batches(self) -> list[Batch]:
-        """Everything, raw; control batches included, as they lie in the log."""
+        """Return all buffered batches undecoded, including control batches."""
         self.end_run()
         taken: list[Batch] = []
         while self._chunks:
@@ -238,7 +238,7 @@ class Buffered:
         self._end_batch_if_read()
 
     def _end_batch_if_read(self) -> None:
-        """After the last record of a batch, go on behind it: compaction may have removed records at its end."""
+        """After a batch's last record, advance to the batch's end: compaction may have removed trailing records."""
         if self._decoded_at < len(self._decoded):
             return
         chunk = self._chunks[0]
@@ -248,7 +248,7 @@ class Buffered:
         self._pass_hidden()
 
     def _pass_hidden(self) -> None:
-        """Go on behind batches that have no records for the application, so that a commit of the position leaves no lag."""
+        """Skip batches without visible records, so that committing the position leaves no lag."""
         while self._chunks:
             chunk = self._chunks[0]
             header = chunk.batches[chunk.next_batch][1]

@@ -1,8 +1,8 @@
-"""Keeps fetched batches ready for the application: one long poll per leader, the next one while the last is read. Layer 3.
+"""Prefetches batches with one long poll per leader while the application reads. Layer 3.
 
-Bounds: of a partition at most `max_partition_fetch_bytes` are buffered when the next fetch leaves, of all partitions together at most
-`fetch_max_bytes` (and a batch that alone is larger, KIP-74). A partition whose reader is slow drops out of the fetches; while
-it does, the others are polled shortly, so that it gets back in soon.
+When a fetch is sent, at most `max_partition_fetch_bytes` are buffered per partition and `fetch_max_bytes` in total,
+except for a single larger batch (KIP-74). A partition with a full buffer is left out of fetches. Those fetches use a
+short wait, so that the partition can rejoin soon.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ SHORT_WAIT_MS: Final = 20
 
 
 LEADER_ONLY_S: Final = 1.0
-"""After a replica did not serve, how long the leader is not asked for another one."""
+"""How long to fetch only from the leader after a preferred replica failed."""
 
 _ASK_WHOLE: Final = frozenset({ErrorCode.FETCH_SESSION_ID_NOT_FOUND, ErrorCode.INVALID_FETCH_SESSION_EPOCH})
 
@@ -61,7 +61,7 @@ class FetchSettings:
 
 
 class _Request:
-    """A fetch under way, with the generation of each partition when it was asked."""
+    """A fetch in flight, with each partition's generation at the time of sending."""
 
     __slots__ = ("asked", "channel", "node", "whole")
 
@@ -75,14 +75,14 @@ class _Request:
 
 
 class Fetcher:
-    """All assigned partitions of one consumer. `wake` after anything was changed or read."""
+    """Fetches all assigned partitions of one consumer. Call `wake` after every change or read."""
 
     def __init__(self, *, router: Router, settings: FetchSettings, random: Random) -> None:
         self.states: dict[TopicPartition, PartitionFetch] = {}
         self.arrived = asyncio.Event()
         """Set when there is something to read or to raise."""
         self.also_track: frozenset[str] = frozenset()
-        """Topics that are of interest without being read here."""
+        """Topics whose metadata is needed although this consumer does not read them."""
         self._router = router
         self._settings = settings
         self._random = random
@@ -110,9 +110,9 @@ class Fetcher:
         router.on_refused.append(self._on_refused)
 
     def assign(self, partitions: Iterable[TopicPartition], *, positioned: bool = False) -> None:
-        """Fetch these and no others; those that were assigned before keep their positions and buffers.
+        """Fetch exactly these partitions. Those already assigned keep their positions and buffers.
 
-        New ones begin where the reset policy says, or (`positioned`) wait until the caller has set a position.
+        New partitions follow the reset policy or, with `positioned`, wait until the caller sets a position.
         """
         wanted = list(dict.fromkeys(partitions))
         for gone in self.states.keys() - set(wanted):
@@ -189,7 +189,7 @@ class Fetcher:
             self._wake_at(next_try)
 
     def _is_missing(self, state: PartitionFetch) -> bool:
-        """Whether the topic has no such partition as far as is known; a refresh is asked for, or the partition fails."""
+        """Whether the partition is missing from the view. If so, schedule a refresh or fail the partition."""
         name, partition = state.topic_partition
         topic = self._router.view.topic(name)
         if topic is None or partition < len(topic.partitions) or not topic.partitions:
@@ -250,7 +250,7 @@ class Fetcher:
         return TopicIdPartition(topic.topic_id, PartitionIndex(partition))
 
     def _row(self, session: AskingSession, key: TopicIdPartition, state: PartitionFetch) -> FetchPartition | None:
-        """What the request has to say of a partition; None where the session knows it."""
+        """The request's entry for a partition; None if the fetch session is already up to date."""
         leadership = self._router.view.leadership(*state.topic_partition)
         assert leadership is not None
         epoch = state.tried_epoch = leadership.leader_epoch
@@ -268,7 +268,7 @@ class Fetcher:
         return row
 
     def _rack(self, node: NodeId, states: list[PartitionFetch]) -> str:
-        """Given to whoever shall serve, or name, the nearest replica; a leader that shall serve itself is not told."""
+        """The rack id to send. Empty if the leader must serve the fetch instead of redirecting it."""
         rack = self._settings.client_rack
         if not rack or any(state.preferred == node for state in states):
             return rack
@@ -301,7 +301,7 @@ class Fetcher:
         session = self._sessions[sent.node]
         if isinstance(answer, FetchResponse):
             if answer.throttle_time_ms:
-                # It listens to nothing meanwhile (KIP-219): what is asked would only run out of time.
+                # The broker mutes a throttled connection (KIP-219), so a request would only time out.
                 self._busy.add(sent.node)
                 self._loop.call_later(answer.throttle_time_ms / 1000, self._listens_again, sent.node)
             if answer.error_code is not ErrorCode.NONE:
@@ -312,7 +312,7 @@ class Fetcher:
                 session.answered(answer)
                 self._take_all(sent, answer)
             else:
-                self._unanswered(sent, ProtocolError("the answer does not fit the request"))
+                self._unanswered(sent, ProtocolError("the response does not match the request"))
         elif isinstance(answer, ApiError) and not answer.code.retriable:
             session.lost()
             for state, _ in asked.values():
@@ -320,12 +320,12 @@ class Fetcher:
         elif isinstance(answer, RaftKafkaError):
             self._unanswered(sent, answer)
         else:
-            self._unanswered(sent, ProtocolError("the answer does not fit the request"))
+            self._unanswered(sent, ProtocolError("the response does not match the request"))
         self.wake()
 
     @staticmethod
     def _fits(sent: _Request, answer: FetchResponse) -> bool:
-        """All partitions that were asked for, or some of them in a session."""
+        """Whether the response has all requested partitions, or a subset of them within a fetch session."""
         if sent.whole and len(answer.partitions) != len(sent.asked):
             return False
         return all((each.topic_id, each.partition) in sent.asked for each in answer.partitions)
@@ -357,7 +357,7 @@ class Fetcher:
         return leadership is not None and leadership.leader == node
 
     def _turn_away(self, state: PartitionFetch, node: NodeId) -> None:
-        """When `node` was the preferred replica, the leader is asked from now on."""
+        """Fall back to the leader if `node` was the preferred replica."""
         if state.preferred == node:
             state.back_to_leader(until=self._loop.time() + LEADER_ONLY_S)
 
@@ -368,7 +368,7 @@ class Fetcher:
             state.preferred_until = self._loop.time() + self._settings.preferred_for_s
         elif code is ErrorCode.NONE:
             state.failures = 0
-            # A follower hears of the watermark later than its leader, who may have told a higher one before (I7).
+            # A follower's high watermark lags, so the leader may already have reported a higher one (I7).
             readable = answer.high_watermark
             if self._settings.isolation_level and answer.last_stable_offset >= 0:
                 readable = answer.last_stable_offset
@@ -377,9 +377,9 @@ class Fetcher:
             if answer.records:
                 self._receive(state, answer.records)
         elif code in (ErrorCode.OFFSET_OUT_OF_RANGE, ErrorCode.OFFSET_NOT_AVAILABLE) and not self._leads(node, state):
-            self._turn_away(state, node)  # that replica is behind: its leader knows better, and is asked at once
+            self._turn_away(state, node)  # the replica lags: ask the leader immediately
         elif code is ErrorCode.OFFSET_OUT_OF_RANGE:
-            if not state.buffered:  # else what is buffered is read first; the next fetch says it again
+            if not state.buffered:  # otherwise drain the buffer first; the next fetch repeats the error
                 self.lose_position(state, f"offset {state.fetch_offset} of {state.topic_partition} is out of range")
             else:
                 self._hold_back(state)
@@ -408,7 +408,7 @@ class Fetcher:
         self.arrived.set()
 
     def fail(self, state: PartitionFetch, error: ApiError) -> None:
-        """The application hears of it once it has read what came before."""
+        """Store an error to raise once the application has read the buffered records."""
         state.error = error
         self.arrived.set()
 
@@ -438,7 +438,7 @@ class Fetcher:
     # Positions
 
     def lose_position(self, state: PartitionFetch, reason: str) -> None:
-        """Nobody knows where to read: the reset policy says it, or that this is an error."""
+        """The partition has no valid position: apply the reset policy, or fail if there is none."""
         reset_to = self._settings.auto_offset_reset
         if reset_to is None:
             self.fail(state, ApiError(ErrorCode.OFFSET_OUT_OF_RANGE, reason))

@@ -12,7 +12,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 
 
 class Lookups:
-    """A seek that comes meanwhile wins: what was looked up for an older generation is dropped."""
+    """A concurrent seek takes precedence: results for an older generation are dropped."""
 
     def __init__(
         self,
@@ -31,7 +31,7 @@ class Lookups:
         self._tasks: set[asyncio.Task[None]] = set()
 
     def begin(self, states: Iterable[PartitionFetch]) -> None:
-        """Look up where `reset_to` says, in the background."""
+        """Resolve each partition's `reset_to` in the background."""
         asked = [(state, state.generation) for state in states]
         for state, _ in asked:
             state.looking_up = True
@@ -53,7 +53,7 @@ class Lookups:
             )
         except ApiError as error:
             if error.code is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION and len(asked) > 1:
-                # One of them does not exist: the others are looked up without it.
+                # One partition does not exist: repeat the lookup without it.
                 for state, generation in asked:
                     if state.generation == generation:
                         self.begin([state])

@@ -18,7 +18,7 @@ from raftkafka.model.ids import TimestampMs
 
 
 class Positions(ABC):
-    """The part of `Consumer` that concerns positions in partitions, whoever assigned them."""
+    """The `Consumer` methods for positions, with both manual and group assignment."""
 
     _router: Router
     _fetcher: Fetcher
@@ -27,10 +27,10 @@ class Positions(ABC):
 
     @abstractmethod
     async def _wait(self) -> None:
-        """Until something has arrived."""
+        """Wait for records, positions or errors from the fetcher."""
 
     def seek(self, partition: TopicPartition, offset: int) -> None:
-        """Read on from `offset`; one that does not exist is met by `auto_offset_reset` at the next fetch."""
+        """Continue reading at `offset`. If it is out of range, the next fetch applies `auto_offset_reset`."""
         if offset < 0:
             raise ValueError(f"offset {offset} is negative")
         state = self._state(partition)
@@ -39,11 +39,11 @@ class Positions(ABC):
         self._fetcher.wake()
 
     def seek_to_beginning(self, *partitions: TopicPartition) -> None:
-        """Read on from the log start, of all assigned partitions when none is named; looked up at the next fetch."""
+        """Seek these partitions (default: all assigned) to the log start, which is resolved at the next fetch."""
         self._reset(partitions, EARLIEST)
 
     def seek_to_end(self, *partitions: TopicPartition) -> None:
-        """Read on from the end as `end_offsets` has it, of all assigned partitions when none is named; looked up at the next fetch."""
+        """Seek these partitions (default: all assigned) to their `end_offsets`, resolved at the next fetch."""
         self._reset(partitions, LATEST)
 
     def _reset(self, partitions: Sequence[TopicPartition], timestamp: TimestampMs) -> None:
@@ -53,10 +53,10 @@ class Positions(ABC):
         self._fetcher.wake()
 
     async def position(self, partition: TopicPartition) -> int:
-        """The offset of the next record that will be handed out; waits while it is being looked up.
+        """Return the offset of the next record to read, waiting for a pending lookup.
 
         Raises:
-            ApiError: it cannot be had.
+            ApiError: the lookup failed or timed out.
         """
         state = self._state(partition)
         try:
@@ -70,12 +70,12 @@ class Positions(ABC):
         return state.buffered.position
 
     def high_watermark(self, partition: TopicPartition) -> int | None:
-        """The end of what this consumer may read, as the last fetch told; None before the first. See `end_offsets`."""
+        """The readable end offset reported by the last fetch; None before the first. See `end_offsets`."""
         known = self._state(partition).high_watermark
         return None if known < 0 else known
 
     def pause(self, *partitions: TopicPartition) -> None:
-        """Neither fetch nor hand out these until `resume`; positions and what is buffered stay."""
+        """Stop fetching and returning these partitions until `resume`. Positions and buffered records are kept."""
         for partition in partitions:
             state = self._state(partition)
             state.paused = True
@@ -96,7 +96,7 @@ class Positions(ABC):
         return {tp: answer.offset for tp, answer in found.items()}
 
     async def end_offsets(self, partitions: Iterable[TopicPartition]) -> dict[TopicPartition, int]:
-        """The end of what this consumer may read: the high watermark, with `read_committed` the first offset of the earliest open transaction.
+        """Return each high watermark or, with `read_committed`, each last stable offset.
 
         The partitions need not be assigned. Raises ApiError.
         """
@@ -106,9 +106,9 @@ class Positions(ABC):
     async def offsets_for_times(
         self, timestamps_ms: Mapping[TopicPartition, int]
     ) -> dict[TopicPartition, OffsetAndTimestamp | None]:
-        """The first offset with a timestamp >= the given one (milliseconds since the epoch, UTC); None where none is."""
+        """Return the first offset at or after each timestamp (milliseconds since the epoch, UTC), or None."""
         if any(timestamp < 0 for timestamp in timestamps_ms.values()):
-            raise ValueError("timestamps are milliseconds since the epoch, not negative")
+            raise ValueError("timestamps are milliseconds since the epoch and must not be negative")
         found = await self._list({tp: TimestampMs(timestamp) for tp, timestamp in timestamps_ms.items()})
         return {
             tp: None if answer.offset < 0 else OffsetAndTimestamp(answer.offset, answer.timestamp)
@@ -121,10 +121,10 @@ class Positions(ABC):
         )
 
     async def partitions_for(self, topic: str) -> list[TopicPartition]:
-        """All partitions of a topic, to be assigned.
+        """Return all partitions of a topic, for use with `assign`.
 
         Raises:
-            ApiError: it cannot be had within `default_api_timeout_ms`.
+            ApiError: the topic is not available within `default_api_timeout_ms`.
         """
         self._router.track((checked_topic(topic),))
         view = self._router.view

@@ -1,7 +1,7 @@
-"""Records wait here until they are sent: a queue per partition, and one bound for the memory of all. Layer 3.
+"""Buffers unsent records in one queue per partition, under a shared memory limit. Layer 3.
 
-Invariant: the bytes of what is neither acknowledged nor failed do not exceed `memory_max_bytes` (but for the header of a batch
-that a record opens, and for a single batch that alone is larger).
+Invariant: incomplete batches use at most `memory_max_bytes`, except for the header of a newly opened batch and for a
+single batch that exceeds the limit alone.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ class Accumulator(Room):
         self._compression = compression
         self._incomplete: dict[ProducerBatch, None] = {}
         self.on_failure: Callable[[ApiError], ApiError] | None = None
-        """Called for each batch that fails; gives the error for its records. Then the application need not look at their futures."""
+        """Maps each batch failure to the error for its records. If set, the application may ignore their futures."""
         self.waiters: deque[tuple[int, asyncio.Future[None]]] = deque()
         self._loop = asyncio.get_running_loop()
 
@@ -46,10 +46,10 @@ class Accumulator(Room):
     # Memory
 
     def reserve(self, size_bytes: int) -> None:
-        """Count `size_bytes` more.
+        """Reserve `size_bytes` of buffer memory.
 
         Raises:
-            BufferFullError: they do not fit, or others wait for room already; nothing was counted.
+            BufferFullError: the bytes do not fit, or other callers are already waiting; nothing was reserved.
         """
         if not self.reserve_now(size_bytes):
             raise BufferFullError(
@@ -58,14 +58,14 @@ class Accumulator(Room):
             )
 
     def reserve_now(self, size_bytes: int) -> bool:
-        """Count `size_bytes` more; False, and nothing is counted, where `reserve` raises."""
+        """Like `reserve`, but return False instead of raising."""
         if self.waiters or not self._fits(size_bytes):
             return False
         self.used_bytes += size_bytes
         return True
 
     async def reserve_when_free(self, size_bytes: int) -> None:
-        """Wait until `size_bytes` fit, first come, first served; they are counted when this returns."""
+        """Wait in FIFO order until `size_bytes` fit, then reserve them."""
         if self.reserve_now(size_bytes):
             return
         waiter = (size_bytes, self._loop.create_future())
@@ -84,7 +84,7 @@ class Accumulator(Room):
         while self.waiters and self._fits(self.waiters[0][0]):
             granted_bytes, waiter = self.waiters.popleft()
             self.used_bytes += granted_bytes
-            if waiter.done():  # cancelled in this very turn: it gives its room back itself
+            if waiter.done():  # just cancelled: the waiter releases its own reservation
                 continue
             waiter.set_result(None)
 
@@ -97,7 +97,7 @@ class Accumulator(Room):
     def append(
         self, queue: PartitionQueue, record: RecordFields, size_bytes: int, future: asyncio.Future[RecordMetadata]
     ) -> bool:
-        """Add one record, its bytes reserved already; True when the sender wants to know: a batch was opened, or is full."""
+        """Add a record whose bytes are reserved. Return True if a batch was opened or filled, to wake the sender."""
         waiting = queue.waiting
         batch = waiting[-1] if waiting else None
         opened = batch is None or not batch.open or batch.size_bytes + size_bytes > self.batch_size
@@ -154,12 +154,12 @@ class Accumulator(Room):
         return [batch.finished() for batch in self._incomplete]
 
     def forget_numbers(self) -> None:
-        """Every partition takes the id and epoch of the next transaction; nothing of the last one is left."""
+        """Reset all queues, so that they use the producer id and epoch of the next transaction."""
         for queue in self.queues.values():
             queue.forget_numbers()
 
     def fail_everything(self, error: ApiError) -> None:
-        """What is left will not be sent, and late answers change nothing."""
+        """Fail all incomplete batches. Late responses are ignored."""
         for queue in self.queues.values():
             queue.waiting.clear()
             queue.flights.clear()

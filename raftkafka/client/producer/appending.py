@@ -1,9 +1,10 @@
-"""The step that is taken for every record: the plain case of `Producer.send`, in as little work as can be. Layer 3, pure.
+"""The per-record fast path of `Producer.send`. Layer 3, pure.
 
-Plain is a value of bytes without key, headers and a time of its own, for a batch that is open and has room, while nobody waits for
-memory. Everything else goes the longer way, which does the same and more (opens and closes batches, wakes the sender, raises).
+It handles plain values: bytes without key, headers or explicit timestamp, when the open batch has room and no caller
+waits for memory. All other records take the slow path, which also opens and closes batches, wakes the sender and raises
+errors.
 
-This is the reference and the fallback of `_fast.c`, which is used where the package was built with a compiler; see `compiled`.
+This is the reference implementation and the fallback for `_fast.c`; see `compiled`.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ _Filling = TypeVar("_Filling", bound=Filling)
 
 
 class Room:
-    """The memory that all batches of a producer share, and who waits for it."""
+    """The memory that all batches of a producer share, and the callers waiting for it."""
 
     __slots__ = ("max_bytes", "used_bytes", "waiters")
 
@@ -45,7 +46,7 @@ class Room:
 
 
 class Sticky:
-    """The partition that records without a key go to, until `switch_bytes` were given to it."""
+    """The partition for keyless records, until it has received `switch_bytes`."""
 
     __slots__ = ("current", "given_bytes", "switch_bytes")
 
@@ -55,10 +56,10 @@ class Sticky:
 
 
 class Appender(Generic[_Filling]):
-    """Adds plain values to what waits for one partition; `sticky` None where the application names the partition.
+    """Appends plain values to one partition's queue. `sticky` is None if the application chose the partition.
 
-    `now_ms` is None for the clock of this machine. Gives the future of the record; or None, has done nothing, and the longer way is
-    to be taken.
+    `now_ms` is None for the system clock. A call returns the record's future, or None without side effects if the
+    record needs the slow path.
     """
 
     __slots__ = ("_batch_bytes", "_delivery", "_now_ms", "_partition", "_room", "_sticky", "_waiting")

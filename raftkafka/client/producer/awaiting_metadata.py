@@ -16,7 +16,7 @@ from raftkafka.record.layout import RecordFields
 
 Route = Callable[[str, int | None, RecordFields, int, asyncio.Future[RecordMetadata]], None]
 Settle = Callable[[str, bool], bool | ApiError]
-"""`(topic, final)`: True when its records can be routed, an error when they cannot; False to wait on, unless final."""
+"""`(topic, final)` returns True if records can be routed, an error if not, or False to keep waiting (unless final)."""
 
 
 class _Waiting(NamedTuple):
@@ -28,7 +28,7 @@ class _Waiting(NamedTuple):
 
 
 class AwaitingMetadata:
-    """`look` after every refresh. What waits here is bounded by whoever reserved its bytes; `drop` gives them back."""
+    """Call `look` after every refresh. The caller reserves memory for each record; `drop` releases it."""
 
     def __init__(
         self,
@@ -87,13 +87,13 @@ class AwaitingMetadata:
         self._note_if_empty()
 
     def stop(self) -> None:
-        """Nothing will be sent any more."""
+        """Fail all waiting records because the producer has stopped."""
         if self._timer is not None:
             self._timer.cancel()
         self.give_up(ApiError(ErrorCode.REQUEST_TIMED_OUT, "the producer was stopped; not sent"))
 
     def give_up(self, error: ApiError) -> None:
-        """What waits here will never be sent."""
+        """Fail all waiting records with `error`."""
         for topic in list(self._queues):
             self._fail(topic, error)
         self._note_if_empty()
@@ -102,7 +102,7 @@ class AwaitingMetadata:
         try:
             self._route(topic, waiting.partition, waiting.record, waiting.size_bytes, waiting.future)
         except (ArithmeticError, LookupError, TypeError, ValueError) as error:
-            # The application's own partitioner failed: its record hears of it, and the others go on.
+            # A custom partitioner raised: fail only this record.
             self._drop(waiting.size_bytes)
             self._tell(waiting.future, error)
 
@@ -132,7 +132,7 @@ class AwaitingMetadata:
         if not future.done():
             future.set_exception(told)
             if self._on_failure is not None:
-                future.exception()  # the application learns of it without looking
+                future.exception()  # mark as retrieved: the error is reported elsewhere
 
     def _note_if_empty(self) -> None:
         if not self._queues:

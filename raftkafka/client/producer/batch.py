@@ -1,7 +1,7 @@
-"""Batches, and the queue that those of one partition travel in. Layer 3.
+"""Batches and the per-partition queue that holds them. Layer 3.
 
-Invariant: a queue's batches leave and come back in order. One request of a queue is under way at a time; several only where brokers
-can tell that one is missing (see `sender` for why).
+Invariant: a queue's batches are sent and completed in order. A queue has several requests in flight only if the broker
+can detect a gap (see `sender`).
 """
 
 from __future__ import annotations
@@ -27,10 +27,10 @@ from raftkafka.replica.producers import BATCHES_REMEMBERED, sequence_after
 PRODUCER_EPOCH_MAX: Final = (1 << 15) - 1
 
 FOLLOWING_BATCHES: Final = 3
-"""The most batches of a queue in one request where others may follow: fewer than all, so that they do."""
+"""The maximum number of a queue's batches per pipelined request. It leaves room for a further request."""
 
 OnDone = Callable[[int, ApiError | None], None]
-"""Told once: the base offset, or why not."""
+"""Called once, with the base offset or an error."""
 
 
 class ProducerBatch(Filling):
@@ -59,16 +59,16 @@ class ProducerBatch(Filling):
         self.sent = False
         """True once a request carried it: from then on a failure leaves the outcome unknown (I18)."""
         self.doubtful = False
-        """True once a request that carried it may have been carried out, whatever the answers to later ones say."""
+        """True once any attempt may have written the batch, regardless of later responses."""
         self.numbers: tuple[ProducerId, int, int] | None = None
-        """Producer id, epoch and base sequence; None where the producer is not idempotent, and until it is sent first."""
+        """Producer id, epoch and base sequence. None before the first send, or without idempotence."""
         self.on_done: OnDone | None = None
         self._compression = compression
         self.encoded: bytearray | None = None
         self._finished: asyncio.Future[None] | None = None
 
     def finished(self) -> asyncio.Future[None]:
-        """Set once the batch is acknowledged or failed, whichever it is; made for who asks, since few do."""
+        """Resolves when the batch is acknowledged or fails. Created on first use: most callers never read it."""
         if self._finished is None:
             self._finished = self.outcome.loop.create_future()
         return self._finished
@@ -83,14 +83,14 @@ class ProducerBatch(Filling):
         return self._held_count or len(self.records)
 
     def hold(self, encoded: bytearray, record_count: int, on_done: OnDone) -> None:
-        """Take a batch that somebody has encoded already; nothing more is added to it."""
+        """Adopt an already encoded batch. No further records can be added."""
         self.encoded = encoded
         self.size_bytes = len(encoded)
         self._held_count = record_count
         self.on_done = on_done
 
     def number(self, producer_id: ProducerId, epoch: int, sequence: int) -> None:
-        """Give the batch the numbers by which brokers recognize it (KIP-98)."""
+        """Set the producer id, epoch and sequence that brokers use to detect duplicates (KIP-98)."""
         self.numbers = (producer_id, epoch, sequence)
         if self.encoded is None:
             self.encoded = encode_records(
@@ -114,12 +114,12 @@ class ProducerBatch(Filling):
         return self.encoded
 
     def succeed(self, topic_partition: TopicPartition, base_offset: int, log_append_time_ms: int) -> None:
-        """Tell everybody the offsets; `log_append_time_ms` is -1 unless the topic uses the broker's time."""
+        """Resolve the records' futures. `log_append_time_ms` is -1 unless the topic uses the broker's time."""
         self.outcome.succeed(topic_partition, base_offset, log_append_time_ms, self.records)
         self._finish(base_offset, None)
 
     def fail(self, error: ApiError, *, reported: bool = False) -> None:
-        """`reported`: the application learns of it even if it looks at no future."""
+        """`reported` means that the application sees the error even if it ignores the futures."""
         self.outcome.fail(error, len(self.records), reported=reported)
         self._finish(UNKNOWN_OFFSET, error)
 
@@ -139,7 +139,7 @@ class Delivered(NamedTuple):
 
 
 class Failed(NamedTuple):
-    """An answer that does not, or none. `in_doubt`: the batches may have been written all the same."""
+    """An error response or a missing one. `in_doubt` means that the batches may still have been written."""
 
     error: RaftKafkaError
     in_doubt: bool
@@ -159,7 +159,7 @@ def _was_written(outcome: Delivered | Failed | None) -> bool:
 
 
 class Flight:
-    """The batches of one queue in one request. `outcome` is None until its answer is there, or will never come."""
+    """The batches of one queue in one request. `outcome` is None until the request completes or fails."""
 
     __slots__ = ("batches", "channel", "leader_epoch", "outcome", "topic_id")
 
@@ -174,11 +174,11 @@ class Flight:
 
 
 class PartitionQueue:
-    """The batches of one partition, oldest first; those in `flights` left before all that wait.
+    """The batches of one partition, oldest first. Batches in `flights` precede all waiting ones.
 
-    With an idempotent producer they are numbered when they first leave, in that order. Sequences are counted per partition,
-    so each queue keeps an epoch of its own and bumps it alone (KIP-360): whenever a batch is given up whose number was
-    used, what follows begins a new epoch with sequence 0. Doubtful batches keep their numbers, and stand first.
+    An idempotent producer numbers each batch when it first sends it. Sequences are per partition, so each queue bumps
+    its own epoch (KIP-360): after a numbered batch is abandoned, the next batch starts a new epoch at sequence 0.
+    Doubtful batches keep their numbers and stay at the head.
     """
 
     __slots__ = (
@@ -203,14 +203,14 @@ class PartitionQueue:
         self.waiting: deque[ProducerBatch] = deque()
         self.flights: deque[Flight] = deque()
         self.followable = False
-        """The leader has acknowledged a batch under the present numbers, and nothing has failed since: it would notice a gap."""
+        """The leader would detect a gap: it has acknowledged a batch of this epoch, and nothing has failed since."""
         self.failures = 0
-        """In a row; sets the distance to the next try."""
+        """Consecutive failures; determines the backoff."""
         self.not_before = 0.0
         self.tried_epoch = -1
-        """The leader epoch of the last try; a higher one is a reason not to wait any longer."""
+        """The leader epoch of the last attempt. A higher epoch ends the backoff."""
         self.one_by_one = False
-        """Set when several batches were refused together: sent alone, the guilty one fails alone."""
+        """Set when several batches were refused together. Sending them singly isolates the bad one."""
         self.last_error: BaseException | None = None
         self.timer: asyncio.TimerHandle | None = None
         self.producer_id = NO_PRODUCER_ID
@@ -225,14 +225,14 @@ class PartitionQueue:
         self.followable = False
 
     def forget_numbers(self) -> None:
-        """Begin as a new queue: nothing waits and nothing is under way."""
+        """Reset the numbering. The queue must be empty, with nothing in flight."""
         self.producer_id = self.spent_id = NO_PRODUCER_ID
         self.failures, self.not_before = 0, 0.0
         self.one_by_one = False
         self.last_error = None
 
     def number(self, batches: Iterable[ProducerBatch], *, transactional: bool = False) -> None:
-        """Number what has none yet."""
+        """Number the batches that have no sequence yet."""
         for batch in batches:
             if batch.numbers is None:
                 batch.number(self.producer_id, self.epoch, self.next_sequence)
@@ -241,7 +241,7 @@ class PartitionQueue:
                 self.next_sequence = sequence_after(self.next_sequence, batch.record_count)
 
     def begin_epoch(self) -> None:
-        """A number that was used will not be sent again: what follows must not be taken for what is missing."""
+        """Bump the epoch after a sequence was abandoned, so that later batches are not mistaken for its duplicates."""
         for batch in self.waiting:
             if not batch.doubtful:
                 batch.numbers = None
@@ -259,9 +259,9 @@ class PartitionQueue:
         return max(self.not_before, head.created + linger_s)
 
     def may_leave(self, batch_size: int) -> bool:
-        """Whether something may be sent: nothing is under way, or full batches may follow what is.
+        """Whether the queue may send: nothing is in flight, or a full batch can be pipelined.
 
-        Less than a full batch waits for the answer, and travels with what comes until then.
+        A partial batch waits for the response and keeps filling meanwhile.
         """
         waiting = self.waiting
         if not waiting:
@@ -277,7 +277,7 @@ class PartitionQueue:
         )
 
     def may_use(self, channel: Channel, topic_id: TopicId, leader_epoch: LeaderEpoch) -> bool:
-        """Whether what is under way went the same way: only on one connection to one leadership nothing overtakes."""
+        """Whether the requests in flight use the same connection, topic id and leader epoch, which preserves order."""
         if not self.flights:
             return True
         last = self.flights[-1]
@@ -287,9 +287,9 @@ class PartitionQueue:
         return sum([len(flight.batches) for flight in self.flights]) if self.flights else 0
 
     def take(self, room_bytes: int, *, at_least_one: bool) -> list[ProducerBatch]:
-        """Take batches out, oldest first, as many as fit.
+        """Remove as many batches as fit, oldest first.
 
-        Doubtful ones leave together and alone, as they left before: then a broker knows all of them, or none.
+        Doubtful batches are resent together and without others, so the broker recognizes either all of them or none.
         """
         taken: list[ProducerBatch] = []
         waiting = self.waiting
@@ -309,15 +309,15 @@ class PartitionQueue:
             room_bytes -= batch.size_bytes
             taken.append(batch)
             if self.one_by_one or (self.flights and len(waiting) == 1 and waiting[0].open):
-                break  # what follows is full: the last batch may grow until the next answer
+                break  # pipeline only full batches: the last one can grow until the next response
         return taken
 
     def put_back(self) -> Failed:
-        """All flights have ended and the first has failed: what was under way waits again, before everything sent later.
+        """Return all flights to the head of the queue, after all have ended and the first has failed.
 
-        Doubtful batches come to stand first. A later flight that was acknowledged proves that those before it were
-        written, so all of these are in doubt until the broker says where they stand. Behind a flight that certainly was not
-        written nothing was either; one that the broker calls a repetition was written, and hides nothing behind it.
+        Doubtful batches end up first. A later flight that was acknowledged or reported as a duplicate proves that the
+        earlier ones were written, so all of these are doubtful until the broker reports their offsets. If a flight was
+        certainly not written, no later flight was. A duplicate implies nothing about later flights.
         """
         first = self.flights[0].outcome
         assert isinstance(first, Failed)
@@ -336,7 +336,7 @@ class PartitionQueue:
         return first
 
     def hold_back(self, until: float, *, tried_epoch: int) -> None:
-        """Not before `until` (on the event loop's clock), unless leadership moves on from `tried_epoch`."""
+        """Back off until `until` (event loop time), unless the leader epoch advances past `tried_epoch`."""
         self.failures += 1
         self.not_before = until
         self.tried_epoch = max(self.tried_epoch, tried_epoch)

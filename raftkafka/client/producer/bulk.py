@@ -1,4 +1,4 @@
-"""Many values at once: how they are cut into batches, and one future for all of them. Layer 3."""
+"""Splits the values of `send_batch` into batches and tracks them with one future. Layer 3."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from raftkafka.record.build import encode_values
 from raftkafka.record.header import HEADER_BYTES, NO_COMPRESSION
 
 _RECORD_OVERHEAD: Final = 12
-"""What a record of common size adds to its value; only a guess of the cut, `encode_chunk` keeps the bound."""
+"""Typical bytes of overhead per record. Only an estimate: `encode_chunk` enforces the limit."""
 
 
 def records_per_chunk(count: int, total_bytes: int, batch_size: int) -> int:
@@ -30,12 +30,12 @@ def encode_chunk(
     checksum: bool = True,
     compression: int = NO_COMPRESSION,
 ) -> Iterator[tuple[bytearray, int]]:
-    """Record batches of at most `bytes_max` bytes with their record counts; one, unless sizes vary widely.
+    """Return batches of at most `bytes_max` bytes with their record counts; usually one, unless sizes vary widely.
 
-    `checksum` False: it comes with the producer's numbers, when they are known.
+    If `checksum` is False, it is computed later, when the batch is numbered.
 
     Raises:
-        ApiError: MESSAGE_TOO_LARGE, for a single value that does not fit.
+        ApiError: MESSAGE_TOO_LARGE if a single value does not fit.
     """
     encoded = encode_values(values, timestamp_ms=timestamp_ms, checksum=checksum, compression=compression)
     if len(encoded) <= bytes_max:
@@ -51,21 +51,21 @@ def encode_chunk(
 
 
 class BulkDelivery:
-    """Counts the batches of one `send_batch` down; `future` ends with the last of them."""
+    """Tracks the batches of one `send_batch`; `future` resolves when the last one completes."""
 
     def __init__(self, topic_partition: TopicPartition, count: int, future: asyncio.Future[BatchMetadata]) -> None:
         self.future = future
         self._topic_partition = topic_partition
         self._count = count
         self._parts = 0
-        self._open = 1  # the one that `seal` takes away
+        self._open = 1  # `seal` removes this count
         self._base_offset = UNKNOWN_OFFSET
         self._last_offset = UNKNOWN_OFFSET
         self._last_part = -1
         self._error: ApiError | None = None
 
     def part(self, record_count: int) -> OnDone:
-        """What the next batch, of `record_count` records, reports to."""
+        """Return the completion callback for the next batch of `record_count` records."""
         number, self._parts = self._parts, self._parts + 1
         self._open += 1
 

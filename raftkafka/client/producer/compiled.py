@@ -1,4 +1,4 @@
-"""The compiled step of a producer where the package was built with a compiler, else the one in Python. Layer 3."""
+"""Selects the compiled fast path if the extension was built, otherwise the Python one. Layer 3."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ try:
     from raftkafka.client.producer._fast import Appender, Filling, Room, Sticky
 
     IS_COMPILED: Final = True
-except ImportError:  # no compiler was there, or none for this interpreter
+except ImportError:  # the extension was not built for this interpreter
     from raftkafka.client.producer.appending import Appender, Filling, Room, Sticky
 
     IS_COMPILED: Final = False  # type: ignore[misc]

@@ -1,6 +1,6 @@
-"""What a transactional producer raises: run the transaction again, stop, or find out what became of it. Layer 3.
+"""Errors of a transactional producer, by required action: rerun the transaction, stop, or query its outcome. Layer 3.
 
-What may succeed if it is repeated is repeated by the client and never raised. `code` is Kafka's code of the cause.
+The client retries transient errors itself. `code` is Kafka's error code for the cause.
 """
 
 from __future__ import annotations
@@ -11,11 +11,11 @@ from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 
 
 class TransactionAbortedError(ApiError):
-    """Nothing of this transaction will be seen. Run it again; if `code.retriable` is False, the cause may have to be removed first."""
+    """The transaction is aborted. Run it again; if `code.retriable` is False, the cause may need fixing first."""
 
 
 class FatalProducerError(ApiError):
-    """This producer can begin no other transaction: close it. If one was open, nothing of it will be seen."""
+    """This producer cannot begin another transaction: close it. An open transaction will not be committed."""
 
 
 class ProducerFencedError(FatalProducerError):
@@ -47,7 +47,7 @@ FATAL: Final = FENCED | {
 
 
 def judged(error: ApiError, transactional_id: str) -> TransactionAbortedError | FatalProducerError:
-    """What an application has to do about a refusal that the client does not repeat."""
+    """Classify an error that the client does not retry as abortable or fatal."""
     if isinstance(error, TransactionAbortedError | FatalProducerError):
         return error
     told: TransactionAbortedError | FatalProducerError

@@ -1,6 +1,6 @@
-"""Fails batches whose `delivery.timeout.ms` has passed while they waited. Layer 3.
+"""Fails queued batches when `delivery.timeout.ms` expires. Layer 3.
 
-The message says whether a request ever carried them: only what was never sent has a known fate (I18).
+The message says whether the batch was ever sent: if it was, the outcome is unknown (I18).
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ class Deadlines:
         self._timer: asyncio.TimerHandle | None = None
 
     def watch(self) -> None:
-        """Something may have been added."""
+        """Arm the timer if needed; call after adding a batch."""
         if self._timer is None:
             waiting = [queue.waiting[0].deadline for queue in self._accumulator.queues.values() if queue.waiting]
             if waiting:
@@ -34,7 +34,7 @@ class Deadlines:
             self._timer.cancel()
 
     def expire(self, queue: PartitionQueue) -> None:
-        """Fail what waits in this queue and is late."""
+        """Fail the expired batches that wait in this queue."""
         now = self._loop.time()
         numbered = False
         while queue.waiting and queue.waiting[0].deadline <= now:

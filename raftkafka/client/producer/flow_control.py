@@ -1,4 +1,4 @@
-"""Who may send to a leader now: a connection that is open, and not too much under way on it. Layer 3."""
+"""Admits a request to a leader when its connection is open and below the in-flight limit. Layer 3."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ _log = logging.getLogger("raftkafka.client")
 PURPOSE: Final = "produce"
 
 UNSENT_BYTES_MAX: Final = 4 << 20
-"""With acks=0 no answer slows the sender down; a connection with more than this to write does."""
+"""Backpressure for acks=0, which has no responses: the sender pauses above this many unsent bytes."""
 
 
 class FlowControl:
-    """Queues that cannot be served wait here, and are woken when it may be worth another try.
+    """Parks queues that cannot send, and wakes them when a retry may succeed.
 
-    `max_in_flight` bounds the requests under way per leader; None where nothing is answered (acks=0). `unreachable` is told
-    of each queue whose leader could not be connected to.
+    `max_in_flight` limits the requests per leader; it is None for acks=0. `unreachable` is called for each queue whose
+    leader cannot be reached.
     """
 
     def __init__(
@@ -43,7 +43,7 @@ class FlowControl:
         self._unreachable = unreachable
         self._in_flight: dict[NodeId, int] = {}
         self._channels: dict[NodeId, Channel] = {}
-        """Good until the view changes (a broker may have moved) or they close: to ask the pool costs a key of its own."""
+        """A cache that avoids building pool keys. Valid until the view changes or the connection closes."""
         self._waiting: dict[NodeId, dict[PartitionQueue, None]] = {}
         self._dialling: set[NodeId] = set()
         self._draining: dict[NodeId, asyncio.Task[None]] = {}
@@ -52,7 +52,7 @@ class FlowControl:
         router.on_update.append(self._channels.clear)
 
     def enter(self, leader: NodeId) -> Channel | None:
-        """The connection for one more request; None when queues have to `wait`, and what they wait for is under way."""
+        """Return the connection for another request, or None if queues must `wait`; a wake-up is then pending."""
         channel = self._channels.get(leader)
         if channel is None or channel.closed:
             channel = self._router.live_channel(leader, purpose=PURPOSE)
@@ -81,12 +81,12 @@ class FlowControl:
         self._in_flight[leader] = self._in_flight.get(leader, 0) + 1
 
     def answered(self, leader: NodeId) -> None:
-        """A request that was `sent` has ended, whichever way."""
+        """A request counted by `sent` has completed or failed."""
         self._in_flight[leader] -= 1
         self._open(leader)
 
     def throttle(self, leader: NodeId, seconds: float) -> None:
-        """The leader listens to nothing for so long (KIP-219): what is sent meanwhile would only run out of time."""
+        """Pause sending: the leader mutes a throttled connection (KIP-219), so requests would only time out."""
         earlier = self._throttled.pop(leader, None)
         if earlier is not None:
             earlier.cancel()
@@ -122,7 +122,7 @@ class FlowControl:
         try:
             await channel.drain()
         except RaftKafkaError as error:
-            _log.debug("broker %d: %s", leader, error)  # the next send says it again, to those whom it concerns
+            _log.debug("broker %d: %s", leader, error)  # the next send reports it to the affected queues
         finally:
             del self._draining[leader]
         self._open(leader)

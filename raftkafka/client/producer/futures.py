@@ -1,7 +1,7 @@
-"""Futures of records that cost nothing until somebody looks at them. Layer 3.
+"""Lazily initialized futures of records. Layer 3.
 
-Most applications look at a few of the futures that `send` gives, or at none. So what became of a batch is kept once, and the future
-of one record is set up when it is first asked, then told like any other. Only its type and its place are there before.
+Most applications use few of the futures that `send` returns. The outcome is therefore stored once per batch, and a
+record's future is initialized on first use. Until then it only knows its place in the batch.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ _NOWHERE: Final = TopicPartition("", -1)
 
 
 class Outcome:
-    """What became of the records of one batch; `futures` are those that somebody has looked at, by their place in it."""
+    """The result of one batch. `futures` holds the initialized futures by record index."""
 
     __slots__ = (
         "_base_offset",
@@ -46,7 +46,7 @@ class Outcome:
         self._unseen: asyncio.Future[None] | None = None
 
     def join(self, index: int, future: asyncio.Future[RecordMetadata]) -> None:
-        """`future` is that of the record at `index`: it hears of the end, at once if that has come."""
+        """Register the future of the record at `index`. It resolves immediately if the batch is complete."""
         if not self._done:
             self.futures[index] = future
         elif self._error is None:
@@ -63,17 +63,17 @@ class Outcome:
         log_append_time_ms: int,
         records: Sequence[RecordFields],
     ) -> None:
-        """All lie from `base_offset` on; `log_append_time_ms` is -1 unless the topic uses the broker's time."""
+        """The records start at `base_offset`. `log_append_time_ms` is -1 unless the topic uses the broker's time."""
         self._done = True
         self._topic_partition = topic_partition
         self._base_offset = base_offset
         self._log_append_time_ms = log_append_time_ms
         futures, self.futures = self.futures, {}
         if log_append_time_ms < 0:
-            # Of the records nothing but this is kept: who keeps a future does not keep their bytes.
-            single = len(records) == 1  # and spared a comprehension, which costs as much as the rest
+            # Keep only the timestamps, so that a future does not keep the records' bytes alive.
+            single = len(records) == 1  # skips a comprehension, which would double the cost
             self._times = (records[0][2],) if single else array("q", [record[2] for record in records])
-        # In the order of sending, whatever the order of looking.
+        # Resolve in send order, regardless of the order of first use.
         for index in sorted(futures) if len(futures) > 1 else futures:
             if not futures[index].done():
                 futures[index].set_result(self._metadata(index))
@@ -89,7 +89,7 @@ class Outcome:
                 if reported:
                     futures[index].exception()
         if len(futures) < count and not reported:
-            # asyncio says it when nobody has asked for an error: here once for the batch.
+            # Make asyncio log an unretrieved error once per batch.
             self._unseen = self.loop.create_future()
             self._unseen.set_exception(error)
 

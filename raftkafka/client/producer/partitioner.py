@@ -1,4 +1,4 @@
-"""Which partition a record goes to, as the Java client decides. Layer 3, pure: chance is an argument."""
+"""Chooses a record's partition as the Java client does. Layer 3, pure: randomness is an argument."""
 
 from __future__ import annotations
 
@@ -38,9 +38,9 @@ def partition_by_key(key: bytes, partitions: int) -> int:
 
 
 class StickyChoice(Sticky):
-    """For records without a key: stay with one partition until `switch_bytes` went there, then take another (KIP-794).
+    """Sends keyless records to one partition until it has received `switch_bytes`, then switches (KIP-794).
 
-    Few full batches are cheaper for everybody than many small ones. Partitions that have a leader are preferred.
+    A few full batches cost less than many small ones. Partitions that have a leader are preferred.
     """
 
     __slots__ = ("_random",)
@@ -52,7 +52,9 @@ class StickyChoice(Sticky):
         self.given_bytes = 0
 
     def choose(self, size_bytes: int, partitions: int, available: Callable[[], Sequence[int]]) -> int:
-        """The partition for `size_bytes` more; `available` lists those that have a leader and is asked at a switch only."""
+        """Return the partition for the next `size_bytes`. `available` lists those with a leader; only a switch calls
+        it.
+        """
         if self.given_bytes >= self.switch_bytes or not 0 <= self.current < partitions:
             candidates = available() or range(partitions)
             others = [partition for partition in candidates if partition != self.current]

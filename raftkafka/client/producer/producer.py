@@ -1,8 +1,8 @@
-"""The producer that applications use: records in, futures of their offsets out. Layer 3.
+"""The public producer: takes records and returns futures of their offsets. Layer 3.
 
-Delivery is in order per partition, and once with an idempotent producer, the default (KIP-98); without, at least once (see
-`sender`). A future that fails with REQUEST_TIMED_OUT leaves the outcome
-unknown unless the message says that nothing was sent (I18).
+Records are written in order per partition: exactly once with idempotence, which is the default (KIP-98), otherwise at
+least once (see `sender`). After REQUEST_TIMED_OUT the outcome is unknown, unless the message says that the record was
+not sent (I18).
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ if TYPE_CHECKING:
 _log = logging.getLogger("raftkafka.client")
 
 IN_FLIGHT_MAX: Final = 5
-"""Kafka's bound with idempotence: brokers remember so many batches of a producer."""
+"""Kafka's limit with idempotence: brokers remember this many batches per producer."""
 
 _ACKS: Final = {"all": -1, -1: -1, 0: 0, 1: 1, "0": 0, "1": 1, "-1": -1}
 
@@ -63,17 +63,22 @@ _ACKS: Final = {"all": -1, -1: -1, 0: 0, 1: 1, "0": 0, "1": 1, "-1": -1}
 class Producer(Transactional):
     """Use `async with Producer(...)`, or `start` and `stop`, inside a running event loop.
 
-    Names and defaults are Kafka's, times in milliseconds and sizes in bytes. They differ where a Python client pays
-    otherwise: `linger_ms` 0 (what arrives during one turn of the loop, or while a request is under way, travels together
-    anyway) and `batch_size` 131072 rather than 16384 (the cost of a batch is fixed, a larger one spreads it over more
-    records; 0 sends each record alone). `acks` is 0, 1, or -1 or "all". `enable_idempotence` needs acks=all and at most 5 requests in flight per
-    connection; None, the default, is True unless these are set otherwise (KIP-679). `compression_type` is none, gzip, snappy,
-    lz4 or zstd: a batch is packed when it leaves; its records count unpacked until then. `partitioner` maps `(key, partition count)` to a partition.
-    `busy_poll_us`: for so many microseconds an answer that is likely to come at once is asked for before the loop sleeps; 0 for never.
-    `options` are those of `client.connection.security.SecurityOptions`: TLS and logins, named as in Kafka's Python clients.
+    Names and defaults are Kafka's; times are in milliseconds and sizes in bytes. Two defaults differ to suit Python.
+    `linger_ms` is 0, because records sent in one loop iteration or while a request is in flight are batched anyway.
+    `batch_size` is 131072 instead of 16384, to spread the fixed cost of a batch over more records; 0 disables batching.
 
-    With a `transactional_id`, which names this producer over its restarts, records are sent within `transaction()` only. The brokers abort a transaction
-    that is open for longer than `transaction_timeout_ms`, and fence its producer.
+    - `acks` is 0, 1, -1 or "all".
+    - `enable_idempotence` needs acks=all and at most 5 requests in flight per connection. The default, None, enables it
+      unless those settings conflict (KIP-679).
+    - `compression_type` is none, gzip, snappy, lz4 or zstd. A batch is compressed when it is sent; until then its
+      uncompressed size counts.
+    - `partitioner` maps `(key, partition count)` to a partition.
+    - `busy_poll_us` is how many microseconds the client polls for an imminent response before the loop sleeps; 0
+      disables this.
+    - `options` configure TLS and logins; see `client.connection.security.SecurityOptions`.
+
+    A `transactional_id` identifies the producer across restarts. With one, records can be sent only inside a
+    transaction. The brokers abort a transaction that exceeds `transaction_timeout_ms` and fence its producer.
     """
 
     def __init__(
@@ -107,16 +112,16 @@ class Producer(Transactional):
         **options: Unpack[SecurityOptions],
     ) -> None:
         if acks not in _ACKS:
-            raise ConfigurationError(f"acks is 0, 1, -1 or 'all', not {acks!r}")
+            raise ConfigurationError(f"acks must be 0, 1, -1 or 'all', not {acks!r}")
         if compression_type not in CODECS:
-            raise ConfigurationError(f"compression_type is one of {', '.join(CODECS)}, not {compression_type!r}")
+            raise ConfigurationError(f"compression_type must be one of {', '.join(CODECS)}, not {compression_type!r}")
         for name, given, least in (
             ("max_in_flight_requests_per_connection", max_in_flight_requests_per_connection, 1),
             ("batch_size", batch_size, 0),
             ("max_request_size", max_request_size, HEADER_BYTES + 1),
         ):
             if given < least:
-                raise ConfigurationError(f"{name} is at least {least}, not {given}")
+                raise ConfigurationError(f"{name} must be at least {least}, not {given}")
         fits = _ACKS[acks] == -1 and max_in_flight_requests_per_connection <= IN_FLIGHT_MAX
         if enable_idempotence and not fits:
             raise ConfigurationError(
@@ -173,7 +178,7 @@ class Producer(Transactional):
         self._running = False
 
     async def start(self) -> None:
-        """Takes up work; brokers are contacted in the background, `send` may be called at once."""
+        """Start the producer. It connects in the background, so `send` may be called immediately."""
         if self._running:
             return
         self._loop = asyncio.get_running_loop()
@@ -209,7 +214,7 @@ class Producer(Transactional):
             max_block_s=self._max_block_s,
             on_failure=None if self._transactions is None else self._transactions.record_failed,
         )
-        # Partitions may have been added, or the topic created anew.
+        # Partitions may have been added, or the topic recreated.
         self._router.on_update += [self._routes.clear, self._awaiting_metadata.look]
         self._router.on_refused.append(self._awaiting_metadata.give_up)
         self._running = True
@@ -218,7 +223,10 @@ class Producer(Transactional):
             self._identity.request()
 
     async def stop(self, *, flush: bool = True) -> None:
-        """Flush (at most `delivery_timeout_ms`), then close; what is not acknowledged by then fails as unknown. An open transaction is aborted."""
+        """Flush for at most `delivery_timeout_ms`, then close.
+
+        Records that are still unacknowledged fail with an unknown outcome. An open transaction is aborted.
+        """
         if not self._running:
             return
         try:
@@ -242,7 +250,7 @@ class Producer(Transactional):
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        # Whoever leaves by an exception wants to get out, not to wait for a cluster that may be the cause.
+        # After an exception, do not wait for the cluster: it may be the cause.
         await self.stop(flush=error is None)
 
     def _abandoned(self) -> None:
@@ -303,17 +311,17 @@ class Producer(Transactional):
         timestamp_ms: int | None = None,
         headers: Headers = (),
     ) -> asyncio.Future[RecordMetadata]:
-        """Take one record; the future gives its place once the brokers have acknowledged it.
+        """Buffer one record. The returned future gives its partition and offset once it is acknowledged.
 
-        Without `partition`, a key decides (murmur2, as the Java client), else a sticky choice. Nothing is waited for here:
-        bound your own pace by the futures or by `ready`. The future fails with `ApiError`.
+        Without `partition`, the key's murmur2 hash decides, as in the Java client; keyless records use a sticky
+        partition. This never waits: await the futures or `ready` for backpressure. The future fails with `ApiError`.
 
         Raises:
-            BufferFullError: `buffer_memory` is used up; the record was not taken.
-            ApiError: MESSAGE_TOO_LARGE, beyond `max_request_size`.
+            BufferFullError: `buffer_memory` is full; the record was not accepted.
+            ApiError: MESSAGE_TOO_LARGE if the record exceeds `max_request_size`.
             NotRunningError: before `start` or after `stop`.
             TransactionStateError: the producer has a `transactional_id`, and no transaction is open.
-            TypeError: topic, key, value or a header is of the wrong type.
+            TypeError: the topic, key, value or a header has the wrong type.
         """
         route = self._routes.get(topic)
         plain = key is None and timestamp_ms is None and headers == ()
@@ -348,7 +356,7 @@ class Producer(Transactional):
         timestamp_ms: int | None = None,
         headers: Headers = (),
     ) -> RecordMetadata:
-        """`send`, waiting for room before (at most `max_block_ms`, else BufferFullError) and for the acknowledgement after."""
+        """Wait for buffer space (BufferFullError after `max_block_ms`), `send`, and wait for the acknowledgement."""
         record = checked_record(key, value, self._clock.now_ms() if timestamp_ms is None else timestamp_ms, headers)
         size_bytes = estimated_size(record[0], record[1], record[3])
         route = self._routes.get(topic)
@@ -369,18 +377,19 @@ class Producer(Transactional):
     async def send_batch(
         self, topic: str, values: Sequence[bytes], *, partition: int | None = None, timestamp_ms: int | None = None
     ) -> asyncio.Future[BatchMetadata]:
-        """Take many values for one partition, all of one time; the fast path, where nothing is done per record in Python.
+        """Send many values to one partition with one timestamp. This fast path runs no Python code per record.
 
-        Returns when everything is encoded and buffered, waiting for room in `buffer_memory` as needed; the future it
-        gives ends when all of it is acknowledged, or with the first failure (then some of it may have been written).
+        Returns once all values are encoded and buffered, waiting for `buffer_memory` as needed. The returned future
+        resolves when all are acknowledged, or fails with the first error; some values may then have been written.
 
         Raises:
-            BufferFullError: for one batch of it there was no room in `max_block_ms`; those before it are sent.
-            ApiError: MESSAGE_TOO_LARGE (one value beyond `max_request_size`), or the topic cannot be had in `max_block_ms`.
-            ValueError: no values.
+            BufferFullError: a batch got no buffer space within `max_block_ms`; earlier batches are still sent.
+            ApiError: a value exceeds `max_request_size` (MESSAGE_TOO_LARGE), or the topic is not available within
+                `max_block_ms`.
+            ValueError: `values` is empty.
         """
         if not values:
-            raise ValueError("send_batch wants at least one value")
+            raise ValueError("send_batch needs at least one value")
         self._check(topic, partition, 0)
         transaction = self._transaction_number
         accumulator = self._accumulator
@@ -407,26 +416,26 @@ class Producer(Transactional):
                 await self._reserve_when_free(len(encoded), transaction)
                 accumulator.append_encoded(queue, encoded, count, bulk.part(count))
                 self._sender.wake(queue)
-            await asyncio.sleep(0)  # let what is encoded leave while the next chunk is being encoded
+            await asyncio.sleep(0)  # let the sender run before encoding the next chunk
         bulk.seal()
         return bulk.future
 
     async def ready(self) -> None:
-        """Wait until half of `buffer_memory` is free, however long that takes: what is in it times out by itself."""
+        """Wait until half of `buffer_memory` is free. No timeout is needed, because buffered records expire."""
         await self._accumulator.reserve_when_free(self._buffer_memory // 2)
         self._accumulator.release(self._buffer_memory // 2)
         self._check_running()
 
     async def flush(self) -> None:
-        """Send everything taken so far without lingering, and wait until it is acknowledged or has failed."""
+        """Send all buffered records without lingering, and wait until each is acknowledged or has failed."""
         await self._awaiting_metadata.empty.wait()
         await self._sender.flush()
 
     async def partitions_for(self, topic: str) -> int:
-        """How many partitions the topic has; waits for at most `max_block_ms` until it is known (or created).
+        """Return the topic's partition count, waiting up to `max_block_ms` for its metadata or creation.
 
         Raises:
-            ApiError: it cannot be had; the code is the broker's last word.
+            ApiError: the topic is not available; the code is the broker's last error.
         """
         self._router.track((checked_topic(topic),))
 
@@ -464,7 +473,7 @@ class Producer(Transactional):
         return 0 if self._transactions is None else self._transactions.number
 
     async def _reserve_when_free(self, size_bytes: int, transaction: int | None = None) -> None:
-        """For a record of this transaction, by default of the one that is open now."""
+        """Reserve memory for a record of `transaction`, by default the open one."""
         if transaction is None:
             transaction = self._transaction_number
         if not self._accumulator.reserve_now(size_bytes):
@@ -523,7 +532,7 @@ class Producer(Transactional):
                 sticky = self._sticky[topic] = StickyChoice(switch_bytes=self._batch_size, random=self._random)
             route = Route(view, self._accumulator, sticky, self._partitioner, self._now_ms)
             if self._transactions is None or self._transactions.is_open:
-                self._routes[topic] = route  # records that find their route here are taken without further checks
+                self._routes[topic] = route  # records with a cached route skip further checks
         return route
 
     def _hopeless(self, topic: str) -> bool:
@@ -531,7 +540,7 @@ class Producer(Transactional):
         return code is not ErrorCode.NONE and not code.retriable
 
     def _settle_topic(self, topic: str, final: bool) -> bool | ApiError:
-        """True when records for the topic can be routed, an error when they never will (or it is `final`)."""
+        """Return True if the topic's records can be routed, or an error if they never can or the wait is `final`."""
         if self._route(topic) is not None:
             return True
         return self._why_not(topic) if final or self._hopeless(topic) else False
@@ -546,7 +555,7 @@ class Producer(Transactional):
 
 def _check_transactional(transactional_id: str, timeout_ms: int, *, idempotent: bool) -> None:
     if not isinstance(transactional_id, str) or not transactional_id:
-        raise ConfigurationError(f"transactional_id is a str that is not empty, not {transactional_id!r}")
+        raise ConfigurationError(f"transactional_id must be a non-empty str, not {transactional_id!r}")
     if timeout_ms <= 0:
         raise ConfigurationError(f"transaction_timeout_ms is {timeout_ms}, but it must be positive")
     if not idempotent:

@@ -33,15 +33,15 @@ class Numbering:
         self.is_used = False
         """Batches have been numbered with it."""
         self.refusal: ApiError | None = None
-        """Why nothing that waits will ever be sent."""
+        """A permanent error that fails all waiting batches."""
         self.last_error: RaftKafkaError | None = None
 
     def renew(self, spent: ProducerId) -> None:
-        """All epochs of the id `spent` are used up, or there is no id yet."""
+        """Called when all epochs of the id `spent` are used up, or there is no id yet."""
 
 
 class Identity(Numbering):
-    """Of an idempotent producer. `on_ready` is called when a broker has given an id, and when it is clear that none will."""
+    """The id of an idempotent producer. Calls `on_ready` when a broker grants or permanently refuses one."""
 
     def __init__(self, *, router: Router, timeout_s: float, random: Random, on_ready: Callable[[], None]) -> None:
         super().__init__()
@@ -53,7 +53,7 @@ class Identity(Numbering):
         self._task: asyncio.Task[None] | None = None
 
     def request(self) -> None:
-        """An id is wanted; asks in the background until there is one. Cheap, call it at will."""
+        """Request an id in the background, with retries. Cheap to call repeatedly."""
         if self._task is None and self.producer_id < 0 and self.refusal is None:
             self._task = asyncio.get_running_loop().create_task(self._acquire())
 

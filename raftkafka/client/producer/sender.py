@@ -1,26 +1,24 @@
-"""Takes batches to the leaders of their partitions, and takes back what failed. Layer 3.
+"""Sends batches to partition leaders and requeues them after failures. Layer 3.
 
-Why order holds without an idempotent broker: a partition has at most one request under way, and that request carries every batch
-that was ready (a broker accepts or refuses the batches of one request together). A failed request goes back to the head of its
-queue, and nothing of that partition leaves before it is settled. With more than one under way, the first could fail (too few
-in-sync replicas, a time-out) and the second succeed; no client can mend that afterwards.
+Without idempotence, order holds because a partition has at most one request in flight. That request carries every ready
+batch, and the broker accepts or refuses them together. A failed request returns to the head of its queue and blocks the
+partition until it is settled. With two requests in flight, the first could fail (too few in-sync replicas, a timeout)
+and the second succeed, which no client can repair. A retry may write a duplicate if only the response was lost. A
+delayed copy from a closed connection is refused once leadership moves, because every request names its leader epoch.
 
-With an idempotent producer (`identity`) a batch is numbered when it first leaves and keeps its numbers over retries, so that a
-broker recognizes it: one copy. Up to five batches of a partition are then under way, in several requests: a leader that knows the
-producer refuses what comes after a gap (OUT_OF_ORDER_SEQUENCE_NUMBER). One that does not know it takes any sequence, so requests
-follow each other only after a first acknowledgement under the present numbers, and only on one connection, to one leadership.
-Answers are settled in the order of sending. Once one has failed nothing more leaves, and when all are there everything from the
-failed one on goes back to the head of the queue; then one request at a time, until one is acknowledged again.
+An idempotent producer (`identity`) numbers a batch on its first send and keeps the numbers across retries, so the
+broker detects duplicates. Up to five batches per partition may then be in flight in several requests: a leader that
+knows the producer refuses batches after a gap (OUT_OF_ORDER_SEQUENCE_NUMBER). A leader that does not know it accepts
+any sequence, so pipelining starts only after the first acknowledgement in the current producer epoch, and stays on one
+connection and leader epoch. Responses are settled in send order. After a failure the queue waits for all responses,
+requeues the failed request and all later ones, and sends one request at a time until one is acknowledged.
 
-Batches of which nobody knows what became leave together again, and nothing else
-with them. When such a batch is given up, the others that were with it are still sent with their numbers; a broker that
-has not got them says so, and then their outcome is unknown too: under new numbers they might be written twice.
+Batches with an unknown outcome are resent together, without other batches. If one of them is abandoned, the rest are
+still sent with their original numbers. If the broker does not recognize them, they also fail with an unknown outcome:
+renumbering could write them twice.
 
-Without one, a retry may write a second copy when only the answer was lost (at least once). A copy that is still on its way on a
-closed connection is refused as soon as leadership moves, because every request names the leader epoch it is meant for.
-
-With a transactional producer only the coordinator raises the epoch. So the first batch that fails ends the transaction: `Numbering.refusal` is set before
-anything else is sent.
+For a transactional producer only the coordinator bumps the epoch, so the first failed batch ends the transaction:
+`Numbering.refusal` is set before anything else is sent.
 """
 
 from __future__ import annotations
@@ -49,13 +47,13 @@ from raftkafka.model.ids import NO_NODE, NO_TIMESTAMP, LeaderEpoch, NodeId, Part
 
 _log = logging.getLogger("raftkafka.client")
 
-_NONE: Final = ErrorCode.NONE  # to look a member up in its enum costs ten times what a global does
+_NONE: Final = ErrorCode.NONE  # an enum member lookup costs ten times as much as a global
 
 _TAKEN: Final = Delivered(UNKNOWN_OFFSET, NO_TIMESTAMP)
-"""It was taken, and nobody says where it stands."""
+"""A successful delivery whose offset is unknown."""
 
 ANSWER_GRACE_S: Final = 0.5
-"""The broker gives up after the time named in the request and says so; the client waits this much longer for it to say."""
+"""The client waits this much longer than the request's timeout, so that the broker's timeout error can arrive."""
 
 LEADERSHIP_ERRORS: Final = frozenset(
     {
@@ -72,7 +70,7 @@ LEADERSHIP_ERRORS: Final = frozenset(
         ErrorCode.NEW_LEADER_ELECTED,
     }
 )
-"""Answers that say: ask for the leader again."""
+"""Errors that require a metadata refresh."""
 
 
 NOTHING_WRITTEN: Final = frozenset(
@@ -95,7 +93,7 @@ WRONG_NUMBERS: Final = frozenset(
         ErrorCode.INVALID_PRODUCER_EPOCH,
     }
 )
-"""Answers that say: these numbers do not follow those that I have. Begin a new epoch (KIP-360)."""
+"""Errors that reject the batch's numbers and require a new epoch (KIP-360)."""
 
 
 @frozen
@@ -112,7 +110,7 @@ class SenderSettings:
 
 
 class _Request:
-    """A produce request under way: all its queues have their leader there, and a flight each, in that order."""
+    """A produce request in flight to one leader, with one flight per queue in the same order."""
 
     __slots__ = ("channel", "flights", "leader", "queues")
 
@@ -124,7 +122,7 @@ class _Request:
 
 
 class Sender:
-    """`wake` a queue whenever something was added to it; everything else happens by answers, timers and refreshes."""
+    """Call `wake` after adding to a queue. Responses, timers and refreshes drive everything else."""
 
     def __init__(
         self,
@@ -135,7 +133,7 @@ class Sender:
         random: Random,
         identity: Numbering | None,
     ) -> None:
-        """`identity` makes the producer idempotent; whoever made it lets it call `identity_known`."""
+        """`identity` makes the producer idempotent; the caller must connect it to `identity_known`."""
         self._identity = identity
         self._router = router
         self._accumulator = accumulator
@@ -145,7 +143,7 @@ class Sender:
         self._ready: dict[PartitionQueue, None] = {}
         self._pumping = False
         self._one_by_one = False
-        """The last request carried one record: somebody sends one at a time, and waits for each."""
+        """The last request carried one record, which suggests that the application awaits each send."""
         self._flushing = 0
         self._awaited_answers: AwaitedAnswers[_Request] = AwaitedAnswers(
             router=router,
@@ -175,7 +173,7 @@ class Sender:
             self._flushing -= 1
 
     def stop(self) -> None:
-        """Send nothing more; what is left fails."""
+        """Stop sending and fail the remaining batches."""
         self._stopped = True
         self._router.on_update.remove(self._on_update)
         self._awaited_answers.stop()
@@ -189,7 +187,7 @@ class Sender:
         )
 
     def wake(self, queue: PartitionQueue) -> None:
-        """Look at this queue on the next turn of the loop: what is sent within one turn travels together."""
+        """Check this queue in the next loop iteration, so that the records of one iteration are batched."""
         self._ready[queue] = None
         if not self._pumping and not self._stopped:
             self._pumping = True
@@ -197,11 +195,11 @@ class Sender:
         self._deadlines.watch()
 
     def wake_awaited(self, queue: PartitionQueue) -> None:
-        """As `wake`, for a record whose sender does nothing more before its answer.
+        """Like `wake`, for a record whose caller waits for the acknowledgement.
 
-        Where the last request carried one record, and nothing else is on its way, the next turn of the loop (a system call, and
-        a tenth of a round trip) would join nothing to this one: it leaves now. Of several who send at the same time only the
-        first one does; the request of the others carries more than one record, and everything goes by turns again.
+        If the last request carried one record and nothing else is pending, send immediately: another loop iteration
+        would add no records, and costs a system call and a tenth of a round trip. With concurrent callers only the
+        first takes this shortcut. The next request then carries several records, which restores normal batching.
         """
         if self._one_by_one and self._accumulator.has_one and not self._pumping and not self._stopped:
             self._ready[queue] = None
@@ -211,7 +209,7 @@ class Sender:
             self.wake(queue)
 
     def identity_known(self) -> None:
-        """There is a producer id, or there will never be one."""
+        """Called when a producer id was granted or permanently refused."""
         self._wake_all()
 
     def _wake_all(self) -> None:
@@ -234,7 +232,7 @@ class Sender:
         by_leader: dict[NodeId, list[PartitionQueue]] = {}
         for queue in ready:
             if not queue.may_leave(batch_size):
-                continue  # the answer to what is under way wakes the queue
+                continue  # the pending response wakes the queue
             at = queue.not_before
             if linger_s:
                 at = queue.ready_at(linger_s=linger_s, batch_size=batch_size, flushing=self._flushing > 0)
@@ -287,7 +285,7 @@ class Sender:
                 queue = queues[-1]
                 topic_id, epoch = self._leadership(queue)
                 if not queue.may_use(channel, topic_id, epoch):
-                    queues.pop()  # the answers to what is under way wake it
+                    queues.pop()  # the pending responses wake the queue
                     continue
                 batches = queue.take(room, at_least_one=not chosen)
                 if not batches:
@@ -377,7 +375,9 @@ class Sender:
                 self._settle(queue)
         else:
             error = (
-                answer if isinstance(answer, RaftKafkaError) else ProtocolError("the answer does not fit the request")
+                answer
+                if isinstance(answer, RaftKafkaError)
+                else ProtocolError("the response does not match the request")
             )
             self._unanswered(sent.channel, sent.queues, sent.flights, error)
         self._flow_control.answered(sent.leader)
@@ -385,11 +385,11 @@ class Sender:
     def _unanswered(
         self, channel: Channel, queues: list[PartitionQueue], flights: list[Flight], error: RaftKafkaError
     ) -> None:
-        """Closed or out of time: the requests may have been carried out. Nothing more may travel on that connection."""
+        """Handle a closed connection or a timeout. The batches may be written, and the connection must not be reused."""
         _log.debug("produce without an answer: %s", error)
         for flight in flights:
             flight.outcome = Failed(error, in_doubt=True, at_once=False)
-        channel.abort()  # other requests on it hear of it now
+        channel.abort()  # fails its other requests immediately
         self._router.request_update()
         for queue in queues:
             self._settle(queue)
@@ -405,7 +405,7 @@ class Sender:
         flight.outcome = _refusal(ApiError(code, answer.error_message or ""), at_once=knows_leader)
 
     def _settle(self, queue: PartitionQueue) -> None:
-        """Act upon the answers that are there, in the order of sending."""
+        """Process the received responses in send order."""
         flights = queue.flights
         while flights and isinstance(answer := flights[0].outcome, Delivered):
             self._acknowledged(queue, flights.popleft().batches, answer)
@@ -418,7 +418,7 @@ class Sender:
             self._failed(queue, len(flights[0].batches))
 
     def _failed(self, queue: PartitionQueue, count: int) -> None:
-        """The oldest request failed, and all of the queue have ended; it carried `count` batches."""
+        """Handle the failure of the oldest request, of `count` batches, once all of the queue's requests have ended."""
         failed = queue.put_back()
         error = failed.error
         queue.last_error = error
@@ -437,21 +437,21 @@ class Sender:
 
     def _give_up(self, queue: PartitionQueue, error: ApiError) -> None:
         batch = queue.waiting.popleft()
-        # A transaction that has lost a record is aborted: what was written of it is never seen.
+        # A transaction that loses a record is aborted, so any written part stays invisible.
         known = self._settings.transactional_id is not None
         self._accumulator.fail(batch, error if known else self._verdict(batch, error))
         queue.one_by_one = False
         self.wake(queue)
 
     def _refused_numbers(self, queue: PartitionQueue, error: ApiError) -> None:
-        """One numbered batch was refused for good: it fails, or takes new numbers when nobody can have the old ones."""
+        """Fail a permanently refused batch, or renumber it if no broker can hold it under the old numbers."""
         batch = queue.waiting[0]
         if error.code is ErrorCode.DUPLICATE_SEQUENCE_NUMBER:
-            # It was written, so long ago that the broker has forgotten where.
+            # The batch was written, but the broker no longer remembers its offset.
             self._acknowledged(queue, [queue.waiting.popleft()], _TAKEN)
             self.wake(queue)
         elif error.code in WRONG_NUMBERS and not batch.doubtful and self._settings.transactional_id is None:
-            _log.info("%s: %s; going on with a new producer epoch", queue.topic_partition, error)
+            _log.info("%s: %s; continuing with a new producer epoch", queue.topic_partition, error)
             queue.begin_epoch()
             self._retry(queue)
         else:
@@ -460,11 +460,11 @@ class Sender:
 
     @staticmethod
     def _verdict(batch: ProducerBatch, error: ApiError) -> ApiError:
-        """Only a batch whose every request was refused for good is known not to be written (I18)."""
+        """A batch is known to be unwritten only if every attempt was definitely refused (I18)."""
         if not batch.doubtful:
             return error
         return ApiError(
-            ErrorCode.REQUEST_TIMED_OUT, f"sent, but the outcome is unknown; sent again it was refused: {error}"
+            ErrorCode.REQUEST_TIMED_OUT, f"sent, but the outcome is unknown; the retry was refused: {error}"
         )
 
     def _acknowledged(self, queue: PartitionQueue, batches: list[ProducerBatch], answer: Delivered) -> None:
@@ -479,7 +479,7 @@ class Sender:
                 base_offset += batch.record_count
 
     def _refuse_unsent(self, queue: PartitionQueue, error: ApiError) -> None:
-        """What was sent before has an unknown outcome, and keeps its time."""
+        """Fail the unsent batches at the head. A sent batch has an unknown outcome and waits for its deadline."""
         while queue.waiting and not queue.waiting[0].sent:
             self._accumulator.fail(queue.waiting.popleft(), error)
 
@@ -513,5 +513,5 @@ class Sender:
 
 
 def _refusal(error: ApiError, *, at_once: bool = False) -> Failed:
-    """Hardly a refusal that may pass says that nothing was written: a leader may have appended and then lost its post."""
+    """Most retriable errors leave the outcome in doubt: the leader may have appended and then lost leadership."""
     return Failed(error, in_doubt=error.code.retriable and error.code not in NOTHING_WRITTEN, at_once=at_once)

@@ -14,7 +14,7 @@ from raftkafka.client.types import TopicPartition
 
 
 class Route:
-    """Good until the view changes. `partitions` is their number."""
+    """Valid until the view changes. `partitions` is the partition count."""
 
     __slots__ = (
         "_accumulator",
@@ -44,12 +44,12 @@ class Route:
         self._now_ms = now_ms
         self._queues: dict[int, PartitionQueue] = {}
         self.appender: Appender[ProducerBatch] | None = None
-        """Takes plain values for the partition that the sticky choice stays with."""
+        """The fast path for the current sticky partition."""
         self.appenders: dict[int, Appender[ProducerBatch]] = {}
-        """Take plain values for partitions that the application has named."""
+        """The fast paths for partitions that the application chose."""
 
     def take_plain(self, partition: int | None) -> None:
-        """A plain value went this way, and others like it may follow: have an appender for them."""
+        """Create an appender after a plain value took the slow path, since more are likely to follow."""
         if partition is None:
             self.appender = self._appender(self.lane_of(self._sticky.current), self._sticky)
         elif partition not in self.appenders:
@@ -60,16 +60,16 @@ class Route:
         return Appender(queue.waiting, accumulator, sticky, partition, accumulator.batch_size, Delivery, self._now_ms)
 
     def queue(self, key: bytes | None, size_bytes: int) -> PartitionQueue:
-        """For a record without a partition of its own: by its key, else the sticky choice."""
+        """Choose the queue by key, or the sticky partition for a keyless record."""
         if key is None:
             return self.lane_of(self._sticky.choose(size_bytes, self.partitions, self._view.led_partitions))
         return self.lane_of(self._partitioner(key, self.partitions))
 
     def lane_of(self, partition: int) -> PartitionQueue:
-        """The queue of a partition, which need not exist: then its records wait until it does, or time out.
+        """Return a partition's queue. If the partition does not exist yet, its records wait for it or time out.
 
         Raises:
-            ValueError: no partition has such a number.
+            ValueError: the partition is negative.
         """
         queue = self._queues.get(partition)
         if queue is None:

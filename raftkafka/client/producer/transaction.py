@@ -1,4 +1,4 @@
-"""What applications use of transactions: `async with producer.transaction()`, and Kafka's names for the same steps. Layer 3."""
+"""The public transaction API: `async with producer.transaction()`, and Kafka's methods for the same steps. Layer 3."""
 
 from __future__ import annotations
 
@@ -26,15 +26,17 @@ class Transactional(ABC):
         """Raise NotRunningError unless the producer runs."""
 
     def transaction(self) -> Transaction:
-        """All records that are sent within `async with producer.transaction():` are seen by consumers with `read_committed`, or none.
+        """Make the records sent inside `async with producer.transaction():` atomic for `read_committed` consumers.
 
-        The transaction is committed at the end of the block, and aborted when the block raises. A producer has one transaction at a time.
+        The transaction commits at the end of the block, and aborts if the block raises. A producer has one transaction
+        at a time.
 
-        Raises, at the beginning or at the end of the block:
-            TransactionAbortedError: nothing will be seen; run the block again.
-            FatalProducerError: nothing will be seen; close this producer. ProducerFencedError: another one has its transactional id.
-            CommitUnknownError: whether it is committed is not known; `commit_transaction` asks again.
-            TransactionStateError: a transaction is open already.
+        Raises, on entering or leaving the block:
+            TransactionAbortedError: nothing is committed; run the block again.
+            FatalProducerError: nothing is committed; close this producer. The subclass ProducerFencedError means that
+                another producer has its transactional id.
+            CommitUnknownError: the outcome is unknown; `commit_transaction` asks again.
+            TransactionStateError: a transaction is already open.
         """
         self._needed()
         made = Transaction()
@@ -42,11 +44,11 @@ class Transactional(ABC):
         return made
 
     async def init_transactions(self) -> None:
-        """Fence producers that used the transactional id before, and abort what they left open; else the first transaction does so."""
+        """Fence earlier producers with this id and abort their open transaction. The first transaction also does this."""
         await self._needed().start()
 
     async def begin_transaction(self) -> None:
-        """For programs that cannot use `transaction()`. Raises as that does."""
+        """Begin a transaction, for programs that cannot use `transaction()`. Raises the same errors."""
         await self._needed().begin()
 
     async def send_offsets_to_transaction(
@@ -56,7 +58,7 @@ class Transactional(ABC):
         await _send_offsets(self._needed(), offsets, consumer)
 
     async def commit_transaction(self) -> None:
-        """Wait for all records, then commit; if one of them failed, abort and raise. After CommitUnknownError: ask again."""
+        """Wait for all records, then commit. If a record failed, abort and raise. Call again after CommitUnknownError."""
         await self._needed().commit()
 
     async def abort_transaction(self) -> None:
@@ -94,7 +96,7 @@ class Transaction:
         try:
             await transactions.abort()
         except FatalProducerError as fatal:
-            # To run the block again would be in vain; other errors are the application's own.
+            # Rerunning the block cannot succeed, so raise the fatal error. The application's own errors propagate.
             if isinstance(error, TransactionAbortedError):
                 raise fatal from error
 
@@ -110,7 +112,7 @@ class Transaction:
         await _send_offsets(self._producer._needed(), offsets, consumer)
 
     async def send_positions(self, consumer: Consumer) -> None:
-        """`send_offsets` for all partitions of the consumer, after the last records that it has given."""
+        """Call `send_offsets` with the consumer's current positions in all its partitions."""
         await _send_offsets(self._producer._needed(), None, consumer)
 
     async def abort(self) -> None:

@@ -1,6 +1,6 @@
-"""What a transactional producer asks of its coordinator: an id and epoch to begin with, and the end of a transaction. Layer 3.
+"""The requests of a transactional producer to its coordinator: InitProducerId and EndTxn. Layer 3.
 
-Both requests are repeated until they are answered; the coordinator gives a repeated one the same answer.
+Both are retried until a response arrives; the coordinator answers a retry with the same result.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ Producer = tuple[ProducerId, int]
 
 
 class NotEnded(NamedTuple):
-    """EndTxn was refused for good, or REQUEST_TIMED_OUT. `repeated`: an earlier attempt may have been carried out."""
+    """EndTxn failed permanently or timed out. `repeated` means that an earlier attempt may have succeeded."""
 
     cause: ApiError
     repeated: bool
@@ -44,7 +44,7 @@ class TransactionalId:
         return answer.producer_id, answer.producer_epoch
 
     async def end(self, producer: Producer, *, commits: bool, patience_s: float) -> Producer | NotEnded:
-        """Commit or abort the transaction of `producer`; the id and epoch of the next one."""
+        """Commit or abort the transaction of `producer`, and return the id and epoch for the next one."""
         request = EndTxn(
             transactional_id=self.name,
             producer_id=producer[0],

@@ -30,7 +30,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 _log = logging.getLogger("raftkafka.client")
 
 ABORT_PATIENCE_S: Final = 5.0
-"""For an abort after which the application wants to go on. What is not aborted by then is aborted before the next transaction begins."""
+"""How long an abort may delay the application. An unfinished abort completes before the next transaction begins."""
 
 
 class _Phase(Enum):
@@ -68,7 +68,7 @@ class Transactions(Numbering):
         self._phase = _Phase.IDLE
         self._fatal: FatalProducerError | None = None
         self._undecided: bool | None = None
-        """What the coordinator was asked for without a clear answer: True to commit, False to abort."""
+        """The EndTxn whose outcome is unknown: True for commit, False for abort."""
         self._lost: CommitUnknownError | None = None
         """The outcome of the last transaction will never be known here."""
         self._starting = asyncio.Lock()
@@ -82,7 +82,7 @@ class Transactions(Numbering):
         return self._phase is _Phase.OPEN and self.refusal is None
 
     def check_open(self, number: int | None = None) -> None:
-        """Raise unless records may be taken, in transaction `number` where one is given."""
+        """Raise unless a transaction is open. If `number` is given, it must be that transaction."""
         if self._fatal is not None:
             raise self._fatal.with_traceback(None)
         if self._phase is not _Phase.OPEN or (number is not None and number != self.number):
@@ -97,7 +97,7 @@ class Transactions(Numbering):
         return number != self.number or self._phase is _Phase.IDLE
 
     def failed(self, error: ApiError) -> ApiError:
-        """A part of the transaction failed, so the transaction can only be aborted. Gives what the application is told."""
+        """Mark the transaction as abort-only, and return the error for the application."""
         if self.refusal is not None or self._phase in {_Phase.IDLE, _Phase.BEGINNING}:
             return self.refusal or error
         told = self.refusal = judged(error, self._id.name)
@@ -108,7 +108,7 @@ class Transactions(Numbering):
         return told
 
     def record_failed(self, error: Exception) -> Exception:
-        """As `failed`, for a record that never came to a partition; a partitioner may raise any exception."""
+        """Like `failed`, for a record that never reached a partition. A partitioner may raise any exception."""
         if isinstance(error, ApiError):
             return self.failed(error)
         self.failed(ApiError(ErrorCode.INVALID_RECORD, f"the partitioner raised {error!r}"))
@@ -121,11 +121,11 @@ class Transactions(Numbering):
     # The steps of a transaction
 
     async def start(self) -> None:
-        """Take over the transactional id, unless that is done: producers that had it before are fenced, and their open transaction is aborted.
+        """Acquire the transactional id once. This fences earlier producers and aborts their open transaction.
 
         Raises:
-            FatalProducerError: refused for good.
-            TransactionAbortedError: the coordinator did not answer in time.
+            FatalProducerError: the coordinator refused permanently.
+            TransactionAbortedError: the coordinator did not respond in time.
         """
         async with self._starting:
             if self._fatal is not None:
@@ -198,10 +198,10 @@ class Transactions(Numbering):
             raise
 
     async def abort(self) -> None:
-        """Nothing of the transaction will be seen. Does nothing if that is so already.
+        """Abort the transaction, unless it is already aborted.
 
         Raises:
-            FatalProducerError: this producer can begin no other transaction.
+            FatalProducerError: this producer cannot begin another transaction.
         """
         if self._phase is _Phase.OPEN:
             await self._drop()
@@ -226,7 +226,7 @@ class Transactions(Numbering):
             self._phase = _Phase.IDLE
 
     async def stop(self) -> None:
-        """The producer is closed: consumers need not wait until an open transaction times out."""
+        """Abort an open transaction on close, so that consumers need not wait for its timeout."""
         if self._phase is _Phase.OPEN:
             await self._drop()
         elif self._undecided:
@@ -235,10 +235,10 @@ class Transactions(Numbering):
     # Offsets
 
     async def send_offsets(self, commit: Callable[[TransactionalWriter, float], Awaitable[bool]]) -> None:
-        """Let `commit` write offsets of a consumer group on behalf of this producer, within the seconds given; False: there were none.
+        """Call `commit` with this producer and a timeout in seconds. It writes group offsets, or returns False.
 
         Raises:
-            TransactionAbortedError, FatalProducerError: refused, and the transaction can only be aborted.
+            TransactionAbortedError, FatalProducerError: the offsets were refused; the transaction must be aborted.
         """
         self.check_open()
         number = self.number
@@ -260,7 +260,7 @@ class Transactions(Numbering):
 
     @property
     def _is_known(self) -> bool:
-        """Whether the coordinator may have heard of the transaction; it commits none that is empty."""
+        """Whether the coordinator may know the transaction. It refuses to commit an empty one."""
         return self.is_used or self._has_offsets
 
     async def _end(self, *, commits: bool, patience_s: float) -> None:
@@ -274,7 +274,7 @@ class Transactions(Numbering):
         self._undecided = None
 
     def _not_ended(self, error: ApiError, *, in_doubt: bool) -> ApiError:
-        """What EndTxn comes to without success. `in_doubt`: an earlier attempt may have been carried out."""
+        """Return the error for a failed EndTxn. `in_doubt` means that an earlier attempt may have succeeded."""
         commits = self._undecided
         if error.code is ErrorCode.REQUEST_TIMED_OUT:
             return self._unknown(error.message) if commits else judged(error, self._id.name)
@@ -283,7 +283,7 @@ class Transactions(Numbering):
             self._undecided = False  # aborted before the next one begins
             return told
         if self._fatal is None:
-            # The transaction is not in the state that this producer believes, so it cannot number another one.
+            # The producer and the coordinator disagree about the state, so no further transaction is safe.
             told = self._fatal = FatalProducerError(
                 error.code, f"EndTxn of transactional id {self._id.name!r} was refused"
             )
@@ -305,6 +305,6 @@ class Transactions(Numbering):
     def _unknown(self, reason: str) -> CommitUnknownError:
         return CommitUnknownError(
             ErrorCode.REQUEST_TIMED_OUT,
-            f"whether the last transaction of {self._id.name!r} is committed is not known; commit_transaction() asks again"
+            f"the outcome of the last transaction of {self._id.name!r} is not known; commit_transaction() asks again"
             + (f" ({reason})" if reason else ""),
         )

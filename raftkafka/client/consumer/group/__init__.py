@@ -1,1 +1,1 @@
-"""Membership in consumer groups, as consumers have it: Kafka's classic protocol from the client's side. Layer 3."""
+"""The client side of Kafka's classic consumer group protocol. Layer 3."""

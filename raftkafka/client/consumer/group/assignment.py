@@ -1,11 +1,11 @@
-"""One consumer's part in a group: what it holds, and how that changes. Layer 3.
+"""A group member's assigned partitions and how they change. Layer 3.
 
-Joining goes on in the background, but what the application can see changes within its polls alone: there it is done with every
-record it was given, so positions may be committed, partitions given up, listeners told. `attention` is up when the next poll
-has something to do here.
+The join runs in the background, but the assignment changes only inside a poll. At that point the application has
+processed all earlier records, so it is safe to commit offsets, revoke partitions and call listeners. `attention` is set
+when the next poll has such work to do.
 
-Invariant: no record is handed out of a partition that this consumer does not hold, as far as it has heard. An eager member holds
-nothing while it joins; a cooperative one goes on with what it holds (KIP-429).
+Invariant: the consumer returns records only from partitions that it owns, as far as it knows. An eager member owns no
+partitions while it joins; a cooperative member keeps reading its own (KIP-429).
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ class Participation:
         client_rack: str = "",
         may_block: bool = False,
     ) -> None:
-        """`may_block`: keep the session from a thread, too, for applications that block the event loop."""
+        """`may_block` adds a heartbeat thread, for applications that block the event loop."""
         self.attention = False
         self.last_poll = 0.0
         self.waiting = False
@@ -91,7 +91,7 @@ class Participation:
         self._busy_task: asyncio.Task[object] | None = None
         self._closed = False
 
-    # What the application says
+    # Calls from the application
 
     @property
     def subscribed(self) -> bool:
@@ -99,11 +99,11 @@ class Participation:
 
     @property
     def topics(self) -> tuple[str, ...]:
-        """Those that are subscribed to; of a pattern those that match, as far as is known."""
+        """The subscribed topics; for a pattern, the known topics that match."""
         return self._interest.topics or ()
 
     def subscribe(self, what: tuple[str, ...] | re.Pattern[str], listener: ConsumerRebalanceListener | None) -> None:
-        """To topics, or to all that match."""
+        """Subscribe to a list of topics or to a pattern."""
         self._listener = listener or ConsumerRebalanceListener()
         self._subscribed = self.commits.members_only = True
         if isinstance(what, re.Pattern):
@@ -112,7 +112,7 @@ class Participation:
             self._interest.select(what)
 
     def assign(self, partitions: Iterable[TopicPartition]) -> None:
-        """By hand, without being a member: only what is committed is the group's."""
+        """Assign manually, without joining. The group only stores committed offsets."""
         before = set(self._fetcher.states)
         self._fetcher.assign(partitions, positioned=True)
         self._auto.forget()
@@ -125,14 +125,14 @@ class Participation:
     # Within a poll
 
     async def attend(self) -> None:
-        """What has to be done before records are handed out. Raises what listeners raise, and ApiError where the group refuses."""
+        """Do pending group work before records are returned. Raises listeners' exceptions and ApiError."""
         async with self._in_turn():
             try:
                 while self.attention and not self._closed:
                     self.attention = False
                     await self._step()
             except BaseException:
-                self.attention = True  # the next poll goes on where this one broke off
+                self.attention = True  # the next poll resumes the interrupted work
                 raise
 
     async def _step(self) -> None:
@@ -148,10 +148,10 @@ class Participation:
             task, self._joining = self._joining, None
             membership.joining = False
             try:
-                self._joined = task.result()  # or what an assignor of the application's own raised
+                self._joined = task.result()  # re-raises the exception of a custom assignor
             finally:
                 if self._joined is None:
-                    membership.ask_to_rejoin("the last try to join came to nothing")
+                    membership.ask_to_rejoin("the last attempt to join failed")
         if self._joined is not None:
             await self._take_share(self._joined)
         if membership.rejoin_reason is not None and self._joining is None and self._interest.topics is not None:
@@ -191,7 +191,7 @@ class Participation:
 
     async def _take_share(self, joined: Joined) -> None:
         if joined.generation != self._membership.identity.generation:
-            self._joined = None  # lost before it was taken
+            self._joined = None  # the assignment was lost before it was applied
             return
         share = self._decoded(joined.assignment)
         wanted = [each for each in share if each.topic in self.topics]
@@ -220,11 +220,11 @@ class Participation:
             return [TopicPartition(*each) for each in decode_assignment(assignment).partitions]
         except ProtocolError:
             self._joined = None
-            self._membership.ask_to_rejoin("the share cannot be read")
+            self._membership.ask_to_rejoin("the assignment cannot be decoded")
             raise
 
     async def _give_up(self, partitions: Sequence[TopicPartition], *, lost: bool = False) -> None:
-        """They are held until the listener has done with them, so that it can commit what it did."""
+        """Release partitions only after the listener returns, so that it can still commit their offsets."""
         if not partitions:
             return
         if not lost:
@@ -244,7 +244,7 @@ class Participation:
         return not self._subscribed or self._membership.identity.generation >= 0
 
     def positions(self, partitions: Iterable[TopicPartition] | None = None) -> dict[TopicPartition, OffsetAndMetadata]:
-        """The offset after the last record handed out, of these partitions or of all; without those that have none yet."""
+        """The positions of these partitions, or of all. Partitions without a position are omitted."""
         states = self._fetcher.states
         chosen = states if partitions is None else [each for each in partitions if each in states]
         return {
@@ -257,7 +257,7 @@ class Participation:
     # The end
 
     async def unsubscribe(self) -> None:
-        """Commit if that is automatic, tell the listener, leave."""
+        """Auto-commit if enabled, call the listener, and leave the group."""
         async with self._in_turn():
             await self._leave(self.positions(), "unsubscribed")
             self._subscribed = self.commits.members_only = False
@@ -308,7 +308,7 @@ class Participation:
         return 0.0 if self.waiting else self._loop.time() - self.last_poll
 
     def _post(self) -> Post | None:
-        """For the thread that stands in. It reads single attributes only, which the loop replaces as a whole."""
+        """Runs in the heartbeat thread. Reads only attributes that the loop replaces atomically."""
         membership, node = self._membership, self._coordinator.node
         address = None if node is None else self._router.address(node)
         if not membership.has_session or address is None:
@@ -318,7 +318,7 @@ class Participation:
 
     @asynccontextmanager
     async def _in_turn(self) -> AsyncIterator[None]:
-        """One task at a time; a listener that comes back here is within its turn already."""
+        """A reentrant lock: a listener may call back into the consumer."""
         task: asyncio.Task[object] | None = asyncio.current_task()
         if self._busy_task is task:
             yield

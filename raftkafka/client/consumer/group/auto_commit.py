@@ -1,6 +1,6 @@
-"""Commits without being asked: every `auto_commit_interval_ms`, and before something is given up. Layer 3.
+"""Commits offsets every `auto_commit_interval_ms` and before partitions are revoked. Layer 3.
 
-Called within a poll alone, where the application is done with what it was given; so at least once is what it gets.
+It runs only inside a poll, when the application has processed all earlier records, so delivery is at least once.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ Offsets = Mapping[TopicPartition, OffsetAndMetadata]
 
 
 class AutoCommit:
-    """Does nothing where `enable_auto_commit` is off. `due` turns true with time, and `on_due` is called."""
+    """Sets `due` and calls `on_due` after each interval. Does nothing if `enable_auto_commit` is off."""
 
     def __init__(self, *, commits: Commits, settings: GroupSettings, on_due: Callable[[], None]) -> None:
         self.due = False
@@ -31,18 +31,18 @@ class AutoCommit:
         self._timer: asyncio.TimerHandle | None = None
         self._task: asyncio.Task[None] | None = None
         self._known: dict[TopicPartition, int] = {}
-        """What was committed of what is held: it need not be said twice."""
+        """The last committed offsets of the owned partitions, to skip redundant commits."""
 
     def arm(self) -> None:
         if self._settings.enable_auto_commit and self._timer is None:
             self._timer = self._loop.call_later(self._settings.auto_commit_interval_ms / 1000, self._make_due)
 
     def forget(self) -> None:
-        """Other partitions are held from now on."""
+        """Clear the cached offsets because the assignment has changed."""
         self._known = {}
 
     def in_background(self, positions: Offsets) -> None:
-        """Commit what has moved, unless the last commit is still under way."""
+        """Commit changed positions, unless the previous commit is still in flight."""
         self.due = False
         self.arm()
         if self._task is None or self._task.done():
@@ -51,13 +51,13 @@ class AutoCommit:
                 self._task = self._loop.create_task(self._commit(moved, self._settings.api_timeout_s))
 
     async def now(self, positions: Offsets) -> None:
-        """Before these are given up; what fails is read again by whoever gets them."""
+        """Commit before partitions are revoked. If this fails, their next owner reads the records again."""
         if self._settings.enable_auto_commit and positions:
             limit_s = min(self._settings.api_timeout_s, self._settings.session_timeout_ms / 1000)
             await self._commit(positions, limit_s)
 
     async def stop(self) -> None:
-        """Until it is armed again."""
+        """Stop until the timer is armed again."""
         self.due = False
         if self._timer is not None:
             self._timer.cancel()

@@ -1,6 +1,6 @@
-"""Commits offsets, and asks for those that were committed. Layer 3.
+"""Commits and fetches group offsets. Layer 3.
 
-Invariant: commits of one consumer leave one after the other, so that none that is repeated undoes a later one.
+Invariant: a consumer sends one commit at a time, so a retry never overwrites a later commit.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ class Commits:
         self._membership = membership
         self._one_at_a_time = asyncio.Lock()
         self.members_only = False
-        """A consumer that has subscribed commits as the member it is, or not at all: a group without members believes strangers."""
+        """A subscribed consumer must commit only as a member: an empty group accepts commits from non-members."""
 
     async def commit(
         self,
@@ -48,18 +48,19 @@ class Commits:
         timeout_s: float,
         writer: TransactionalWriter | None = None,
     ) -> None:
-        """Returns when they are as durable as records acknowledged by all in-sync replicas.
+        """Commit offsets; return once they are as durable as records written with acks=all.
 
-        With `writer` they are part of its transaction, and count once that is committed (KIP-447).
+        With `writer`, they take effect when its transaction commits (KIP-447).
 
         Raises:
-            CommitFailedError, RebalanceInProgressError, FencedInstanceIdError: the group has moved on.
-            ApiError: refused (OFFSET_METADATA_TOO_LARGE, ...), or REQUEST_TIMED_OUT: the outcome is unknown.
+            CommitFailedError, RebalanceInProgressError, FencedInstanceIdError: the membership has changed.
+            ApiError: the commit is refused (OFFSET_METADATA_TOO_LARGE, ...), or its outcome is unknown
+                (REQUEST_TIMED_OUT).
         """
         if not offsets:
             return
         async with self._one_at_a_time:
-            # The identity of now, for all tries: what another generation may commit is not for this one to say.
+            # All retries use this identity: the offsets must not be committed under a later generation.
             sent_as = self._membership.identity
             if self.members_only and sent_as.generation < 0:
                 text = f"not a member of group {self._group_id!r} now: nothing was committed; the next poll joins"
@@ -115,8 +116,8 @@ class Commits:
             and (membership.joining or membership.identity.generation > sent_as.generation)
         ):
             if not membership.joining and sent_as == membership.identity:
-                membership.ask_to_rejoin("a commit met a rebalance")
-            text = f"group {self._group_id!r} rebalances: nothing was committed; poll, and commit again"
+                membership.ask_to_rejoin("a commit failed during a rebalance")
+            text = f"group {self._group_id!r} is rebalancing: nothing was committed; poll, and commit again"
             return RebalanceInProgressError(code, text)
         if code not in OUT:
             return ApiError(code, f"not committed: {_refused(response)}")
@@ -132,7 +133,7 @@ class Commits:
     async def committed(
         self, partitions: Iterable[TopicPartition], *, timeout_s: float
     ) -> dict[TopicPartition, OffsetAndMetadata | None]:
-        """None where nothing is committed. Waits for transactions that are about to commit others (KIP-447). Raises ApiError."""
+        """Return each committed offset, or None. Waits for pending transactional commits (KIP-447). Raises ApiError."""
         wanted = list(dict.fromkeys(partitions))
         if not wanted:
             return {}
@@ -150,7 +151,7 @@ async def fetch_committed(
     timeout_s: float,
     require_stable: bool = False,
 ) -> dict[TopicPartition, OffsetAndMetadata]:
-    """What the group has committed of these, or (None) of everything. Raises ApiError."""
+    """Return the committed offsets of these partitions, or of all for None. Raises ApiError."""
     request = OffsetFetch(groups=(OffsetFetchGroup(group_id=group_id, topics=topics),), require_stable=require_stable)
     response = await coordinator.ask_until(request, OffsetFetchResponse, _fetch_code, timeout_s=timeout_s)
     code = _fetch_code(response)
@@ -201,7 +202,7 @@ def _by_topic(partitions: Iterable[TopicPartition]) -> dict[str, list[int]]:
 
 
 def _commit_code(response: OffsetCommitResponse | TxnOffsetCommitResponse) -> ErrorCode:
-    """What to do about the whole: the first refusal that is final, else the first that is not."""
+    """The overall result: the first permanent error, otherwise the first retriable one."""
     codes = [each.error_code for topic in response.topics for each in topic.partitions]
     refusals = [code for code in codes if code is not ErrorCode.NONE]
     return next((code for code in refusals if code not in LATER), refusals[0] if refusals else ErrorCode.NONE)
@@ -218,7 +219,7 @@ def _refused(response: OffsetCommitResponse | TxnOffsetCommitResponse) -> str:
 
 def _fetch_code(response: OffsetFetchResponse) -> ErrorCode:
     codes = [code for group in response.groups for code in _fetch_codes(group) if code is not ErrorCode.NONE]
-    # An open transaction ends by itself.
+    # Retry: an open transaction ends eventually.
     codes = [ErrorCode.REQUEST_TIMED_OUT if code is ErrorCode.UNSTABLE_OFFSET_COMMIT else code for code in codes]
     return next((code for code in codes if code not in LATER), codes[0] if codes else ErrorCode.NONE)
 

@@ -14,7 +14,7 @@ from raftkafka.model.ids import GroupId
 __all__ = ["JOIN_PURPOSE", "LATER", "LOOK_S", "MOVED", "PURPOSE", "Coordinator"]
 
 JOIN_PURPOSE: Final = "join"
-"""What waits for all members; behind it no heartbeat could be answered."""
+"""A separate connection for requests that wait for all members, which would block heartbeats."""
 
 
 class Coordinator(KeyCoordinator):

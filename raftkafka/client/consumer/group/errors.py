@@ -1,4 +1,4 @@
-"""What members of a group are told when the group has moved on without them. Layer 3."""
+"""Errors caused by changes of group membership. Layer 3."""
 
 from __future__ import annotations
 
@@ -6,14 +6,15 @@ from raftkafka.model.errors import ApiError
 
 
 class CommitFailedError(ApiError):
-    """The group has rebalanced without this consumer: its partitions may be read by others by now, and what it wanted to commit is
-    theirs to say. The next poll joins again; the records since the last commit will be read again, here or elsewhere.
+    """The group has rebalanced without this consumer, and other members may own its partitions.
+
+    The next poll rejoins. The records since the last commit will be read again, by this consumer or another.
     """
 
 
 class RebalanceInProgressError(ApiError):
-    """The group rebalances, so nothing is committed now. Partitions are still held: poll, which joins, and commit again."""
+    """A rebalance prevented the commit. The consumer still owns its partitions: poll to rejoin, then commit again."""
 
 
 class FencedInstanceIdError(ApiError):
-    """Another consumer joined with the same `group_instance_id`: this one is out, and stays out (KIP-345)."""
+    """Another consumer joined with the same `group_instance_id`, so this one is permanently fenced (KIP-345)."""

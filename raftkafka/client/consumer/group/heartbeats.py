@@ -44,7 +44,7 @@ class Heartbeats:
         interval_s = self._settings.heartbeat_interval_ms / 1000
         failures = 0
         while True:
-            # A beat that failed is made up for soon: the session goes on ending meanwhile.
+            # Retry a failed heartbeat soon: the session timeout keeps running.
             await asyncio.sleep(min(interval_s, self._coordinator.delay_s(failures)) if failures else interval_s)
             if not self._membership.has_session:
                 continue

@@ -1,4 +1,4 @@
-"""What the leader of a group does for all members: spread the partitions, and notice when topics change. Layer 3."""
+"""The group leader's duties: assign partitions and detect topic changes. Layer 3."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.ids import MemberId, NodeId, PartitionIndex
 
 SETTLE_S: Final = 5.0
-"""How long the members wait for a leader that has to learn of topics it does not read itself."""
+"""How long the leader waits for metadata of topics that only other members subscribe to."""
 
 GONE_FOR_S: Final = 1.0
-"""A topic is gone when nobody has known it for so long: a node that lags may not know a new one yet."""
+"""A topic counts as deleted once it has been missing this long: a lagging node may not know a new topic yet."""
 
 
 class Leading:
@@ -34,20 +34,20 @@ class Leading:
         self._counts: dict[str, int] | None = None
         self._gone_since: float | None = None
         self._broker_racks: dict[NodeId, str] = {}
-        """Also those of brokers that are down: they come back, and no member has to move for that."""
+        """Includes brokers that are down, so that a restart moves no partitions."""
         self._placed: ReplicaRacks | None = None
         """Where replicas were when this member assigned by racks."""
 
     def resign(self) -> None:
-        """Somebody else may lead from now on."""
+        """Stop acting as the group leader."""
         self._counts = None
         self._track(frozenset())
 
     async def assign(self, joined: JoinGroupResponse) -> Mapping[MemberId, bytes]:
-        """The share of each member; of none where a static leader came back and the shares stay as they are (KIP-814).
+        """Return each member's assignment; empty if a static leader rejoined and assignment is skipped (KIP-814).
 
         Raises:
-            ApiError: a member's subscription cannot be read, or the protocol chosen is none of ours.
+            ApiError: a subscription cannot be decoded, or the chosen protocol is not among this member's assignors.
         """
         assignor = self._assignors.get(joined.protocol_name or "")
         if assignor is None:
@@ -68,7 +68,7 @@ class Leading:
         return {MemberId(member_id): _share(partitions) for member_id, partitions in spread.items()}
 
     def topics_changed(self) -> bool:
-        """Since this member has assigned, a topic of the group has appeared, grown, gone for good, or moved to other racks."""
+        """Whether a subscribed topic was created, expanded, deleted or moved to other racks since the last assignment."""
         if self._counts is None:
             return False
         counts = {topic: self._count(topic) for topic in self._counts}
@@ -85,11 +85,11 @@ class Leading:
         return self._gone_since is not None and now - self._gone_since >= GONE_FOR_S
 
     def missing(self, topics: Iterable[str]) -> bool:
-        """One of these, or of the group's, does not exist as far as we know."""
+        """Whether any of these topics, or of the group's, is missing from the view."""
         return any(not self._count(topic) for topic in {*topics, *(self._counts or ())})
 
     def _racks(self, topics: Iterable[str]) -> ReplicaRacks:
-        """Where replicas are; a broker that has no rack is in none."""
+        """The racks of each partition's replicas, ignoring brokers without a rack."""
         view, racks = self._router.view, self._broker_racks
         for node_id, broker in view.brokers.items():
             if broker.rack:

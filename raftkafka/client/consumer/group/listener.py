@@ -1,4 +1,4 @@
-"""What an application may want to know about its share. Layer 3."""
+"""Callbacks for changes of a consumer's assignment. Layer 3."""
 
 from __future__ import annotations
 
@@ -10,23 +10,23 @@ from raftkafka.client.types import TopicPartition
 
 
 class ConsumerRebalanceListener:
-    """Derive from it; methods may be coroutines. They are called within a poll, or `stop`, and nowhere else, so the application is done
-    with every record it was given before. What one raises comes out of that poll.
+    """Subclass this; the methods may be coroutines.
 
-    Within them the consumer may be asked to `commit`, `seek`, `pause` or tell a `position`.
+    They run only inside a poll or `stop`, when the application has processed all earlier records. Their exceptions
+    propagate from that poll. They may call the consumer's `commit`, `seek`, `pause` and `position`.
     """
 
     def on_partitions_revoked(self, partitions: Sequence[TopicPartition]) -> Any:
-        """These go to somebody else; commit here what was done with them. With auto-commit on, that has been done already.
+        """Called before partitions are revoked. Commit their offsets here, unless auto-commit is on.
 
-        An eager member gives up all, a cooperative one only those that it loses.
+        An eager member revokes all partitions, a cooperative member only those that move.
         """
 
     def on_partitions_assigned(self, partitions: Sequence[TopicPartition]) -> Any:
-        """These are new; called after every rebalance, also where there are none."""
+        """Called after every rebalance with the newly assigned partitions, even if there are none."""
 
     def on_partitions_lost(self, partitions: Sequence[TopicPartition]) -> Any:
-        """These went to somebody else already (a session that ended, a poll that came too late): no commit is possible."""
+        """Called when partitions are already lost (session timeout, late poll). Their offsets cannot be committed."""
         return self.on_partitions_revoked(partitions)
 
 

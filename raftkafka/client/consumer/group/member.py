@@ -1,6 +1,6 @@
-"""This consumer as the coordinator knows it: member id and generation; joins, syncs, leaves. Layer 3.
+"""The consumer's member id and generation, and its JoinGroup, SyncGroup and LeaveGroup requests. Layer 3.
 
-Invariant: an answer to what was sent under another generation or member id changes nothing.
+Invariant: responses to requests sent under another generation or member id are ignored.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from raftkafka.model.ids import NO_GENERATION, NO_MEMBER, GenerationId, MemberId
 _log = logging.getLogger("raftkafka.client")
 
 JOIN_GRACE_S: Final = 5.0
-"""The coordinator waits for the others as long as `max_poll_interval_ms`; its answer needs a moment more (as in Kafka)."""
+"""Added to the join timeout, as in Kafka: the coordinator may wait `max_poll_interval_ms` before it responds."""
 LEAVE_TIMEOUT_S: Final = 5.0
 
 OUT: Final = frozenset({ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.ILLEGAL_GENERATION})
@@ -47,7 +47,7 @@ class Identity(NamedTuple):
 
 
 class Joined(NamedTuple):
-    """A place in a generation: the protocol chosen, and the bytes of this member's share."""
+    """The result of a join: the chosen protocol and this member's encoded assignment."""
 
     generation: GenerationId
     protocol: str
@@ -55,18 +55,18 @@ class Joined(NamedTuple):
 
 
 class Membership:
-    """`changed` is called whenever there is something for the next poll: a reason to join, a loss, an error that is final."""
+    """Calls `changed` when the next poll must act: to rejoin, drop lost partitions, or raise a fatal error."""
 
     def __init__(self, *, coordinator: Coordinator, settings: GroupSettings, changed: Callable[[], None]) -> None:
         self.identity = Identity(NO_GENERATION, NO_MEMBER, settings.group_instance_id)
         self.rejoin_reason: str | None = None
         self.lost = False
-        """Whatever was held under the last generation is held no longer."""
+        """The partitions of the previous generation are lost."""
         self.fatal: ApiError | None = None
         self.joining = False
-        """The next generation is being negotiated; what is heard of the one before says nothing new."""
+        """A join is in progress, so responses about the previous generation are irrelevant."""
         self.waiting_to_join = False
-        """A JoinGroup is under way, which keeps the session alive by itself."""
+        """A JoinGroup is in flight, which keeps the session alive without heartbeats."""
         self._coordinator = coordinator
         self._settings = settings
         self._changed = changed
@@ -76,14 +76,14 @@ class Membership:
         return self.identity.generation >= 0 and not self.waiting_to_join and self.fatal is None
 
     def ask_to_rejoin(self, reason: str) -> None:
-        """With the next poll."""
+        """Rejoin at the next poll."""
         if self.rejoin_reason is None:
             _log.info("group %s: joining again: %s", self._settings.group_id, reason)
             self.rejoin_reason = reason
         self._changed()
 
     def lose(self, sent_as: Identity, code: ErrorCode) -> None:
-        """The coordinator says that `sent_as` is no member, or that the group has gone on without it."""
+        """Handle a response that rejects the member id or generation of `sent_as`."""
         if self.is_current(sent_as):
             _log.warning("group %s: out of the group: %s", self._settings.group_id, code.name)
             self.forget(keep_member_id=code is ErrorCode.ILLEGAL_GENERATION)
@@ -107,7 +107,7 @@ class Membership:
         )
 
     def fail(self, error: ApiError) -> ApiError:
-        """Nothing that is tried again will help; every poll says so."""
+        """Record a fatal error, which every later poll raises."""
         self.fatal = error
         self.lost = True
         self._changed()
@@ -116,10 +116,10 @@ class Membership:
     async def join(
         self, protocols: Callable[[], tuple[JoinGroupProtocol, ...]], assign: Assign, reason: str
     ) -> Joined | None:
-        """A place in the next generation, whatever time it takes; None when this member was put out meanwhile (see `lost`).
+        """Join the next generation, with no time limit. Return None if the member is evicted meanwhile (see `lost`).
 
         Raises:
-            ApiError: the group does not take this member, for good.
+            ApiError: the group permanently rejects this member.
         """
         failures = 0
         while True:
@@ -210,14 +210,14 @@ class Membership:
         return code, Joined(joined.generation_id, joined.protocol_name or "", response.assignment)
 
     def _check(self, code: ErrorCode) -> None:
-        """Raise what no further try will change."""
+        """Raise if the error is not retriable."""
         if code is ErrorCode.FENCED_INSTANCE_ID:
             raise self.fenced()
         if code is not ErrorCode.NONE and code not in _AGAIN:
             raise ApiError(code, _explained(code, self._settings))
 
     async def leave(self, reason: str) -> None:
-        """Let the others have the partitions at once. A static member does not leave: it is expected back (KIP-345)."""
+        """Leave, so that the group rebalances immediately. A static member stays: it is expected to return (KIP-345)."""
         identity = self.identity
         self.forget()
         if not identity.member_id or identity.group_instance_id is not None:
@@ -229,7 +229,7 @@ class Membership:
             async with asyncio.timeout(LEAVE_TIMEOUT_S):
                 await self._coordinator.ask(request, LeaveGroupResponse, lambda answer: answer.error_code)
         except (RaftKafkaError, TimeoutError) as error:
-            # The session will end by itself.
+            # The session will time out.
             _log.debug("group %s: left without an answer: %s", self._settings.group_id, error)
 
     @property
@@ -251,4 +251,4 @@ def _explained(code: ErrorCode, settings: GroupSettings) -> str:
         case ErrorCode.GROUP_MAX_SIZE_REACHED:
             return f"{group} has as many members as group.max.size allows"
         case _:
-            return f"{group} does not take this consumer"
+            return f"{group} rejects this consumer"

@@ -31,7 +31,7 @@ class GroupSettings:
         for name in ("group_id", "group_instance_id"):
             given = getattr(self, name)
             if not isinstance(given, str) and (given is not None or name == "group_id"):
-                raise ConfigurationError(f"{name} is a str, not {type(given).__name__}")
+                raise ConfigurationError(f"{name} must be a str, not {type(given).__name__}")
         if not self.group_id:
             raise ConfigurationError("group_id is empty")
         if self.group_instance_id == "":
@@ -47,5 +47,5 @@ class GroupSettings:
 
     @property
     def cooperative(self) -> bool:
-        """What all its assignors have in common, since any of them may be chosen (KIP-429)."""
+        """True only if all assignors are cooperative, since the group may choose any of them (KIP-429)."""
         return all(assignor.cooperative for assignor in self.assignors)

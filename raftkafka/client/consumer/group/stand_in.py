@@ -1,8 +1,8 @@
 """Sends heartbeats while the application blocks the event loop. Layer 3.
 
-A thread asks the loop for a sign of life, and only if none comes opens a connection of its own. So a handler may block for as long as
-`max_poll_interval_ms` allows, as with clients whose heartbeats have a thread anyway. Invariant: the thread only reads what
-belongs to the loop, and never changes it.
+A thread pings the loop and opens its own connection only if the loop does not respond. A handler may therefore block
+for up to `max_poll_interval_ms`, as with clients that always use a heartbeat thread. Invariant: the thread reads the
+loop's state but never changes it.
 """
 
 from __future__ import annotations
@@ -26,8 +26,10 @@ _log = logging.getLogger("raftkafka.client")
 
 @frozen
 class Post:
-    """What the thread has to know: the member, its coordinator, and when the application last polled (monotonic seconds; None
-    while it waits in a poll, and something else blocks the loop)."""
+    """The thread's snapshot of the member, its coordinator, and the time of the last poll.
+
+    The time is in monotonic seconds; it is None while the application waits in a poll and other code blocks the loop.
+    """
 
     identity: Identity
     coordinator: Address
@@ -35,7 +37,7 @@ class Post:
 
 
 def has_sockets(loop: asyncio.AbstractEventLoop) -> bool:
-    """Whether a thread can do anything for this loop: a simulated one has a network and a clock of its own."""
+    """Whether the loop uses real sockets. A thread cannot use a simulated loop's network and clock."""
     return type(loop).add_reader is not asyncio.AbstractEventLoop.add_reader
 
 
@@ -61,7 +63,7 @@ class StandIn:
         self._stopped.set()
 
     def _watch(self) -> None:
-        # Three looks per interval: the first heartbeat from here is early enough even for short sessions.
+        # Check three times per interval, so that the first heartbeat is early enough even for short sessions.
         step_s = self._interval_s / 3
         while not self._stopped.wait(step_s):
             turned = threading.Event()
@@ -73,7 +75,7 @@ class StandIn:
                 self._keep_session(turned)
 
     def _keep_session(self, turned: threading.Event) -> None:
-        """Until the loop turns again."""
+        """Send heartbeats until the loop runs again."""
         connection: BlockingConnection | None = None
         blocked_at = time.monotonic()
         try:
@@ -103,13 +105,15 @@ class StandIn:
                 )
                 turned.wait(self._interval_s)
         except RaftKafkaError as error:
-            _log.debug("group %s: no heartbeat beside the blocked event loop: %s", self._settings.group_id, error)
+            _log.debug(
+                "group %s: a heartbeat failed while the event loop was blocked: %s", self._settings.group_id, error
+            )
         finally:
             if connection is not None:
                 connection.close()
 
     def _leave(self, connection: BlockingConnection, identity: Identity) -> None:
-        """As `Heartbeats` does when the application has stopped polling; a static member is expected back (KIP-345)."""
+        """Leave when the application has stopped polling, like `Heartbeats`. A static member stays (KIP-345)."""
         if identity.group_instance_id is None:
             reason = f"no poll for more than {self._settings.max_poll_interval_ms} ms"
             member = LeavingMember(member_id=identity.member_id, reason=reason)

@@ -1,4 +1,4 @@
-"""Where to begin in partitions that are new here: at what the group has committed, else where the reset policy says. Layer 3."""
+"""Starts newly assigned partitions at their committed offset, or else by the reset policy. Layer 3."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _log = logging.getLogger("raftkafka.client")
 
 
 class Starts:
-    """A seek that comes meanwhile wins, and so does a rebalance: what was asked for an older generation is dropped."""
+    """A concurrent seek or rebalance takes precedence: results for an older generation are dropped."""
 
     def __init__(self, *, fetcher: Fetcher, commits: Commits, timeout_s: float) -> None:
         self._fetcher = fetcher
@@ -25,7 +25,7 @@ class Starts:
         self._tasks: set[asyncio.Task[None]] = set()
 
     def begin(self, partitions: Iterable[TopicPartition]) -> None:
-        """Look up these, in the background; they are assigned and have no position."""
+        """Start a background lookup for assigned partitions that have no position."""
         asked = [(state, state.generation) for each in partitions for state in (self._fetcher.states[each],)]
         if asked:
             task = asyncio.get_running_loop().create_task(self._look_up(asked))
@@ -46,7 +46,7 @@ class Starts:
                 )
             except ApiError as error:
                 if error.code is ErrorCode.REQUEST_TIMED_OUT:
-                    _log.warning("where to begin is not known yet: %s", error)
+                    _log.warning("the start offsets are not known yet: %s", error)
                     continue
                 for state, number in wanting:
                     if state.generation == number:

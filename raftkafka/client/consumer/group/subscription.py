@@ -1,4 +1,4 @@
-"""Which topics this consumer wants: a list, or all whose name matches a pattern. Layer 3."""
+"""The consumer's subscription: a list of topics or a pattern. Layer 3."""
 
 from __future__ import annotations
 
@@ -18,20 +18,17 @@ _log = logging.getLogger("raftkafka.client")
 
 
 def pattern_of(pattern: str | re.Pattern[str]) -> re.Pattern[str]:
-    """
-    Raises:
-        ValueError: it is no regular expression.
-    """
+    """Raises ValueError if the pattern is not a valid regular expression."""
     try:
         return re.compile(pattern)
     except re.error as error:
-        raise ValueError(f"{pattern!r} is no regular expression: {error}") from error
+        raise ValueError(f"{pattern!r} is not a valid regular expression: {error}") from error
 
 
 class PatternWatch:
-    """Lists the cluster's topics now and every `max_age_s` seconds; `found` is told those that match, whenever they change.
+    """Lists topics now and every `max_age_s` seconds, and calls `found` whenever the matching set changes.
 
-    A name matches as a whole, as with Kafka's client.
+    The pattern must match the whole name, as in Kafka's client.
     """
 
     def __init__(
@@ -95,18 +92,18 @@ class PatternWatch:
 
 
 def checked_topics(topics: Iterable[str]) -> tuple[str, ...]:
-    """Each once, in their order.
+    """Validate topic names and remove duplicates, keeping the order.
 
     Raises:
-        TypeError: one string where several are wanted (it would be taken apart into letters).
-        ValueError: a name is empty or no string.
-        ApiError: INVALID_TOPIC_EXCEPTION, no topic can have that name, and one would wait for it in vain.
+        TypeError: `topics` is a single string, which would be split into characters.
+        ValueError: a name is empty or not a string.
+        ApiError: INVALID_TOPIC_EXCEPTION for an illegal name, which the consumer would wait for forever.
     """
     if isinstance(topics, str):
-        raise TypeError(f"topics are a list of names: [{topics!r}]")
+        raise TypeError(f"topics must be a list of names: [{topics!r}]")
     wanted = tuple(dict.fromkeys(topics))
     if not all(isinstance(name, str) and name for name in wanted):
-        raise ValueError("a topic's name is a string, and not empty")
+        raise ValueError("a topic's name must be a non-empty string")
     for name in wanted:
         why = why_illegal(name)
         if why is not None:

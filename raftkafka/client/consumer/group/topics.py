@@ -1,4 +1,4 @@
-"""The topics of one member: what it has subscribed to, and what it has to know because it leads the group. Layer 3."""
+"""The topics that a member tracks: its subscription and, for the leader, those of the whole group. Layer 3."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ LOOK_AGAIN_S: Final = 1.0
 
 
 class Interest:
-    """`changed` is told why the group has to join again: other topics match, or those of the group have grown or gone."""
+    """Calls `changed` with the reason to rejoin when the matching topics or the group's partitions change."""
 
     def __init__(
         self,
@@ -62,7 +62,7 @@ class Interest:
         )
 
     async def drop(self) -> None:
-        """Be interested in nothing."""
+        """Stop tracking all topics."""
         self.topics = None
         watch, self._watch = self._watch, None
         if watch is not None:
@@ -89,7 +89,7 @@ class Interest:
             self._changed(f"subscribed to {len(topics)} topics" if topics else "no topic matches")
 
     def _track(self, topics: frozenset[str]) -> None:
-        """The router asks for these too, those of the whole group where this member leads it."""
+        """Add these topics to metadata refreshes. The group leader tracks those of all members."""
         self._of_group = topics
         self._fetcher.also_track = topics | set(self.topics or ())
 

@@ -284,7 +284,7 @@ async def test_a_broker_is_asked_itself_for_its_configs_and_anybody_for_the_othe
         assert list(found) == [BROKER, TOPIC, ConfigResource(ResourceType.BROKER, "")]
         assert found[BROKER][0].value == "2"
         assert sorted(names for _, names in asked) == [["2"], ["t", ""]]
-        with pytest.raises(ApiError, match="broker 9 is not there") as failed:
+        with pytest.raises(ApiError, match="broker 9 is unavailable") as failed:
             await admin.describe_configs([ConfigResource(ResourceType.BROKER, "9")])
     assert failed.value.code is ErrorCode.BROKER_NOT_AVAILABLE
 

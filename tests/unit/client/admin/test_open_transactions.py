@@ -93,7 +93,7 @@ async def test_the_first_open_offset_is_what_consumers_wait_for():
     assert found is not None
     assert list(why_held(found)) == [
         (
-            "Consumers with read_committed wait at offset 5: the transaction of shop (producer 1) is open since 2023-11-14 22:13:20 UTC and times out at "
+            "Consumers with read_committed wait at offset 5: the transaction of shop (producer 1) has been open since 2023-11-14 22:13:20 UTC and times out at "
             "2023-11-14 22:14:20 UTC."
         ),
         "To end it now: rk transaction abort shop",

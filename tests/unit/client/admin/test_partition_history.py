@@ -33,18 +33,18 @@ def test_the_state_comes_first_then_what_led_to_it():
     assert list(sentences("t-0", told(CREATED, FENCED, LEFT, fenced=(1,)))) == [
         f"t-0 is led by broker 2 in leader epoch 1 since 2023-11-14 22:13:21 UTC, because {IN_SHORT}.",
         "Replicas: 1,2,3. In sync: 2.",
-        "Broker 1 is not in sync: it is fenced, or not there.",
-        "Broker 3 is not in sync: it left at 2023-11-14 22:13:22 UTC, because leader 2 reported who is in sync.",
+        "Broker 1 is not in sync: it is fenced or down.",
+        "Broker 3 is not in sync: it left at 2023-11-14 22:13:22 UTC, because leader 2 reported an ISR change.",
         "2023-11-14 22:13:20 UTC  the partition was created: broker 1 leads in epoch 0; in sync 1,2,3",
         f"2023-11-14 22:13:21 UTC  {IN_SHORT}: broker 2 leads in epoch 1; 1 left the ISR; in sync 2,3",
-        "2023-11-14 22:13:22 UTC  leader 2 reported who is in sync: 3 left the ISR; in sync 2",
+        "2023-11-14 22:13:22 UTC  leader 2 reported an ISR change: 3 left the ISR; in sync 2",
     ]
 
 
 def test_who_is_waited_for_is_named_where_nobody_leads():
     nobody = event(PartitionCause.BROKER_SILENT, 2, -1, 2)
     assert next(sentences("t-0", told(CREATED, nobody, elr=(2,)))) == (
-        "t-0 has no leader: it waits for broker 2, where every committed record is."
+        "t-0 has no leader: it waits for broker 2, which has every committed record."
     )
     assert "--unclean" in next(sentences("t-0", told(CREATED, nobody)))
 
@@ -55,7 +55,7 @@ def test_an_unclean_leader_is_marked_and_what_is_not_known_is_said():
         "broker 3 leads in epoch 3 (it was not in sync before); 2 left the ISR; 3 joined the ISR; in sync 3"
     )
     strange = event(99, 1, 1, 0, 1, at=0)
-    assert list(sentences("t-0", told(strange)))[-1].startswith("an unknown time  for a reason that this version")
+    assert list(sentences("t-0", told(strange)))[-1].startswith("an unknown time  an event occurred that this version")
     assert "reassignment is under way" in "".join(sentences("t-0", told(CREATED, adding=(3,), removing=(1,))))
 
 

@@ -90,7 +90,7 @@ async def test_every_coordinator_adds_its_transactions_to_the_list(admin, broker
         "shop-3",
     ]
     assert await admin.list_transactions(transactional_id_pattern="shop") == [], "the pattern is for the whole id"
-    with pytest.raises(ValueError, match="no regular expression"):
+    with pytest.raises(ValueError, match="not a valid regular expression"):
         await admin.list_transactions(transactional_id_pattern="(")
 
 

@@ -35,7 +35,7 @@ async def test_connections_of_a_client_poll_for_what_was_given(kind, given, seco
 @pytest.mark.parametrize("kind", [Producer, Consumer])
 @pytest.mark.parametrize("wrong", [-1, 10_001, 10**400, 1.5, float("inf"), float("nan"), "abc", None, True])
 def test_what_is_no_time_is_refused(kind, wrong):
-    with pytest.raises(ConfigurationError, match="busy_poll_us is a whole number from 0 to 10000"):
+    with pytest.raises(ConfigurationError, match="busy_poll_us must be an integer from 0 to 10000"):
         kind(NOBODY, busy_poll_us=wrong)
 
 

@@ -505,7 +505,7 @@ async def test_who_is_throttled_asks_that_broker_for_nothing_meanwhile(cluster):
 
 @pytest.mark.parametrize("wrong", [{"group_id": 5}, {"group_id": b"g"}, {"group_id": "g", "group_instance_id": 5}])
 async def test_ids_of_another_type_are_refused_at_once(wrong) -> None:
-    with pytest.raises(ConfigurationError, match="is a str, not"):
+    with pytest.raises(ConfigurationError, match="must be a str, not"):
         Consumer("b1:9092", **wrong)
 
 

@@ -575,10 +575,10 @@ def test_odd_settings_are_refused():
         Producer(acks=2)
     with pytest.raises(ConfigurationError):
         Producer("host:nine")
-    with pytest.raises(ConfigurationError, match="batch_size is at least 0, not -1"):
+    with pytest.raises(ConfigurationError, match="batch_size must be at least 0, not -1"):
         Producer(batch_size=-1)
     with pytest.raises(
-        ConfigurationError, match="compression_type is one of none, gzip, snappy, lz4, zstd, not 'brotli'"
+        ConfigurationError, match="compression_type must be one of none, gzip, snappy, lz4, zstd, not 'brotli'"
     ):
         Producer(compression_type="brotli")
 

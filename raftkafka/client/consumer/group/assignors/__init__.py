@@ -1,6 +1,6 @@
-"""How the partitions of subscribed topics are spread over the members of a group; the group's leader computes it. Pure.
+"""Assignors, which the group leader runs to distribute partitions among the members. Pure.
 
-The names and what they do are Kafka's, so that members of both kinds may share a group.
+Their names and behaviour match Kafka's, so this client can share a group with Kafka's clients.
 """
 
 from __future__ import annotations
@@ -26,10 +26,10 @@ __all__ = ["ASSIGNORS", "Assignor", "Member", "Spread", "assignors_of"]
 
 
 def assignors_of(strategy: Iterable[str | Assignor]) -> tuple[Assignor, ...]:
-    """One of each that `partition.assignment.strategy` names, the preferred one first; the application may bring its own.
+    """Build the assignors of `partition.assignment.strategy` in order of preference. Custom ones are allowed.
 
     Raises:
-        ConfigurationError: there is no such assignor, one is named twice, or none is.
+        ConfigurationError: an assignor is unknown or listed twice, or the list is empty.
     """
     found: dict[str, Assignor] = {}
     for each in (strategy,) if isinstance(strategy, str) else strategy:

@@ -1,8 +1,8 @@
-"""The work of the sticky assignors: as even as subscriptions allow, and as little moved as that allows. Pure.
+"""The algorithm of the sticky assignors: balance first, then move as few partitions as possible. Pure.
 
-Where all members want the same topics, their numbers of partitions differ by at most one and no even spread would keep more in place.
-Else no partition could go to a member that wants it and has at least two fewer; to get there, single partitions
-move, as in Kafka's AbstractStickyAssignor. Of the spreads that are as even, one follows in which more members read in their own rack.
+With equal subscriptions, partition counts differ by at most one, and no balanced assignment moves fewer partitions.
+Otherwise single partitions move, as in Kafka's AbstractStickyAssignor, until none could go to a subscriber that has at
+least two fewer. Among equally balanced assignments, rack-local reads are preferred.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from raftkafka.client.types import TopicPartition
 
 
 def spread_sticky(partitions: Mapping[str, int], members: Sequence[Member]) -> Spread:
-    """`members` say in `owned` and `generation` what they had."""
+    """Each member's `owned` and `generation` give its previous assignment."""
     if not members:
         return {}
     kept = rightful(partitions, members)
@@ -30,12 +30,12 @@ def spread_sticky(partitions: Mapping[str, int], members: Sequence[Member]) -> S
     if racks_matter(members, racks):
         nearness, topics = Nearness(members, racks), {member.member_id: frozenset(member.topics) for member in members}
         while bring_near(spread, topics, nearness) and not are_alike:
-            spread = _spread_apart(spread, [], wanting)  # ends: what it moves makes the spread more even than it was
+            spread = _spread_apart(spread, [], wanting)  # terminates: every move improves the balance
     return spread
 
 
 def _spread_alike(kept: Spread, free: list[TopicPartition]) -> Spread:
-    """Everybody wants everything: fill all to the lower quota, then as many as need be to the higher one."""
+    """Equal subscriptions: fill all members to the lower quota, then as many as needed to the higher one."""
     low, higher = divmod(sum(map(len, kept.values())) + len(free), len(kept))
     spread: Spread = {}
     for member_id in sorted(kept):
@@ -57,7 +57,7 @@ def _spread_alike(kept: Spread, free: list[TopicPartition]) -> Spread:
 
 
 def _spread_apart(kept: Spread, free: list[TopicPartition], wanting: Mapping[str, Sequence[str]]) -> Spread:
-    """Members want different topics: the hardest to place first, then single moves as long as one makes it more even."""
+    """Different subscriptions: place the most constrained partitions first, then move single ones to improve balance."""
     spread = {member_id: list(mine) for member_id, mine in kept.items()}
 
     def least_loaded(topic: str) -> str:
@@ -70,7 +70,7 @@ def _spread_apart(kept: Spread, free: list[TopicPartition], wanting: Mapping[str
         (each for each in owner if len(wanting[each.topic]) > 1), key=lambda each: (len(wanting[each.topic]), each)
     )
     moved = True
-    while moved:  # ends: every move makes the sum of squares smaller
+    while moved:  # terminates: every move reduces the sum of squares
         moved = False
         for partition in movable:
             giver, taker = owner[partition], least_loaded(partition.topic)
@@ -83,10 +83,10 @@ def _spread_apart(kept: Spread, free: list[TopicPartition], wanting: Mapping[str
 
 
 def rightful(partitions: Mapping[str, int], members: Sequence[Member]) -> dict[str, list[TopicPartition]]:
-    """The partitions that members may keep of those that they say they own: by member id, sorted, without partitions and topics that are gone.
+    """The claimed partitions that each member may keep, sorted. Partitions that no longer exist are omitted.
 
-    If several members claim a partition, the one with the latest generation keeps it: the others missed a rebalance. If two claims have the same
-    generation, both are dropped, as in Kafka's AbstractStickyAssignor.
+    If several members claim a partition, the latest generation wins: the others missed a rebalance. If two claims have
+    the same generation, both are dropped, as in Kafka's AbstractStickyAssignor.
     """
     owners: dict[TopicPartition, tuple[int, Member | None]] = {}
     for member in members:

@@ -1,7 +1,7 @@
-"""Kafka's CooperativeStickyAssignor (KIP-429): as sticky, and members go on reading what they keep. Pure.
+"""Kafka's CooperativeStickyAssignor (KIP-429): sticky, and members keep reading during a rebalance. Pure.
 
-Invariant: a partition that somebody still owns is given to nobody else in this generation. Its owner, who finds it missing in its share,
-gives it up and joins again, and the next generation hands it on.
+Invariant: a partition that a member still owns is not assigned to another member in the same generation. The owner sees
+it missing from its assignment, revokes it and rejoins; the next generation reassigns it.
 """
 
 from __future__ import annotations

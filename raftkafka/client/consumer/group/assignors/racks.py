@@ -1,6 +1,6 @@
-"""Which members are near which partitions (KIP-881): a member that reads in its own rack costs no traffic between racks. Pure.
+"""Rack-aware assignment (KIP-881): a member that reads in its own rack causes no cross-rack traffic. Pure.
 
-Evenness goes first: racks decide only which of several even spreads it is.
+Balance has priority: racks only decide between equally balanced assignments.
 """
 
 from __future__ import annotations
@@ -12,14 +12,14 @@ from raftkafka.client.types import TopicPartition
 
 
 def racks_matter(members: Sequence[Member], racks: ReplicaRacks) -> bool:
-    """Whether an assignment by racks can be better: some member is near some partition, and not all are near all."""
+    """Whether racks can improve the assignment: some, but not all, pairs of member and partition share a rack."""
     of_members = {member.rack for member in members if member.rack}
     everywhere = frozenset().union(*racks.values())
     return not of_members.isdisjoint(everywhere) and any(each != everywhere for each in racks.values())
 
 
 class Nearness:
-    """Answers for the members of one group; `racks` are those of the replicas of each partition."""
+    """Rack locality of one group's members. `racks` holds the replica racks of each partition."""
 
     __slots__ = ("_members_in", "_racks", "rack_of")
 
@@ -39,10 +39,10 @@ class Nearness:
 
 
 def bring_near(spread: Spread, topics: Mapping[str, Collection[str]], nearness: Nearness) -> bool:
-    """Change `spread` until no move and no exchange lets one more partition be read in its own rack; whether there was one.
+    """Move and swap partitions in `spread` while that increases rack-local reads. Return whether it changed.
 
-    `topics` are those that each member wants. The two members that a change concerns have as many partitions after it as
-    before, or the other way round. A spread that this has made stays as it is: a group must come to rest.
+    `topics` holds each member's subscription. The two members in a change keep or swap their partition counts. The
+    function is idempotent, so that the group stabilizes.
     """
     owner = {partition: member_id for member_id, mine in spread.items() for partition in mine}
     far = {
@@ -63,7 +63,7 @@ def bring_near(spread: Spread, topics: Mapping[str, Collection[str]], nearness: 
     def improve(partition: TopicPartition) -> bool:
         giver = owner[partition]
         if partition not in far[giver]:
-            return False  # it was given in exchange meanwhile
+            return False  # already swapped
         takers = [each for each in nearness.near(partition) if partition.topic in topics[each]]
         if not takers:
             return False

@@ -1,7 +1,8 @@
-"""Kafka's RangeAssignor: topic by topic, each member gets a range of partitions; the first members get the rest. Pure.
+"""Kafka's RangeAssignor: each member gets a range of each topic; the first members get the remainder. Pure.
 
-Topics with the same number of partitions and the same subscribers are spread alike, so partition n of each goes to one member.
-Where that leaves a choice, members get partitions with a replica in their own rack (KIP-881), and what is left is dealt out in ranges.
+Topics with the same partition count and subscribers are co-partitioned: partition n of each goes to the same member.
+Within that constraint, members first get partitions with a replica in their rack (KIP-881), and the rest is assigned in
+ranges.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ class RangeAssignor(Memoryless):
 
 
 class _Topic:
-    """The partitions of one topic that are still to be had, and how many each member may take."""
+    """A topic's unassigned partitions, and how many each member may take."""
 
     def __init__(self, topic: str, count: int, wanting: Sequence[Member], racks: ReplicaRacks, spread: Spread) -> None:
         self.member_ids = tuple(member.member_id for member in wanting)
@@ -72,7 +73,7 @@ class _Topic:
 
 
 def _spread_near(topics: Sequence[_Topic], nearness: Nearness) -> None:
-    """Give away what can be read in the rack of its reader; topics that are spread alike stay so."""
+    """Assign rack-local partitions, keeping co-partitioned topics aligned."""
 
     def may_take(member_id: str, partition: TopicPartition) -> bool:
         # A member without a rack is as far from one replica as from another.

@@ -1,4 +1,4 @@
-"""Kafka's RoundRobinAssignor: the partitions of all topics are dealt out like cards; who does not want one is passed over. Pure."""
+"""Kafka's RoundRobinAssignor: assigns all partitions in turn, skipping members not subscribed to the topic. Pure."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class RoundRobinAssignor(Memoryless):
         for topic, wanting in subscribers(partitions, ordered).items():
             wants = {member.member_id for member in wanting}
             for partition in partitions_of(topic, partitions[topic]):
-                # Somebody wants it, or the topic would not be here.
+                # Every topic here has at least one subscriber.
                 taker = next(member for member in turn if member.member_id in wants)
                 spread[taker.member_id].append(partition)
         return spread

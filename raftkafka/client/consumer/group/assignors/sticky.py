@@ -1,6 +1,6 @@
-"""Kafka's StickyAssignor (KIP-54): even, and a member gets back what it had. Pure.
+"""Kafka's StickyAssignor (KIP-54): balanced, and members keep their previous partitions where possible. Pure.
 
-All members stop before they join (eager), so what they had is told in the user data, in Kafka's format.
+Eager members revoke all partitions before they join, so they report them in the user data, in Kafka's format.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ def encode_owned(owned: Sequence[TopicPartition], generation: int) -> bytes:
 
 
 def decode_owned(user_data: bytes | None) -> tuple[tuple[TopicPartition, ...], int]:
-    """Bytes that cannot be read say nothing: that member is spread as if it had had nothing (as Kafka does)."""
+    """Malformed user data counts as an empty previous assignment, as in Kafka."""
     if not user_data:
         return (), NO_GENERATION
     try:
@@ -77,7 +77,7 @@ def _decode(view: memoryview) -> tuple[tuple[TopicPartition, ...], int]:
 
     def counted(size: int, count: int) -> int:
         if not 0 <= count <= (len(view) - at) // size:
-            raise ValueError(f"{count} is no possible count")
+            raise ValueError(f"{count} is not a valid count")
         return count
 
     def entries() -> Iterator[TopicPartition]:
@@ -89,5 +89,5 @@ def _decode(view: memoryview) -> tuple[tuple[TopicPartition, ...], int]:
                 yield TopicPartition(topic, take(_INT32))
 
     owned = tuple(entries())
-    # Version 0 ends here; whoever speaks it has no generation.
+    # Version 0 ends here and has no generation.
     return owned, take(_INT32) if at < len(view) else NO_GENERATION

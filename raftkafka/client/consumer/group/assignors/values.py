@@ -1,4 +1,4 @@
-"""What assignors speak of. Pure."""
+"""The types that all assignors share. Pure."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ Spread = dict[str, list[TopicPartition]]
 """The partitions of each member, by member id; a member that gets none is there with an empty list."""
 
 ReplicaRacks = Mapping[TopicPartition, frozenset[str]]
-"""The racks in which each partition has replicas, whether they are in sync or not: those that are not soon will be."""
+"""The racks of each partition's replicas, including out-of-sync replicas, which are expected to catch up."""
 
 
 class PartitionCounts(dict[str, int]):
@@ -26,7 +26,7 @@ class PartitionCounts(dict[str, int]):
 
 
 def racks_of(partitions: Mapping[str, int]) -> ReplicaRacks:
-    """None are known where an application has made the mapping."""
+    """The replica racks; empty if the application passed a plain mapping."""
     return partitions.racks if isinstance(partitions, PartitionCounts) else {}
 
 
@@ -35,7 +35,7 @@ NO_GENERATION: Final = -1
 
 @frozen
 class Member:
-    """What a member has told the leader. `owned` is what it reads now, and `generation` the one in which it was given."""
+    """A member's subscription. `owned` is its current assignment, received in `generation`."""
 
     member_id: str
     group_instance_id: str | None = None
@@ -48,8 +48,10 @@ class Member:
 
 
 class Assignor(Protocol):
-    """`cooperative`: members keep what they read while the group rebalances (KIP-429), so a partition that changes hands is
-    withheld for one generation; else all members stop before they join.
+    """An assignment strategy.
+
+    If `cooperative`, members keep their partitions during a rebalance (KIP-429), so a partition that changes owner
+    stays unassigned for one generation. Otherwise members revoke all partitions before they join.
     """
 
     @property
@@ -59,7 +61,7 @@ class Assignor(Protocol):
     def cooperative(self) -> bool: ...
 
     def user_data(self) -> bytes | None:
-        """What this member tells the leader's assignor beyond its topics."""
+        """Extra data that this member sends to the leader's assignor."""
         ...
 
     def assign(self, partitions: Mapping[str, int], members: Sequence[Member]) -> Spread:
@@ -67,12 +69,12 @@ class Assignor(Protocol):
         ...
 
     def assigned(self, partitions: Sequence[TopicPartition], generation: int) -> None:
-        """This member was given these."""
+        """Called with this member's new assignment."""
         ...
 
 
 class Memoryless:
-    """An assignor that knows no more than this round's members."""
+    """An assignor that keeps no state between rebalances."""
 
     __slots__ = ()
 
@@ -94,7 +96,7 @@ def _order(member: Member) -> tuple[bool, str]:
 
 
 def subscribers(partitions: Mapping[str, int], members: Sequence[Member]) -> dict[str, list[Member]]:
-    """Who wants each topic that exists; topics in the order of their names, members in that of `members`."""
+    """The subscribers of each existing topic. Topics are sorted by name; members keep their order."""
     wanted: dict[str, list[Member]] = {}
     for member in members:
         for topic in dict.fromkeys(member.topics):

@@ -521,10 +521,10 @@ async def test_what_does_not_go_together_is_refused(member_of, topic):
             consumer.subscribe([])
         with pytest.raises(ValueError, match="topics, or to a pattern"):
             consumer.subscribe(["t"], pattern="t.*")
-        with pytest.raises(ValueError, match="no regular expression"):
+        with pytest.raises(ValueError, match="not a valid regular expression"):
             consumer.subscribe(pattern="(")
         consumer.assign([T[0]])
-        with pytest.raises(ValueError, match="assigned by hand"):
+        with pytest.raises(ValueError, match="assigned manually"):
             consumer.subscribe(["t"])
         await consumer.unsubscribe()
         consumer.subscribe(["t"])
