@@ -1,4 +1,4 @@
-"""`rk acl`: who may do what. Layer 5."""
+"""`rk acl`: manage access control lists. Layer 5."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def _resources(command: Command) -> Command:
         click.option("--transactional-id", metavar="ID", help="A transactional id."),
         click.option("--group", metavar="GROUP", help="A consumer group."),
         click.option("--topic", metavar="TOPIC", help="A topic; * is every topic."),
-        click.option("--prefixed", is_flag=True, help="All names that begin with the given ones."),
+        click.option("--prefixed", is_flag=True, help="Treat the given names as prefixes."),
         click.option("--host", metavar="ADDRESS", help="Only from this address."),
         click.option("--user", metavar="NAME", help="The user; * is every user, CN=NAME the owner of a certificate."),
     ):
@@ -70,7 +70,7 @@ def _adding(word: str) -> Callable[[Command], Command]:
 @acl.command()
 @_adding("allow")
 def allow(operations: Sequence[str], **given: Any) -> None:
-    """Allow OPERATION... on what the options name.
+    """Allow OPERATION... on the given resources.
 
     To produce, a user needs write on the topic; to consume, read on the topic and on the group.
     """
@@ -80,7 +80,7 @@ def allow(operations: Sequence[str], **given: Any) -> None:
 @acl.command()
 @_adding("deny")
 def deny(operations: Sequence[str], **given: Any) -> None:
-    """Deny OPERATION... on what the options name. This takes precedence over what is allowed."""
+    """Deny OPERATION... on the given resources. Deny takes precedence over allow."""
     _add(operations, "DENY", given)
 
 
@@ -125,7 +125,7 @@ def _add(operations: Sequence[str], permission: str, given: dict[str, Any]) -> N
 @timeout_option
 @json_option
 def list_(json: bool, **given: Any) -> None:
-    """Show access control lists: all, or those that the options name."""
+    """Show access control lists, filtered by the options."""
     from raftkafka.cli.session import run
 
     async def ask() -> list[AclBinding]:
@@ -138,18 +138,18 @@ def list_(json: bool, **given: Any) -> None:
 
 
 @acl.command()
-@click.option("--all", "everything", is_flag=True, help="All of them, if no other option is given.")
+@click.option("--all", "everything", is_flag=True, help="Remove all lists; required if no filter is given.")
 @_resources
 @node_option
 @bootstrap_option
 @timeout_option
 @json_option
 def remove(everything: bool, json: bool, **given: Any) -> None:
-    """Remove the access control lists that the options name."""
+    """Remove the access control lists that match the options."""
     from raftkafka.cli.session import run
 
     if not everything and given["user"] is None and given["host"] is None and not list(_named(given)):
-        raise click.UsageError("this would remove all access control lists: name something, or add --all")
+        raise click.UsageError("this would remove all access control lists: add a filter or --all")
 
     async def ask() -> list[AclBinding]:
         async with admin_of(

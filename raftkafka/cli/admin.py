@@ -16,9 +16,9 @@ if TYPE_CHECKING:
 async def admin_of(
     bootstrap_server: str, timeout_ms: int, *, server_properties: str | None = None
 ) -> AsyncIterator[Admin]:
-    """A started client; a cluster that keeps it waiting is told to whoever waits.
+    """Yield a started client, and print a notice if the cluster is slow to respond.
 
-    `server_properties`: of a node on this machine, as which it logs in.
+    With `server_properties`, the client logs in as that local node.
     """
     from raftkafka.cli.security import client_options
     from raftkafka.cli.session import told_when_slow

@@ -18,7 +18,7 @@ _CONNECT_TIMEOUT_S: Final = 5.0
 
 
 def as_node(server_properties: str, *, client_id: str = "rk-admin") -> tuple[str, Connect]:
-    """Where the node of these settings listens, and how to connect there. Raises ConfigurationError."""
+    """Return the address of the node with these settings, and a function to connect. Raises ConfigurationError."""
     settings = load_settings(server_properties)
     if not settings.cluster_secret:
         raise ConfigurationError(f"{server_properties}: has no cluster.secret.file to log in with")
@@ -53,7 +53,7 @@ def as_node(server_properties: str, *, client_id: str = "rk-admin") -> tuple[str
 
 
 def _reachable(settings: Settings) -> Listener:
-    """The address of the listener for brokers that its certificate is for."""
+    """The inter-broker listener address that the node's certificate covers."""
     own = settings.listeners[0]
     told = next((each for each in settings.advertised_listeners if each.name == own.name), own)
     return Listener(name=own.name, host="127.0.0.1", port=told.port) if is_every_interface(told.host) else told

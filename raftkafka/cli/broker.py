@@ -9,13 +9,13 @@ import click
 
 @click.command()
 @click.argument("properties", metavar="SERVER.PROPERTIES")
-@click.option("--check", is_flag=True, help="Only read the file: report what is wrong or ignored.")
-@click.option("--with-parent", type=int, hidden=True, help="Stop when the process of this id is gone.")
+@click.option("--check", is_flag=True, help="Only check the file and report invalid or ignored settings.")
+@click.option("--with-parent", type=int, hidden=True, help="Stop when the process with this id exits.")
 def broker(properties: str, check: bool, with_parent: int | None) -> int:
     """Run one node in the foreground.
 
-    Its settings are in SERVER.PROPERTIES, with Kafka's keys. It runs until SIGTERM or Ctrl-C. Settings that cannot be used
-    end it with exit code 78.
+    SERVER.PROPERTIES holds its settings, with Kafka's keys. The node runs until SIGTERM or Ctrl-C. Invalid settings
+    cause exit code 78.
     """
     if check:
         return _check(properties)

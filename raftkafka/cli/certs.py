@@ -1,7 +1,8 @@
-"""`rk certs`: certificates for the nodes and clients of a cluster, from an authority of its own. Layer 5.
+"""`rk certs`: issues node and client certificates from a private CA. Layer 5.
 
-A directory holds the authority: `ca.pem` goes to every client, `ca-key.pem` stays secret. Each certificate is one PEM file
-with its key, which Kafka's keys, librdkafka and Python take as it is. Issuing one again replaces its file in one step, and nodes notice it.
+A directory holds the CA: every client needs `ca.pem`, and `ca-key.pem` stays secret. Each certificate is one PEM file
+that includes its key; Kafka, librdkafka and Python all read this format. Reissuing replaces the file atomically, and
+nodes reload it.
 """
 
 from __future__ import annotations
@@ -66,7 +67,7 @@ def node(name: str, hosts: Sequence[str], directory: Path, days: int) -> None:
 @_DIRECTORY
 @_DAYS
 def client(name: str, directory: Path, days: int) -> None:
-    """Issue NAME.pem for a client, which then is the user CN=NAME."""
+    """Issue NAME.pem for a client, which authenticates as the user CN=NAME."""
     path = issue_into(directory, name, days=days)
     line(f"{path}: the user CN={name}, valid for {days} days; trusts {directory / 'ca.pem'}")
 
@@ -78,7 +79,7 @@ def issue_into(directory: Path, name: str, *, hosts: Sequence[str] = (), days: i
 
     if not re.fullmatch(r"[\w.@ -]{1,64}", name) or name in {"ca", "ca-key"} or name.startswith("."):
         raise ConfigurationError(
-            f"{name!r} cannot be the name of a certificate: take up to 64 letters, digits, blanks and . _ - @"
+            f"{name!r} cannot be the name of a certificate: use up to 64 letters, digits, spaces and . _ - @"
         )
     now = datetime.now(UTC)
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -95,7 +96,7 @@ def issue_into(directory: Path, name: str, *, hosts: Sequence[str] = (), days: i
 
 
 def _write(path: Path, content: bytes, *, mode: int = 0o600) -> None:
-    """In one step: a reader finds the old file or the new one."""
+    """Replace the file atomically."""
     new = path.with_name(f"{path.name}.new")
     new.unlink(missing_ok=True)
     # Created with its final mode: there is no moment at which others could read it.

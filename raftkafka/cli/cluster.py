@@ -1,4 +1,4 @@
-"""`rk cluster`: who is there, and who leads or should. Layer 5."""
+"""`rk cluster`: status, leader elections, Raft voters and the feature level. Layer 5."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 @frozen
 class _Status:
-    """What `rk cluster status` tells; the last three count partitions."""
+    """The output of `rk cluster status`. The last three fields count partitions."""
 
     cluster: DescribeClusterResponse
     quorum: DescribeQuorumResponse
@@ -32,20 +32,20 @@ class _Status:
 
 @click.group(no_args_is_help=True)
 def cluster() -> None:
-    """See the cluster as a whole, call leaders back, and change who votes in it."""
+    """Show the cluster's status, elect leaders, and change the Raft voters."""
 
 
 @cluster.command()
 @click.option(
-    "--watch", metavar="SECONDS", type=click.FloatRange(min=0.1), help="Again and again, until Ctrl-C; so far apart."
+    "--watch", metavar="SECONDS", type=click.FloatRange(min=0.1), help="Repeat at this interval until Ctrl-C."
 )
 @bootstrap_option
 @timeout_option
 @json_option
 def status(watch: float | None, bootstrap_server: str, timeout_ms: int, json: bool) -> int:
-    """Show brokers, the controller, the Raft voters with their term, and how many partitions are in need.
+    """Show brokers, the controller, the Raft voters and term, and counts of unhealthy partitions.
 
-    With --watch, a cluster that does not answer is said to be so, and asked again.
+    With --watch, the command reports an unreachable cluster and keeps trying.
     """
     import asyncio
 
@@ -136,15 +136,15 @@ def _show(status: _Status, *, json: bool, again: bool) -> None:
 @bootstrap_option
 @timeout_option
 def add_voter(node_id: int, address: str, bootstrap_server: str, timeout_ms: int) -> None:
-    """Let an observer vote in Raft.
+    """Promote an observer to a Raft voter.
 
-    NODE_ID follows as an observer; HOST:PORT is its controller.listener. It is added once it has caught up.
+    NODE_ID must be running as an observer; HOST:PORT is its controller.listener. It is added once it has caught up.
     """
     from raftkafka.cli.session import run
 
     host, _, port = address.rpartition(":")
     if not host or not port.isdecimal() or not 0 < int(port) < 1 << 16:
-        raise click.BadParameter(f"{address!r} is no HOST:PORT", param_hint="HOST:PORT")
+        raise click.BadParameter(f"{address!r} is not HOST:PORT", param_hint="HOST:PORT")
 
     async def ask() -> None:
         async with admin_of(bootstrap_server, timeout_ms) as admin:
@@ -159,9 +159,9 @@ def add_voter(node_id: int, address: str, bootstrap_server: str, timeout_ms: int
 @bootstrap_option
 @timeout_option
 def remove_voter(node_id: int, bootstrap_server: str, timeout_ms: int) -> None:
-    """Take the vote from a node, which goes on as an observer.
+    """Demote a Raft voter to an observer.
 
-    The controller may be removed too: another one is elected.
+    If the node is the controller, the other voters elect a new one.
     """
     from raftkafka.cli.session import run
 
@@ -170,18 +170,18 @@ def remove_voter(node_id: int, bootstrap_server: str, timeout_ms: int) -> None:
             await admin.remove_voter(node_id)
 
     run(ask())
-    line(f"node {node_id} is no voter")
+    line(f"node {node_id} is not a voter")
 
 
 @cluster.command()
 @click.argument("level", type=click.IntRange(min=1))
-@click.option("--dry-run", is_flag=True, help="Only say whether every broker knows the level.")
+@click.option("--dry-run", is_flag=True, help="Only check that every broker supports the level.")
 @bootstrap_option
 @timeout_option
 def upgrade(level: int, dry_run: bool, bootstrap_server: str, timeout_ms: int) -> None:
-    """Raise the feature level of the metadata to LEVEL.
+    """Raise the metadata feature level to LEVEL.
 
-    Do so when every broker runs the new version. There is no way back: older versions do not start any more.
+    Run this once every broker has the new version. It cannot be undone: older versions no longer start.
     """
     from raftkafka.cli.session import run
     from raftkafka.model.features import METADATA_VERSION
@@ -209,25 +209,27 @@ def _voter_row(quorum: DescribeQuorumResponse, each: QuorumReplica) -> tuple[obj
 
 
 def _has_vote(quorum: DescribeQuorumResponse, voter: QuorumReplica) -> bool:
-    """A voter whose Raft files are not those that have its vote is an observer as well."""
+    """A voter that runs with other Raft files than the registered ones is also listed as an observer."""
     return voter.connected and all(each.node_id != voter.node_id for each in quorum.observers)
 
 
 @cluster.command("elect-leaders")
 @click.option("--topic", metavar="TOPIC", help="Default: all topics.")
-@click.option("--partition", metavar="N", type=click.IntRange(min=0), help="Of that topic; default: all of them.")
-@click.option("--unclean", is_flag=True, help="Where nobody may lead, let whoever is there: records may be lost.")
+@click.option("--partition", metavar="N", type=click.IntRange(min=0), help="A partition of --topic; default: all.")
+@click.option(
+    "--unclean", is_flag=True, help="Elect any live replica if no eligible one is available. Records may be lost."
+)
 @bootstrap_option
 @timeout_option
 @json_option
 def elect_leaders(
     topic: str | None, partition: int | None, unclean: bool, bootstrap_server: str, timeout_ms: int, json: bool
 ) -> None:
-    """Let the preferred leaders lead again, where they are in sync."""
+    """Move leadership back to the preferred replicas that are in sync."""
     from raftkafka.cli.session import run
 
     if partition is not None and topic is None:
-        raise click.UsageError("--partition is of a topic: name it with --topic")
+        raise click.UsageError("--partition needs --topic")
     if unclean and topic is None:
         raise click.UsageError("--unclean may lose records: name the topic with --topic")
 

@@ -1,4 +1,4 @@
-"""`rk completion`: what a shell needs to complete commands and options. Layer 5."""
+"""`rk completion`: shell completion scripts. Layer 5."""
 
 from __future__ import annotations
 

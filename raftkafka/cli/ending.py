@@ -1,4 +1,4 @@
-"""How a command line begins and ends, whichever it is: its streams, its exit code, one line for what went wrong. Layer 5."""
+"""Standard streams, exit codes and one-line errors, shared by all commands and scripts. Layer 5."""
 
 from __future__ import annotations
 
@@ -13,16 +13,16 @@ INTERRUPTED: Final = 130
 
 
 def open_standard_streams() -> None:
-    """Give descriptors 0 to 2 to the null device where the caller has closed them.
+    """Open the null device on any of descriptors 0 to 2 that the caller closed.
 
-    The next file or socket would get such a number otherwise, and be written to by `print` or refused by libuv.
+    Otherwise the next file or socket would get that number, and `print` would write to it or libuv would refuse it.
     """
     for descriptor in range(3):
         try:
             os.fstat(descriptor)
         except OSError:
             os.open(os.devnull, os.O_RDWR)
-    # typeshed knows nothing of closed streams; Python has None in their place.
+    # Python sets closed streams to None, which typeshed does not model.
     sys.stdin = sys.stdin or os.fdopen(0, encoding="utf-8", closefd=False)
     sys.stdout = sys.stdout or os.fdopen(1, "w", encoding="utf-8", closefd=False)
     sys.stderr = sys.stderr or os.fdopen(2, "w", encoding="utf-8", closefd=False)
@@ -38,7 +38,7 @@ def complain(text: str) -> None:
 
 
 def guarded(work: Callable[[], int], tell: Callable[[str], None]) -> int:
-    """The exit code of `work`; what it raises for somebody to mend is given to `tell` in one line."""
+    """Run `work` and return its exit code. Errors that the user can fix go to `tell` as one line."""
     try:
         from raftkafka.model.errors import RaftKafkaError
 
@@ -54,7 +54,7 @@ def guarded(work: Callable[[], int], tell: Callable[[str], None]) -> int:
     except KeyboardInterrupt:
         return INTERRUPTED
     except BrokenPipeError:
-        # Whoever read our output has enough. Python would complain once more when it flushes stdout at exit.
+        # The reader closed the pipe. Prevent a second error when Python flushes stdout at exit.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return 0
     except UnicodeEncodeError as error:

@@ -1,4 +1,4 @@
-"""JSON files that commands and scripts are given, in the encodings of Windows as well. Layer 5."""
+"""Reads JSON input files of commands and scripts, including Windows encodings. Layer 5."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ Content = TypeVar("Content")
 
 
 def read(path: str, parse: Callable[[str], Content]) -> Content:
-    """What `parse` makes of the file, or of stdin for `-`.
+    """Apply `parse` to the file, or to stdin for `-`.
 
     Raises:
         OSError: the file cannot be opened.
-        RaftKafkaError: what is wrong with the content, after the name of the file.
+        RaftKafkaError: the content is invalid; the message starts with the file name.
     """
     if path == "-":
         content = sys.stdin.buffer.read()

@@ -9,7 +9,7 @@ from typing import Final
 _encode: Final = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode
 _encode_ascii: Final = json.JSONEncoder(separators=(",", ":")).encode
 _OBEYED: Final = re.compile("[\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069\ud800-\udfff]")
-"""What a terminal acts upon or turns around, line ends that are none in JSON, and what no encoding has."""
+"""Characters to escape: terminal controls, bidirectional overrides, Unicode line separators and surrogates."""
 
 
 def json_text(value: object, *, ascii_only: bool = False) -> str:

@@ -1,4 +1,4 @@
-"""A line at the bottom of the terminal that is renewed in place; on anything but a terminal nothing is written. Layer 5."""
+"""A status line that is updated in place. It is shown only on a terminal. Layer 5."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`rk man`: the manual page of `rk`, made from the commands themselves, so that it is always of this version. Layer 5."""
+"""`rk man`: the manual page, generated from the commands so that it is always current. Layer 5."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import click
 from raftkafka.cli.examples import EXAMPLES
 
 _EXITS = (
-    ("0", "Done. Also of rk consume, rk up and whatever else follows or watches when Ctrl-C ends it."),
+    ("0", "Success. Also when Ctrl-C stops a command that runs indefinitely, such as rk consume or rk up."),
     ("1", "Failed; the last line on standard error says why."),
     ("2", "Wrong usage."),
     ("130", "Interrupted."),
@@ -53,7 +53,7 @@ def page() -> str:
         ".SH ENVIRONMENT",
         ".TP",
         ".B RK_BOOTSTRAP_SERVER",
-        _escaped("What --bootstrap-server is without the option: host:port, comma separated."),
+        _escaped("The default for --bootstrap-server: host:port, comma separated."),
         ".SH SEE ALSO",
         _escaped("Kafka's scripts, which are installed beside rk: kafka-topics.sh --help and the others."),
     ]
@@ -61,7 +61,7 @@ def page() -> str:
 
 
 def _commands(group: click.Group, context: click.Context) -> Iterator[str]:
-    """Every command that can be run, groups before what is in them."""
+    """Every runnable command, with groups before their subcommands."""
     for name in group.list_commands(context):
         command = group.get_command(context, name)
         assert command is not None, "the group has named it"
@@ -92,6 +92,6 @@ def _command(command: click.Command, context: click.Context) -> Iterator[str]:
 
 
 def _escaped(text: str) -> str:
-    """Text of a line: no character of it means anything to roff."""
+    """Escape the characters that are special in roff."""
     escaped = text.replace("\\", r"\e").replace("-", r"\-").replace('"', r"\(dq")
     return rf"\&{escaped}" if escaped[:1] in {".", "'"} else escaped

@@ -24,7 +24,7 @@ def bootstrap_option(command: Command) -> Command:
         expose_value=False,
         is_eager=True,
         callback=_read_properties,
-        help="Client properties as Kafka's tools take them: security.protocol, ssl.*, sasl.*.",
+        help="A client properties file in Kafka's format: security.protocol, ssl.*, sasl.*.",
     )(command)
     return click.option(
         "--bootstrap-server",
@@ -47,7 +47,7 @@ def _read_properties(context: click.Context, parameter: click.Parameter, path: s
 
 
 def _servers(context: click.Context, parameter: click.Parameter, servers: str) -> str:
-    """The properties may name them, too."""
+    """The properties file may also supply the servers."""
     if context.meta and context.get_parameter_source("bootstrap_server") is click.core.ParameterSource.DEFAULT:
         from raftkafka.cli.security import COMMAND_CONFIG
 
@@ -72,7 +72,7 @@ def timeout_option(command: Command) -> Command:
         type=click.IntRange(min=1),
         default=DEFAULT_TIMEOUT_MS,
         show_default=True,
-        help="Patience with the cluster, in milliseconds.",
+        help="How long to wait for the cluster, in milliseconds.",
     )(command)
 
 
@@ -82,10 +82,10 @@ def json_option(command: Command) -> Command:
 
 
 def topic_partition(text: str, hint: str) -> tuple[str, int]:
-    """A partition as logs name it, such as orders-0.
+    """Parse a partition name such as orders-0.
 
     Raises:
-        BadParameter: of the argument or option `hint`.
+        BadParameter: the text is malformed; `hint` names the argument or option.
     """
     topic, dash, number = text.rpartition("-")
     if not dash or not topic or not (number.isascii() and number.isdigit() and len(number) <= 9):

@@ -1,7 +1,6 @@
-"""How `rk` speaks: tables for people, JSON for programs, one clear line for errors. Layer 5.
+"""The output of `rk`: tables for people, JSON for programs, one line for errors. Layer 5.
 
-Results go to stdout and nothing else does, so that a pipe gets only results. The JSON forms are documented in docs/cli.md and
-change only by additions.
+Only results go to stdout. The JSON formats are documented in docs/cli.md and change only by additions.
 """
 
 from __future__ import annotations
@@ -24,8 +23,11 @@ def as_json(value: object) -> None:
 
 
 def table(head: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
-    """Columns as wide as their content, two blanks between them. In a pipe there is nothing else, so that `grep` and `awk` find
-    what they see; on a terminal the table fits the window, and the head and what is wrong stand out."""
+    """Print aligned columns, separated by two spaces.
+
+    Piped output is plain, for `grep` and `awk`. On a terminal the table fits the window and highlights the header and
+    problems.
+    """
     texts = [list(head), *([printable(str(cell)) for cell in row] for row in rows)]
     if sys.stdout.isatty():
         from raftkafka.cli.terminal_table import lines
@@ -39,20 +41,20 @@ def table(head: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
 
 
 def printable(text: str) -> str:
-    """Names that other clients have chosen, with `\\x1b` for what a terminal would obey instead of show."""
+    """Escape terminal control characters, as in `\\x1b`, in names that other clients chose."""
     if text.isprintable():
         return text
     return "".join(each if each.isprintable() else each.encode("unicode_escape").decode() for each in text)
 
 
 def say(text: str) -> None:
-    """One line beside the result: progress, or why something failed."""
+    """Print one line of progress or an error to stderr."""
     sys.stderr.write(f"rk: {text}\n")
     sys.stderr.flush()
 
 
 def sentence(error: BaseException) -> str:
-    """What went wrong, in one line, with the name of the code where a broker gave one."""
+    """Format an error as one line, including the broker's error code if there is one."""
     from raftkafka.model.errors import ApiError
 
     text = printable(" ".join(str(error.message if isinstance(error, ApiError) else error).split()))
@@ -62,6 +64,6 @@ def sentence(error: BaseException) -> str:
 
 
 def no_partition(topic: str, partition: int, partitions: int) -> str:
-    """Why a partition that somebody named cannot be had."""
+    """The error message for a partition that does not exist."""
     has = "1 partition" if partitions == 1 else f"{partitions} partitions"
     return f"topic {topic!r} has {has}, counted from 0: there is no partition {partition}"

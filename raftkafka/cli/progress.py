@@ -1,4 +1,4 @@
-"""What a person sees while a long command runs: a live bar on a terminal, plain lines everywhere else. Layer 5."""
+"""Progress output: a live bar on a terminal, plain lines elsewhere. Layer 5."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from typing import Protocol
 
 class Bar(Protocol):
     def __call__(self, done: int) -> None:
-        """So much is done by now."""
+        """Report the total number of completed steps."""
 
 
 class Story:
-    """Sentences with the seconds since the start before them."""
+    """Prints messages prefixed with the elapsed seconds."""
 
     def __init__(self, *, live: bool | None = None) -> None:
         self._live = sys.stdout.isatty() if live is None else live
@@ -27,7 +27,7 @@ class Story:
 
     @contextmanager
     def bar(self, what: str, total: int) -> Iterator[Bar]:
-        """A bar for `total` steps; on anything but a terminal a line per tenth."""
+        """A bar for `total` steps. Without a terminal, print a line every 10%."""
         if not self._live:
             yield _Tenths(self, what, total)
             return
@@ -36,7 +36,7 @@ class Story:
         columns = (TextColumn("{task.description}"), BarColumn(), MofNCompleteColumn(), TimeElapsedColumn())
         with Progress(*columns, transient=True) as progress:
             task = progress.add_task(what, total=total)
-            # Sentences go above the bar; written past it they would be overdrawn.
+            # Print above the bar, which would overwrite direct output.
             self._write = lambda text: progress.console.print(text, markup=False, highlight=False, soft_wrap=True)
             try:
                 yield lambda done: progress.update(task, completed=done)

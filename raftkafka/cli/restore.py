@@ -1,6 +1,6 @@
-"""`rk restore`: a new cluster from copies of the directories of an old one, and a node whose Raft files are lost. Layer 5.
+"""`rk restore`: rebuild a cluster from backups of its directories, or recover a node without Raft files. Layer 5.
 
-The nodes must not run. How copies are made, and in which order they are brought back: ops/runbooks/backup-and-restore.md.
+The nodes must be stopped. See ops/runbooks/backup-and-restore.md for the procedure.
 """
 
 from __future__ import annotations
@@ -19,16 +19,16 @@ if TYPE_CHECKING:
 
 @click.group(no_args_is_help=True)
 def restore() -> None:
-    """Make a cluster anew from copies of its nodes' directories."""
+    """Rebuild a cluster from backups of its nodes' directories."""
 
 
 @restore.command()
 @click.argument("files", metavar="SERVER.PROPERTIES...", nargs=-1, required=True)
 @json_option
 def show(files: Sequence[str], json: bool) -> int:
-    """Show what the directories of stopped nodes hold, the newest metadata first.
+    """Show the state of stopped nodes' directories, newest metadata first.
 
-    The cluster is to begin with the node in the first line. Nothing is written.
+    Begin the new cluster with the node in the first line. This command writes nothing.
     """
     from raftkafka.node.main import load_settings
     from raftkafka.node.restoring import look
@@ -50,7 +50,7 @@ def show(files: Sequence[str], json: bool) -> int:
 def begin(properties: str, json: bool) -> int:
     """Begin a new cluster with this node's metadata and logs.
 
-    The node must not run. It becomes the only voter, and the cluster gets a new id: nodes of the old one are refused by it.
+    The node must be stopped. It becomes the only voter. The cluster gets a new id and refuses nodes of the old cluster.
     """
     import asyncio
     import secrets
@@ -71,19 +71,19 @@ def begin(properties: str, json: bool) -> int:
 
 @restore.command()
 @click.argument("properties", metavar="SERVER.PROPERTIES")
-@click.option("--cluster-id", metavar="ID", required=True, help="As rk restore begin has said it.")
+@click.option("--cluster-id", metavar="ID", required=True, help="The id that rk restore begin printed.")
 def join(properties: str, cluster_id: str) -> int:
-    """Let this node's logs take part in the new cluster.
+    """Prepare this node to join the new cluster with its logs.
 
-    The node must not run, and controller.quorum.voters in its settings must not name it: its Raft files are removed, so it
-    follows without a vote until rk cluster add-voter.
+    The node must be stopped and must not be listed in its own controller.quorum.voters. Its Raft files are removed, so
+    it runs as an observer until rk cluster add-voter.
     """
     from raftkafka.model.errors import ConfigurationError
     from raftkafka.node.main import load_settings
     from raftkafka.node.restoring import join as join_cluster
 
     if len(cluster_id) != 32 or set(cluster_id) - set("0123456789abcdef"):
-        raise ConfigurationError("--cluster-id: is 32 hexadecimal digits, as rk restore begin has said it")
+        raise ConfigurationError("--cluster-id: must be the 32 hexadecimal digits that rk restore begin printed")
     settings = load_settings(properties)
     join_cluster(settings, cluster_id=cluster_id)
     line(f"node {settings.node_id} will join cluster {cluster_id}")
@@ -93,10 +93,10 @@ def join(properties: str, cluster_id: str) -> int:
 @restore.command()
 @click.argument("properties", metavar="SERVER.PROPERTIES")
 def follow(properties: str) -> int:
-    """Let a voter start whose Raft files are lost.
+    """Recover a voter that has lost its Raft files.
 
-    The node must not run. It keeps its partition logs and follows the other voters without a vote; rk cluster remove-voter and
-    then add-voter give the vote back.
+    The node must be stopped. It keeps its partition logs and starts as an observer. To restore its vote, run rk cluster
+    remove-voter and then add-voter.
     """
     from raftkafka.node.main import load_settings
     from raftkafka.node.restoring import follow as follow_others
@@ -112,7 +112,7 @@ def follow(properties: str) -> int:
 
 def _sentence(copy: Copy) -> str:
     voters = ", ".join(map(str, copy.voters)) or "those of the settings"
-    stopped = "stopped in order" if copy.in_order else "not stopped in order"
+    stopped = "stopped cleanly" if copy.in_order else "not stopped cleanly"
     return (
         f"node {copy.node_id} of cluster {copy.cluster_id}: entry {copy.index} of term {copy.term}, {copy.topics} topics, "
         f"voters {voters}, {stopped}"

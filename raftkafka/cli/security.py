@@ -1,6 +1,6 @@
-"""Client properties as Kafka's tools take them, as options of our clients: `security.protocol`, `ssl.*` and `sasl.*`. Layer 5.
+"""Converts Kafka's `security.protocol`, `ssl.*` and `sasl.*` properties to our clients' options. Layer 5.
 
-The keys of librdkafka for the same things are understood as well, since its users have such files.
+The equivalent librdkafka keys also work, so that its users can keep their files.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _SASL: Final = frozenset({"sasl.mechanism", "sasl.jaas.config", "sasl.username",
 _WITHOUT_EFFECT: Final = frozenset(
     {"ssl.keystore.type", "ssl.truststore.type", "ssl.protocol", "sasl.login.callback.handler.class"}
 )
-"""What they say is found out here."""
+"""Keys that are ignored because their values are detected automatically."""
 _TOKEN_TIMEOUT_S: Final = 10.0
 _TOKEN_MAX_BYTES: Final = 1 << 20
 
@@ -50,7 +50,9 @@ def options_of(properties: Mapping[str, str]) -> SecurityOptions:
     given = {_LIBRDKAFKA.get(key, key): value.strip() for key, value in properties.items()}
     name = given.get("security.protocol", "PLAINTEXT").upper()
     if name not in SecurityProtocol.__members__:
-        raise ConfigurationError(f"security.protocol is one of {', '.join(SecurityProtocol.__members__)}, not {name}")
+        raise ConfigurationError(
+            f"security.protocol must be one of {', '.join(SecurityProtocol.__members__)}, not {name}"
+        )
     protocol = SecurityProtocol[name]
     options: SecurityOptions = {}
     if protocol is not SecurityProtocol.PLAINTEXT:
@@ -129,7 +131,7 @@ def _provider(url: str, jaas: Mapping[str, str]) -> Callable[[], Any]:
 
 
 def client_options() -> dict[str, Any]:
-    """What the file of --command-config says of security, for the clients of the command that runs now."""
+    """The security options from the current command's --command-config file."""
     import click
 
     context = click.get_current_context(silent=True)

@@ -29,10 +29,10 @@ _READER_LOOK_S: Final = 0.25
 def run(
     main: Coroutine[Any, Any, Result], *, log_format: str = "rk: %(message)s", until_reader_leaves: bool = False
 ) -> Result:
-    """The coroutine's result; Ctrl-C and SIGTERM cancel it and then raise `KeyboardInterrupt`. What the client warns of goes to stderr.
+    """Run the coroutine and return its result. Client warnings go to stderr.
 
-    `until_reader_leaves`: when the other end of stdout is closed (`| head -1`), cancel it and raise `BrokenPipeError`, even if
-    there is nothing to write.
+    Ctrl-C and SIGTERM cancel it and raise `KeyboardInterrupt`. With `until_reader_leaves`, a closed stdout (`| head
+    -1`) cancels it and raises `BrokenPipeError`, even if there is nothing to write.
     """
     logging.basicConfig(format=log_format, level=logging.WARNING)
     before = signal.getsignal(signal.SIGTERM)
@@ -40,12 +40,12 @@ def run(
         with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
             return runner.run(_until_asked_to_end(main, until_reader_leaves=until_reader_leaves))
     finally:
-        # The loop has left the default behind.
+        # The loop has reset the handler to the default.
         signal.signal(signal.SIGTERM, before)
 
 
 async def _until_asked_to_end(main: Coroutine[Any, Any, Result], *, until_reader_leaves: bool) -> Result:
-    """SIGTERM asks for the same as Ctrl-C: to end in order, which for a consumer means to commit and to leave its group."""
+    """Treat SIGTERM like Ctrl-C: shut down cleanly, so that a consumer commits and leaves its group."""
     loop, task = asyncio.get_running_loop(), asyncio.current_task()
     assert task is not None
     reason: BaseException | None = None
@@ -89,7 +89,7 @@ def reader_has_left() -> bool:
 
 @contextmanager
 def told_when_slow(bootstrap: str, timeout_ms: int) -> Iterator[None]:
-    """Inside a coroutine: if it takes long, say what it waits for, and why no server answers."""
+    """If the block is slow, print which servers it waits for and why they do not respond. Use in a coroutine."""
     left_s = timeout_ms / 1000 - _SLOW_S
     task = asyncio.get_running_loop().create_task(_explain(bootstrap, left_s)) if left_s > 0 else None
     try:

@@ -1,6 +1,6 @@
-"""Command lines as users of Kafka's scripts and of docker type them, in the words of `rk`. Layer 5, pure.
+"""Translates command lines in the style of Kafka's scripts or docker to `rk` syntax. Layer 5, pure.
 
-`rk topics --create --topic x` becomes `rk topic create x`. A word that nothing explains is refused with the commands that come close.
+`rk topics --create --topic x` becomes `rk topic create x`. An unknown command is refused with suggestions.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ COMMANDS: Final[Mapping[str, Sequence[str]]] = {
     "txn": ("transaction",),
     "version": ("--version",),
 }
-"""Words in place of a command of `rk` itself."""
+"""Aliases of top-level commands."""
 
 ACTIONS: Final[Mapping[str, str]] = {
     "add": "create",
@@ -46,7 +46,7 @@ ACTIONS: Final[Mapping[str, str]] = {
     "rm": "delete",
     "show": "describe",
 }
-"""Words in place of what a group of commands may do; a group's own word goes first."""
+"""Aliases of subcommands. A real subcommand of the same name takes precedence."""
 
 OPTIONS: Final[Mapping[str, str]] = {
     "--bootstrap": "--bootstrap-server",
@@ -60,14 +60,14 @@ OPTIONS: Final[Mapping[str, str]] = {
     "--replication": "--replication-factor",
     "-b": "--bootstrap-server",
 }
-"""Options that a command does not have, and those that it has in their place."""
+"""Option aliases, used if the command has no option of that name."""
 
 ARGUMENTS: Final[Mapping[str, Sequence[str]]] = {
     "TOPIC": ("--topic", "--topics", "--name", "-t"),
     "GROUP": ("--group", "--groups", "--name", "-g"),
     "TRANSACTIONAL-ID": ("--transactional-id", "--transactionalId", "--name"),
 }
-"""Options that name what stands without an option here."""
+"""Options that map to positional arguments."""
 
 _NAMES: Final = frozenset({"TOPIC", "GROUP", "KEY", "KEY=VALUE", "TOPIC-PARTITION", "TRANSACTIONAL-ID"})
 """Arguments that go into requests; the others are files, which may have any name."""
@@ -75,10 +75,10 @@ _CLOSE: Final = 0.6
 
 
 def in_our_words(arguments: Sequence[str], root: click.Group) -> list[str]:
-    """The command line that was meant.
+    """Translate a command line.
 
     Raises:
-        click.UsageError: no command of this name; the message has those that come close.
+        click.UsageError: the command is unknown; the message suggests similar ones.
     """
     rest = list(arguments)
     if rest[:1] == ["help"]:
@@ -156,7 +156,7 @@ def _options(words: Sequence[str], command: click.Command, context: click.Contex
 
 
 def _check_text(value: str, context: click.Context) -> None:
-    """Bytes that are no text in the encoding of the terminal come as lone surrogates, which no request can hold."""
+    """Reject lone surrogates, which come from bytes invalid in the terminal's encoding and cannot be sent."""
     try:
         value.encode()
     except UnicodeEncodeError:

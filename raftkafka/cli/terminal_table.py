@@ -1,4 +1,4 @@
-"""A table for a terminal: as wide as the window at most, its head bold, trouble in red. Layer 5."""
+"""A table that fits the terminal, with a bold header and problems in red. Layer 5."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _NARROWEST: Final = 6
 
 
 def lines(rows: Sequence[Sequence[str]]) -> Iterator[str]:
-    """The head is the first row."""
+    """The first row is the header."""
     widths = _fitting([max(_width(row[column]) for row in rows) for column in range(len(rows[0]))])
     coloured = "NO_COLOR" not in os.environ and os.environ.get("TERM") != "dumb"
     for number, row in enumerate(rows):
@@ -30,7 +30,7 @@ def lines(rows: Sequence[Sequence[str]]) -> Iterator[str]:
 
 
 def _fitting(widths: list[int]) -> list[int]:
-    """The widest columns give way until the table fits the window, or all are narrow."""
+    """Shrink the widest columns until the table fits or all reach the minimum width."""
     room = shutil.get_terminal_size().columns - _GAP * (len(widths) - 1)
     while sum(widths) > room and max(widths) > _NARROWEST:
         widest = widths.index(max(widths))

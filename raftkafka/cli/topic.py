@@ -44,7 +44,7 @@ def create(
 ) -> None:
     """Create a topic.
 
-    Its name is made of letters, digits, '.', '_' and '-', at most 249 of them.
+    Its name has up to 249 characters: letters, digits, '.', '_' and '-'.
     """
     from raftkafka.cli.session import run
 
@@ -97,9 +97,9 @@ def list_(internal: bool, bootstrap_server: str, timeout_ms: int, json: bool) ->
 @timeout_option
 @json_option
 def describe(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
-    """Show leaders, replicas, in-sync replicas.
+    """Show leaders, replicas and in-sync replicas.
 
-    Of all topics where none is named.
+    Without an argument, shows all topics.
     """
     from raftkafka.cli.session import run
 
@@ -129,14 +129,20 @@ def describe(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json
 
 @topic.command("alter")
 @click.argument("name", metavar="TOPIC")
-@click.option("--partitions", metavar="N", type=click.IntRange(min=1), required=True, help="In all; more than now.")
+@click.option(
+    "--partitions",
+    metavar="N",
+    type=click.IntRange(min=1),
+    required=True,
+    help="The new total, which must exceed the current count.",
+)
 @bootstrap_option
 @timeout_option
 @json_option
 def alter(name: str, partitions: int, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
-    """Give a topic more partitions.
+    """Add partitions to a topic.
 
-    Records stay where they are; keys go to other partitions from then on.
+    Existing records do not move, but keys may map to other partitions afterwards.
     """
     from raftkafka.cli.session import run
 
@@ -176,13 +182,13 @@ def delete(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json: 
 
 @topic.command("delete-records")
 @click.argument("name", metavar="TOPIC")
-@click.option("--partition", metavar="N", type=click.IntRange(min=0), help="Only this one; default: all partitions.")
+@click.option("--partition", metavar="N", type=click.IntRange(min=0), help="Only this partition; default: all.")
 @click.option(
     "--before",
     metavar="OFFSET",
     type=click.IntRange(min=-1),
     required=True,
-    help="Records with a smaller offset go; -1: all that are committed.",
+    help="Delete records below this offset; -1 deletes all committed records.",
 )
 @bootstrap_option
 @timeout_option

@@ -1,4 +1,4 @@
-"""`rk user`: who can log in with a password. Layer 5."""
+"""`rk user`: manage password logins. Layer 5."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def user() -> None:
 @click.option(
     "--password-file",
     type=click.Path(path_type=Path, dir_okay=False, exists=True),
-    help="The password is its first line.  [default: ask for it, or read stdin]",
+    help="Read the password from the first line of this file.  [default: prompt, or read stdin]",
 )
 @node_option
 @bootstrap_option
@@ -30,7 +30,7 @@ def user() -> None:
 def set_(
     name: str, password_file: Path | None, server_properties: str | None, bootstrap_server: str, timeout_ms: int
 ) -> None:
-    """Create a user, or change the password of one."""
+    """Create a user or change a user's password."""
     from raftkafka.cli.session import run
 
     password = _password(password_file)
@@ -73,7 +73,7 @@ def list_(server_properties: str | None, bootstrap_server: str, timeout_ms: int,
 @bootstrap_option
 @timeout_option
 def delete(name: str, server_properties: str | None, bootstrap_server: str, timeout_ms: int) -> None:
-    """Delete the password of a user. Open connections stay."""
+    """Delete a user's password. Existing connections stay open."""
     from raftkafka.cli.session import run
 
     async def ask() -> None:

@@ -11,7 +11,7 @@ from raftkafka.cli.output import as_json, line, printable, say, sentence
 
 @click.group(no_args_is_help=True)
 def why() -> None:
-    """Say how something came to be as it is."""
+    """Explain the current state of a partition or group."""
 
 
 @why.command()
@@ -20,10 +20,10 @@ def why() -> None:
 @timeout_option
 @json_option
 def partition(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
-    """Say who leads a partition, since when and why, and who is in sync.
+    """Explain a partition's leader and in-sync replicas.
 
-    TOPIC-PARTITION as in logs: orders-0. The last changes of leader and in-sync replicas are remembered, eight at most. If an open
-    transaction holds consumers back, say which one, until when, and how to end it.
+    TOPIC-PARTITION is a name such as orders-0. Shows up to eight recent leader and ISR changes with their causes. If an
+    open transaction blocks consumers, also shows when it times out and how to abort it.
     """
     topic, number = topic_partition(name, "TOPIC-PARTITION")
     import asyncio
@@ -40,7 +40,7 @@ def partition(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> 
     place = TopicPartition(topic, number)
 
     async def holder(admin: Admin) -> OpenTransaction | None:
-        """Its leader may hang, which says nothing against the rest."""
+        """The leader may not respond; the rest of the report is still valid."""
         try:
             async with asyncio.timeout(timeout_ms / 2_000):
                 return await holding_back(admin, place)
@@ -74,9 +74,9 @@ def partition(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> 
 @timeout_option
 @json_option
 def group(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
-    """Say what a group is doing, since when and why, and who coordinates it.
+    """Explain a group's state and coordinator.
 
-    Its coordinator remembers the last rebalances with their reasons; the next coordinator begins anew.
+    Shows recent rebalances with their reasons. This history is lost when the coordinator changes.
     """
     from raftkafka.cli.group.history import group_document, group_sentences
     from raftkafka.cli.session import run

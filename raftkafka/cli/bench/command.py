@@ -1,4 +1,4 @@
-"""`rk bench`: how fast a cluster takes and gives records, seen from one client process. Layer 5."""
+"""`rk bench`: throughput and latency of a cluster, measured from one client process. Layer 5."""
 
 from __future__ import annotations
 
@@ -16,16 +16,16 @@ _SIZE = click.option(
     type=click.IntRange(8, 1_000_000),
     default=100,
     show_default=True,
-    help="Of each value.",
+    help="The size of each value.",
 )
 _ACKS = click.option("--acks", type=click.Choice(("0", "1", "all")), default="all", show_default=True)
 
 
 @click.group(no_args_is_help=True)
 def bench() -> None:
-    """Measure a cluster with the client of this machine.
+    """Measure a cluster from this machine.
 
-    The records stay in the topic: take one of its own.
+    The records stay in the topic, so use a dedicated one.
     """
 
 
@@ -33,7 +33,7 @@ def bench() -> None:
 @click.argument("topic")
 @_RECORDS
 @_SIZE
-@click.option("--rate", metavar="N", type=click.FloatRange(min=0, min_open=True), help="Records per second, at most.")
+@click.option("--rate", metavar="N", type=click.FloatRange(min=0, min_open=True), help="Maximum records per second.")
 @_ACKS
 @click.option(
     "--compression",
@@ -71,7 +71,7 @@ def producer(
 @timeout_option
 @json_option
 def consumer(topic: str, records: int, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
-    """Read records from the beginning of the topic, as many as there are at most."""
+    """Read records from the beginning of the topic, at most up to its end."""
     from raftkafka.cli.bench.run import consume
     from raftkafka.cli.session import run
 
@@ -105,7 +105,7 @@ def latency(
     timeout_ms: int,
     json: bool,
 ) -> None:
-    """Time records from when they are due to be sent until a consumer has them."""
+    """Measure the time from a record's scheduled send until a consumer receives it."""
     from raftkafka.cli.bench import run as bench_run
     from raftkafka.cli.session import run
 

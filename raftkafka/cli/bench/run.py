@@ -1,7 +1,6 @@
-"""What `rk bench` measures: one client process against a cluster that is there. Layer 5.
+"""The measurements of `rk bench`: one client process against a running cluster. Layer 5.
 
-Latency is taken at a steady pace, whatever became of the records before: a pause counts for every record that it delays (no
-coordinated omission).
+The latency test sends on a fixed schedule, so a pause counts for every record that it delays (no coordinated omission).
 """
 
 from __future__ import annotations
@@ -24,13 +23,13 @@ PORTION: Final = 5_000
 _PORTIONS_AHEAD: Final = 16
 _POLL_MS: Final = 500
 _QUIET_S: Final = 30.0
-"""Nothing for so long is no slow cluster, but one that does not deliver."""
+"""The run fails if no record arrives for this long."""
 
 
 async def produce(
     topic: str, *, records: int, record_bytes: int, rate: float | None, settings: dict[str, Any]
 ) -> dict[str, Any]:
-    """Send so many records of this size, as fast as they go or at `rate`; ends when all are acknowledged. Raises ApiError."""
+    """Send the records at `rate`, or at full speed, and wait until all are acknowledged. Raises ApiError."""
     value = bytes(record_bytes)
     under_way: set[asyncio.Future[BatchMetadata]] = set()
     async with Producer(client_id="rk-bench", **settings) as producer:
@@ -61,9 +60,9 @@ def _check(done: set[asyncio.Future[BatchMetadata]]) -> None:
 
 
 async def consume(topic: str, *, records: int, settings: dict[str, Any]) -> dict[str, Any]:
-    """Read the topic from its beginning: so many records, or all that are there now if they are fewer. Raises ApiError.
+    """Read up to `records` existing records from the beginning of the topic. Raises ApiError.
 
-    A topic that is missing is an error, and not created: a misspelt name would be measured as an empty topic.
+    A missing topic is not created: a misspelt name would be measured as an empty topic.
     """
     reader = Consumer(client_id="rk-bench", auto_offset_reset="earliest", allow_auto_create_topics=False, **settings)
     async with reader as consumer:
@@ -83,7 +82,7 @@ async def consume(topic: str, *, records: int, settings: dict[str, Any]) -> dict
             if all([await consumer.position(each) >= ends[each] for each in partitions]):
                 break  # compaction has left fewer records than offsets
             if time.perf_counter() - quiet_since > _QUIET_S:
-                raise ApiError(ErrorCode.REQUEST_TIMED_OUT, f"{read} of {wanted} records came, then none any more")
+                raise ApiError(ErrorCode.REQUEST_TIMED_OUT, f"{read} of {wanted} records arrived before the timeout")
         seconds = time.perf_counter() - began
     return throughput(read, size, seconds)
 
@@ -91,7 +90,7 @@ async def consume(topic: str, *, records: int, settings: dict[str, Any]) -> dict
 async def latency(
     topic: str, *, records: int, record_bytes: int, rate: float, producer: dict[str, Any], consumer: dict[str, Any]
 ) -> dict[str, Any]:
-    """From `send` until a consumer of this process holds the record, partition 0. Raises ApiError."""
+    """Measure the time from `send` until a consumer in this process gets the record (partition 0). Raises ApiError."""
     fill = bytes(max(0, record_bytes - STAMP.size))
     async with (
         Producer(client_id="rk-bench", **producer) as sender,
@@ -99,11 +98,11 @@ async def latency(
     ):
         await sender.partitions_for(topic)
         partition = TopicPartition(topic, 0)
-        # The connections and the partition are warm before the first record counts.
+        # Warm up the connections and the partition.
         place = await sender.send_and_wait(topic, fill, partition=0)
         reader.assign([partition])
         reader.seek(partition, place.offset + 1)
-        # A group, so that neither outlives the other's failure.
+        # The task group cancels each task if the other fails.
         try:
             async with asyncio.TaskGroup() as both:
                 reading = both.create_task(_arrivals(reader, records))
@@ -128,7 +127,7 @@ async def _send_paced(sender: Producer, topic: str, fill: bytes, *, records: int
 
 
 def _seen(done: asyncio.Future[Any]) -> None:
-    """Look at the outcome: the first failure ends the run, and asyncio would complain of the others."""
+    """Retrieve the outcome: the first failure ends the run, and asyncio would log the others."""
     if not done.cancelled():
         done.exception()
 
@@ -146,7 +145,7 @@ async def _arrivals(consumer: Consumer, records: int) -> list[float]:
             ]
         if time.perf_counter() - quiet_since > _QUIET_S:
             raise ApiError(
-                ErrorCode.REQUEST_TIMED_OUT, f"{len(times_ms)} of {records} records came, then none any more"
+                ErrorCode.REQUEST_TIMED_OUT, f"{len(times_ms)} of {records} records arrived before the timeout"
             )
     return times_ms[:records]
 
@@ -163,7 +162,7 @@ def throughput(records: int, size_bytes: int, seconds: float) -> dict[str, Any]:
 
 
 def summary(times_ms: Sequence[float]) -> dict[str, Any]:
-    """The form documented in docs/cli.md; the percentile p is the smallest time that p of all do not exceed."""
+    """The format documented in docs/cli.md. Percentiles use the nearest-rank method."""
     ordered = sorted(times_ms)
 
     def at(share: float) -> float:

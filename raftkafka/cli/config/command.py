@@ -1,4 +1,4 @@
-"""`rk config`: what topics and brokers are configured with, and the quotas of users and client ids. Layer 5."""
+"""`rk config`: topic and broker configs, and client quotas. Layer 5."""
 
 from __future__ import annotations
 
@@ -29,11 +29,11 @@ SOURCES: Final = {
 
 def _target_options(command: Command) -> Command:
     for option in (
-        click.option("--default-ip", is_flag=True, help="Every address without a quota of its own."),
+        click.option("--default-ip", is_flag=True, help="The default quota of addresses."),
         click.option("--ip", metavar="ADDRESS", help="The quota of an address: connection_creation_rate, per second."),
-        click.option("--default-client-id", is_flag=True, help="Every client id without a quota of its own."),
-        click.option("--client-id", metavar="NAME", help="The quota of a client id; with --user, of that user's."),
-        click.option("--default-user", is_flag=True, help="Every user without a quota of its own."),
+        click.option("--default-client-id", is_flag=True, help="The default quota of client ids."),
+        click.option("--client-id", metavar="NAME", help="The quota of a client id; with --user, for that user only."),
+        click.option("--default-user", is_flag=True, help="The default quota of users."),
         click.option("--user", metavar="NAME", help="The quota of a user."),
         click.option("--all-brokers", is_flag=True, help="The default of all brokers."),
         click.option("--broker", metavar="ID", type=click.IntRange(min=0), help="A broker."),
@@ -50,15 +50,15 @@ def config() -> None:
 
 @config.command()
 @_target_options
-@click.option("--all", "everything", is_flag=True, help="Of a topic or broker: also what is not set anywhere.")
+@click.option("--all", "everything", is_flag=True, help="For a topic or broker, also show default values.")
 @bootstrap_option
 @timeout_option
 @json_option
 def describe(everything: bool, bootstrap_server: str, timeout_ms: int, json: bool, **target: Any) -> None:
-    """Show what is set, and where.
+    """Show configs with their sources, or quotas.
 
-    Of a topic or broker: configs with a value other than the default; with --all every config. Without a target: all quotas of
-    clients.
+    For a topic or broker, shows the non-default configs, or every config with --all. Without a target, shows all client
+    quotas.
     """
     from raftkafka.cli.config.target import target_of
     from raftkafka.cli.session import run
@@ -95,7 +95,7 @@ def describe(everything: bool, bootstrap_server: str, timeout_ms: int, json: boo
 @config.command("set")
 @click.argument("pairs", metavar="KEY=VALUE...", nargs=-1, required=True)
 @_target_options
-@click.option("--validate-only", is_flag=True, help="Only say whether it could be set.")
+@click.option("--validate-only", is_flag=True, help="Validate the change without applying it.")
 @bootstrap_option
 @timeout_option
 @json_option
@@ -104,8 +104,8 @@ def set_(
 ) -> None:
     """Set configs or quotas.
 
-    KEY+=VALUE adds to a list, KEY-=VALUE takes away from it. Quotas: producer_byte_rate and consumer_byte_rate, in bytes per second
-    and broker; request_percentage, of one core's time.
+    KEY+=VALUE appends to a list, and KEY-=VALUE removes from it. The quotas are producer_byte_rate and
+    consumer_byte_rate (bytes per second per broker) and request_percentage (percent of one core).
     """
     from raftkafka.cli.config.target import target_of
 
@@ -114,20 +114,20 @@ def set_(
     changed = wanted.settings(pairs)
     _alter(wanted, pairs, changed, validate_only, bootstrap_server, timeout_ms, json, word="Set")
     for name in wanted.without_effect(changed):
-        say(f"{name} is accepted for tools of Kafka and changes nothing, so it is not stored")
+        say(f"{name} is accepted for compatibility with Kafka and changes nothing, so it is not stored")
 
 
 @config.command()
 @click.argument("keys", metavar="KEY...", nargs=-1, required=True)
 @_target_options
-@click.option("--validate-only", is_flag=True, help="Only say whether it could be deleted.")
+@click.option("--validate-only", is_flag=True, help="Validate the change without applying it.")
 @bootstrap_option
 @timeout_option
 @json_option
 def delete(
     keys: Sequence[str], validate_only: bool, bootstrap_server: str, timeout_ms: int, json: bool, **target: Any
 ) -> None:
-    """Take configs or quotas away: what stands behind them counts again."""
+    """Delete configs or quotas, so that the inherited values apply again."""
     from raftkafka.cli.config.target import target_of
 
     wanted = target_of(**target, needed=True)
@@ -163,7 +163,7 @@ def _alter(
         as_json({**wanted.named, "altered": list(names), "validated_only": validate_only})
         return
     for name in names:
-        line(f"{'Could be: ' if validate_only else ''}{word} {name} for {wanted}.")
+        line(f"{'Dry run: ' if validate_only else ''}{word} {name} for {wanted}.")
 
 
 async def _quotas(wanted: Target | None, bootstrap_server: str, timeout_ms: int) -> Sequence[DescribedQuota]:

@@ -1,4 +1,4 @@
-"""Whom `rk config` is about, and what its arguments ask for. Layer 5."""
+"""Parses the target and the changes of `rk config`. Layer 5."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ class Target:
 
     @property
     def named(self) -> dict[str, Any]:
-        """As the JSON documents name it."""
+        """The fields that identify the target in JSON output."""
         if self.is_client:
             return {"entity": [{"type": part.entity_type, "name": part.entity_name} for part in self.parts]}
         if self.type is ResourceType.TOPIC:
@@ -70,7 +70,7 @@ class Target:
         ]
 
     def settings(self, pairs: Sequence[str]) -> list[AlterableConfig] | list[QuotaOperation]:
-        """What KEY=VALUE, KEY+=VALUE and KEY-=VALUE ask for."""
+        """Parse KEY=VALUE, KEY+=VALUE and KEY-=VALUE."""
         configs = [_config(pair) for pair in pairs]
         if not self.is_client:
             return configs
@@ -78,14 +78,14 @@ class Target:
         for pair, config in zip(pairs, configs, strict=True):
             value = _number(config.value)
             if value is None or config.operation != AlterOperation.SET:
-                raise click.BadParameter(f"{pair!r}: a quota is set to a number", param_hint="KEY=VALUE")
+                raise click.BadParameter(f"{pair!r}: a quota must be set to a number", param_hint="KEY=VALUE")
             if not math.isfinite(value):
-                raise click.BadParameter(f"{pair!r}: a quota is a finite number", param_hint="KEY=VALUE")
+                raise click.BadParameter(f"{pair!r}: a quota must be a finite number", param_hint="KEY=VALUE")
             quotas.append(QuotaOperation(key=config.name, value=value))
         return quotas
 
     def without_effect(self, changed: Sequence[AlterableConfig | QuotaOperation]) -> list[str]:
-        """The configs among them that a topic may have and that change nothing."""
+        """The changed topic configs that are accepted but have no effect."""
         if self.is_client or self.type != ResourceType.TOPIC:
             return []
         from raftkafka.metadata.topic_configs import WITHOUT_EFFECT
@@ -95,7 +95,7 @@ class Target:
     def deletions(self, keys: Sequence[str]) -> list[AlterableConfig] | list[QuotaOperation]:
         for key in keys:
             if "=" in key:
-                raise click.BadParameter(f"{key!r}: a key to delete has no value", param_hint="KEY")
+                raise click.BadParameter(f"{key!r}: a key to delete takes no value", param_hint="KEY")
         if self.is_client:
             return [QuotaOperation(key=key, remove=True) for key in keys]
         return [AlterableConfig(name=key, operation=AlterOperation.DELETE) for key in keys]
@@ -117,7 +117,7 @@ def target_of(
     ip: str | None = None,
     default_ip: bool = False,
 ) -> Target | None:
-    """The one that the options name; None where none is named and none is needed."""
+    """The target that the options select; None if it is optional and absent."""
     for name, given, default in (
         ("user", user, default_user),
         ("client-id", client_id, default_client_id),

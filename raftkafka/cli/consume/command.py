@@ -12,15 +12,15 @@ from raftkafka.cli.options import CONNECT_TIMEOUT_MS_MAX, bootstrap_option, json
 
 @click.command()
 @click.argument("topic")
-@click.option("--from-beginning", is_flag=True, help="Start at the first record kept.")
+@click.option("--from-beginning", is_flag=True, help="Start at the earliest available record.")
 @click.option("--offset", metavar="N", type=click.IntRange(min=0), help="Start at this offset; needs --partition.")
 @click.option(
     "--timestamp", metavar="N", type=click.IntRange(min=0), help="Start at this time, in milliseconds since the epoch."
 )
 @click.option("--partition", metavar="N", type=click.IntRange(min=0), help="Only this partition; default: all.")
-@click.option("--group", metavar="GROUP", help="Share the topic with this group's members, and go on where it stopped.")
-@click.option("--max-messages", metavar="N", type=click.IntRange(min=1), help="End after so many.")
-@click.option("--until-end", is_flag=True, help="End at what was the end when the command started.")
+@click.option("--group", metavar="GROUP", help="Join this consumer group and resume from its committed offsets.")
+@click.option("--max-messages", metavar="N", type=click.IntRange(min=1), help="Exit after this many records.")
+@click.option("--until-end", is_flag=True, help="Exit at the end offsets that the topic had when the command started.")
 @click.option(
     "--isolation-level",
     type=click.Choice(("read_uncommitted", "read_committed")),
@@ -33,7 +33,7 @@ from raftkafka.cli.options import CONNECT_TIMEOUT_MS_MAX, bootstrap_option, json
     type=click.Choice(("value", "offset", "json")),
     default="value",
     show_default=True,
-    help="Per record: its value; partition, offset and value with tabs between; or a JSON document.",
+    help="Print each record as its value, as tab-separated partition, offset and value, or as JSON.",
 )
 @click.option(
     "--template",
@@ -62,18 +62,18 @@ def consume(
     timeout_ms: int,
     json: bool,
 ) -> int:
-    """Print records of a topic as they come.
+    """Print the records of a topic as they arrive, until Ctrl-C.
 
-    Without a start option only new ones. Ctrl-C ends it. With --group the start is where the group has stopped; --from-beginning
-    says where one begins that has committed nothing. What was printed is committed every 5 s and at the end.
+    By default, only new records are printed. With --group, reading resumes at the committed offsets, and
+    --from-beginning applies only where there are none. Offsets of printed records are committed every 5 s and on exit.
     """
     if sum((from_beginning, offset is not None, timestamp is not None)) > 1:
         raise click.BadParameter("choose one of --from-beginning, --offset and --timestamp", param_hint="--offset")
     if offset is not None and partition is None:
-        raise click.BadParameter("an offset is a place in one partition: name it", param_hint="--partition")
+        raise click.BadParameter("an offset needs --partition", param_hint="--partition")
     if group is not None and (offset is not None or timestamp is not None or partition is not None or until_end):
         raise click.BadParameter(
-            "partitions and offsets are the group's business; see `rk group reset-offsets`", param_hint="--group"
+            "the group chooses partitions and offsets; see `rk group reset-offsets`", param_hint="--group"
         )
     if template is not None and (json or format != "value"):
         raise click.BadParameter("choose one of --template, --format and --json", param_hint="--template")
@@ -91,11 +91,11 @@ def consume(
     consumer = Consumer(
         bootstrap_server,
         client_id="rk-consume",
-        # A start that was named must be met exactly; only "new records" may be chosen by the client itself.
+        # An explicit offset that is out of range must fail instead of being reset.
         auto_offset_reset="none" if offset is not None else "earliest" if from_beginning else "latest",
         default_api_timeout_ms=timeout_ms,
         connect_timeout_ms=min(timeout_ms, CONNECT_TIMEOUT_MS_MAX),
-        # A typing error must be told, not become a topic.
+        # A typo must not create a topic.
         allow_auto_create_topics=False,
         group_id=group,
         isolation_level=isolation_level,
@@ -129,6 +129,6 @@ def consume(
     try:
         run(reading.to(output), until_reader_leaves=output is None)
     except KeyboardInterrupt:
-        # The only way to end a command that follows a topic is no failure.
+        # Ctrl-C is the normal way to stop following a topic.
         sys.stdout.flush()
     return 0

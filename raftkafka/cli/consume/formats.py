@@ -1,4 +1,4 @@
-"""How a record looks as a line of `rk consume`. Layer 5, pure. The forms are documented in docs/cli.md."""
+"""The output formats of `rk consume`, documented in docs/cli.md. Layer 5, pure."""
 
 from __future__ import annotations
 
@@ -34,17 +34,17 @@ def json_documents(partition: TopicPartition, first: int, items: Sequence[Record
 
 
 def template(text: str) -> Form:
-    r"""What `text` says of each record: `{key}`, `{value}` and the other `FIELDS`; `{{` and `}}` for braces, `\n`, `\t`, `\\`, `\0`.
+    r"""Compile a template with `{key}`, `{value}` and the other `FIELDS`. Escapes: `{{`, `}}`, `\n`, `\t`, `\\`, `\0`.
 
     Raises:
-        ValueError: a field is unknown, or a brace has no other end.
+        ValueError: a field is unknown, or a brace is unmatched.
     """
     from string import Formatter
 
     parts: list[tuple[bytes, _Field | None]] = []
     for literal, name, specification, conversion in Formatter().parse(unescaped(text)):
         if name is not None and (name not in FIELDS or specification or conversion):
-            raise ValueError(f"{{{name}}} is none of {', '.join(f'{{{each}}}' for each in FIELDS)}")
+            raise ValueError(f"{{{name}}} is not one of {', '.join(f'{{{each}}}' for each in FIELDS)}")
         parts.append((literal.encode(), None if name is None else FIELDS[name]))
 
     def filled(partition: TopicPartition, first: int, items: Sequence[Record]) -> bytes:
@@ -73,11 +73,11 @@ FIELDS: Final[Mapping[str, _Field]] = {
         [name.encode() + b"=" + (value or b"") for name, value in record.headers]
     ),
 }
-"""What a template may name; what is null is empty."""
+"""The fields of a template. Null values print as empty."""
 
 
 def _time(timestamp_ms: int) -> bytes:
-    """UTC, as ISO 8601 with milliseconds; the number where no calendar reaches."""
+    """ISO 8601 in UTC with milliseconds, or the plain number if it is outside the calendar's range."""
     from datetime import UTC, datetime, timedelta
 
     try:
@@ -103,7 +103,7 @@ def _document(partition: TopicPartition, record: Record) -> dict[str, Any]:
 
 
 def _text_or_base64(name: str, value: bytes | None) -> dict[str, str | None]:
-    """Text where the bytes are UTF-8; else their base64 under a name that says so, since JSON has no bytes."""
+    """JSON has no bytes: use text for valid UTF-8, otherwise base64 under a different key."""
     if value is None:
         return {name: None}
     try:

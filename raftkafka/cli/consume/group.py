@@ -1,6 +1,6 @@
-"""What `rk consume --group` does: print what this member of the group gets. Layer 5.
+"""`rk consume --group`: prints the records of this member's partitions. Layer 5.
 
-A record counts as read once it was written: a write that fails, or is interrupted, leaves its batch to the next member.
+A record counts as read once it is written. After a failed or interrupted write, the next member reads the batch again.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ Part = tuple[TopicPartition, int, Sequence[Any]]
 
 
 class GroupReading:
-    """One run over `consumer`, which it starts and stops. `waiting_for` is the bootstrap servers and the patience in ms."""
+    """One run, which starts and stops `consumer`. `waiting_for` holds the bootstrap servers and the timeout in ms."""
 
     def __init__(
         self,
@@ -45,8 +45,8 @@ class GroupReading:
         """Write to the file, or to stdout.
 
         Raises:
-            ApiError: the group does not take this consumer.
-            OSError: the output cannot be written; BrokenPipeError when its reader has enough.
+            ApiError: the group rejects this consumer.
+            OSError: the output cannot be written; BrokenPipeError if its reader has closed it.
         """
         async with writing_to(output) as write, self._consumer:
             await known_partitions(self._consumer, self._topic, self._waiting_for)

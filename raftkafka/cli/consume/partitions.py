@@ -1,7 +1,7 @@
-"""What `rk consume` does: partitions in parallel through one consumer, one write per answer. Layer 5.
+"""`rk consume` without a group: one consumer reads all partitions, with one write per response. Layer 5.
 
-Values are taken a batch at a time, which costs a tenth of what a record by itself does; only JSON and templates want keys, times and
-headers and so pay for them.
+Values are read a batch at a time, at a tenth of the cost of single records. Only JSON and templates decode keys,
+timestamps and headers.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 
 _POLL_MS: Final = 500
 _TOPIC_WAIT_S: Final = 1.0
-"""A broker that has not heard of a topic created a moment ago hears of it within this time."""
+"""How long to wait for a new topic to reach the broker's metadata."""
 _RECORDS_PER_POLL: Final = 5_000
 
 Part = tuple[TopicPartition, int, int, Sequence[Any]]
@@ -32,7 +32,7 @@ Write = Callable[[bytes], Awaitable[None]]
 
 
 class Reading:
-    """One run over `consumer`, which it starts and stops. `waiting_for` is the bootstrap servers and the patience in ms."""
+    """One run, which starts and stops `consumer`. `waiting_for` holds the bootstrap servers and the timeout in ms."""
 
     def __init__(
         self,
@@ -65,8 +65,8 @@ class Reading:
         """Write to the file, or to stdout.
 
         Raises:
-            ApiError: topic, partition or start cannot be had.
-            OSError: the output cannot be written; BrokenPipeError when its reader has enough.
+            ApiError: the topic, partition or start offset is not available.
+            OSError: the output cannot be written; BrokenPipeError if its reader has closed it.
         """
         async with self._consumer:
             partitions = await self._partitions()
@@ -94,7 +94,8 @@ class Reading:
         if self._offset is not None:
             beyond = [each for each in partitions if self._until_end and self._offset > ends[each]]
             if beyond:
-                # Without an end to stop at, the broker refuses it, or the record comes some day.
+                # Without a stop offset this check is not needed: the broker refuses the fetch, or the record arrives
+                # later.
                 where = f"{beyond[0].topic}-{beyond[0].partition} ends at {ends[beyond[0]]}"
                 raise ApiError(ErrorCode.OFFSET_OUT_OF_RANGE, f"{where}, before offset {self._offset}")
             return dict.fromkeys(partitions, self._offset)
@@ -108,13 +109,13 @@ class Reading:
     async def _follow(
         self, write: Write, starts: Mapping[TopicPartition, int], ends: Mapping[TopicPartition, int]
     ) -> None:
-        """Hand out what comes, until enough was handed out, the end is reached, or nobody reads us any more."""
+        """Output records until the limit or the end is reached, or the output is closed."""
         unfinished = {each for each, end in ends.items() if starts[each] < end}
         while not (self._until_end and not unfinished):
             for each, first, following, items in await self._next():
                 wanted = items
                 if self._until_end and following >= ends[each]:
-                    # Offsets are contiguous here unless compaction made gaps; then a few records more than asked for come.
+                    # This assumes contiguous offsets. With compaction gaps, a few extra records may be printed.
                     wanted = items[: max(0, ends[each] - first)]
                     self._consumer.pause(each)
                     unfinished.discard(each)
@@ -126,7 +127,7 @@ class Reading:
                 if self._left == 0:
                     return
             if self._until_end:
-                # What is left may be no records: markers of transactions, or a gap of compaction.
+                # The remaining offsets may hold only transaction markers or compaction gaps.
                 unfinished -= {each for each in unfinished if await self._consumer.position(each) >= ends[each]}
 
     async def _next_values(self) -> list[Part]:
@@ -138,12 +139,12 @@ class Reading:
 
 
 async def known_partitions(consumer: Consumer, topic: str, waiting_for: tuple[str, int]) -> list[TopicPartition]:
-    """All partitions; a topic that is missing is told soon, although to a client it may yet appear."""
+    """Return all partitions. Unlike the client, fail quickly if the topic is missing."""
     try:
         async with asyncio.timeout(_TOPIC_WAIT_S):
             return await consumer.partitions_for(topic)
     except TimeoutError:
-        # Either nobody has answered, then this waits on and says so, or the topic is missing, and this says that.
+        # The admin client tells the cases apart: it waits for a silent cluster and fails for a missing topic.
         async with admin_of(*waiting_for) as admin:
             await admin.describe_topics([topic])
         return await consumer.partitions_for(topic)

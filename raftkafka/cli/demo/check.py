@@ -1,9 +1,8 @@
-"""What went in against what came out. Layer 5, pure.
+"""Compares the demo's input with its output. Layer 5, pure.
 
-Without an idempotent producer a line may stand in the log twice after a crash, once where an acknowledgement got lost and once where
-it was acknowledged. So the comparison is made at the *acknowledged places*: for every offset that the brokers acknowledged, the
-line that was sent must be read back there, in order. Lines beyond those are counted as extra copies. And, without trusting the
-producer's own account: all lines of the input together must equal all lines read at those places together.
+Without idempotence, a lost acknowledgement can leave a line in the log twice. The check therefore uses the acknowledged
+offsets: each must hold the line that was sent, in order. Other lines count as extra copies. As a check independent of
+the producer's report, the lines read at those offsets must together equal the input.
 """
 
 from __future__ import annotations
@@ -74,10 +73,10 @@ class PartitionCheck:
 
 
 def failover_ms(acks: Sequence[Sequence[float]], killed_at_ms: float) -> float | None:
-    """From the kill to the first acknowledgement by the new leader; None when none came.
+    """The time from the kill to the new leader's first acknowledgement; None if there was none.
 
-    An answer of the dead leader may still lie in a socket when it dies, so it is not the first acknowledgement after the kill
-    that counts but the one that ends the longest pause.
+    A response from the dead leader may still be in a socket buffer, so this uses the acknowledgement that ends the
+    longest pause rather than the first one after the kill.
     """
     times = [at_ms for at_ms, _, _ in acks]
     pauses = [

@@ -13,14 +13,16 @@ from raftkafka.cli.up.command import stop_on_term
 
 
 @click.command()
-@click.option("--log", type=click.Path(path_type=Path), help="The text to stream; default: the largest log here.")
+@click.option(
+    "--log", type=click.Path(path_type=Path), help="The text file to stream; default: the largest log on this machine."
+)
 @click.option(
     "--lines",
     metavar="N",
     type=click.IntRange(1_000, 5_000_000),
     default=200_000,
     show_default=True,
-    help="Repeat it up to so many lines.",
+    help="The number of lines; a shorter file is repeated.",
 )
 @click.option(
     "--directory",
@@ -29,12 +31,12 @@ from raftkafka.cli.up.command import stop_on_term
     show_default=True,
     help="Where the nodes keep their files.",
 )
-@click.option("--keep", is_flag=True, help="Leave those files behind.")
+@click.option("--keep", is_flag=True, help="Keep the nodes' files afterwards.")
 @click.option("--hold", is_flag=True, help="Leave the nodes running until Ctrl-C, to look around.")
 def demo(log: Path | None, lines: int, directory: Path, keep: bool, hold: bool) -> int:
-    """Three nodes, a real log, one crash, a check.
+    """Show that a cluster survives a crash.
 
-    Streams a log through three nodes, kills one of them half way, and compares what went in with what came out.
+    Streams a log through three nodes, kills one halfway, and compares the output with the input.
     """
     from raftkafka.cli.demo.log import choose, lines_of
     from raftkafka.cli.demo.run import Demonstration
@@ -45,7 +47,7 @@ def demo(log: Path | None, lines: int, directory: Path, keep: bool, hold: bool) 
     if chosen.note:
         story.tell(chosen.note)
     wanted = lines_of(chosen.path, lines)
-    story.tell(f"{len(wanted)} lines of {chosen.path}, repeated where it has fewer")
+    story.tell(f"{len(wanted)} lines of {chosen.path}, repeated if the file is shorter")
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     here = Path(tempfile.mkdtemp(prefix="run-", dir=directory)).absolute()
     stop_on_term()
@@ -57,7 +59,7 @@ def demo(log: Path | None, lines: int, directory: Path, keep: bool, hold: bool) 
         leave = keep
         raise
     finally:
-        # What went wrong can be looked into; whoever ends the demonstration, or reads on no more, has seen enough.
+        # Keep the files after a failure, for diagnosis. Ctrl-C and a closed pipe are not failures.
         if leave:
             say(f"everything is left in {here}")
         else:

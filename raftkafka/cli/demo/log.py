@@ -1,4 +1,4 @@
-"""Which log the demonstration streams: a real one of this machine, as large as can be found. Layer 5."""
+"""Chooses the demo's input: the largest log file on this machine. Layer 5."""
 
 from __future__ import annotations
 
@@ -21,21 +21,21 @@ _FILES_LOOKED_AT_MAX: Final = 20_000
 
 @frozen
 class ChosenLog:
-    """`note` says so when this is no log."""
+    """`note` is set if the file is not a log."""
 
     path: Path
     note: str = ""
 
 
 def choose(given: Path | None) -> ChosenLog:
-    """The file named, else the largest readable text below /var/log, else any text, with a note.
+    """Return the given file, else the largest readable text file under /var/log, else any text file with a note.
 
     Raises:
-        ConfigurationError: what was named is no readable text, or there is none at all.
+        ConfigurationError: the given file is not readable text, or no text file was found.
     """
     if given is not None:
         if not _is_text(given):
-            raise ConfigurationError(f"{given} is not a readable text file with something in it")
+            raise ConfigurationError(f"{given} is not a readable text file, or is empty")
         return ChosenLog(path=given)
     if (found := _largest_text(_LOG_ROOTS)) is not None:
         return ChosenLog(path=found)
@@ -49,10 +49,10 @@ def choose(given: Path | None) -> ChosenLog:
 
 
 def lines_of(path: Path, count: int) -> list[bytes]:
-    """`count` lines, the file's own, from the start again where it has fewer."""
+    """Return `count` lines, repeating the file if it is shorter."""
     with path.open("rb") as file:
         lines = file.read(READ_MAX_BYTES).splitlines()
-    # A carriage return inside a line would be one line here and two for others.
+    # Other tools would treat a carriage return as a line break.
     return list(islice(cycle([line.replace(b"\r", b" ") for line in lines]), count))
 
 

@@ -1,4 +1,4 @@
-"""The course of the demonstration, through the same commands that a user would type. Layer 5."""
+"""Runs the demo through the same commands that a user would type. Layer 5."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ class Demonstration:
         self._killed_at_ms = 0.0
 
     def run(self, lines: Sequence[bytes]) -> bool:
-        """True when everything that was acknowledged came back as it was."""
+        """Return True if every acknowledged line was read back unchanged."""
         prepare(self._directory, self._places)
         with Children() as children:
             self._start(children)
@@ -92,7 +92,7 @@ class Demonstration:
         return sorted(topics[0]["partitions"], key=lambda each: each["partition"])
 
     def _stream(self, lines: Sequence[bytes], children: Children, victim: NodePlace) -> dict[str, Any]:
-        """Feed `rk produce`, and kill the victim half way; what was acknowledged."""
+        """Feed `rk produce`, kill the victim halfway, and return the delivery report."""
         report = self._directory / "produced.json"
         errors = self._directory / "produce.log"
         command = self._command("produce", TOPIC, "--acks", "all", "--report", str(report))
@@ -182,7 +182,7 @@ class Demonstration:
         line(
             "In: lines whose offset the brokers acknowledged. Out: what rk consume read at those offsets, in their order."
         )
-        line("Extra copies: lines that lie there once more than they were sent; an idempotent producer leaves none.")
+        line("Extra copies: lines stored more often than they were sent; an idempotent producer leaves none.")
         line(f"All {len(lines)} input lines together equal all lines read back: {'yes' if whole else 'NO'}")
         line("")
         line(
@@ -234,10 +234,10 @@ class Demonstration:
         return [sys.executable, "-m", "raftkafka.cli.main", *arguments, "--bootstrap-server", bootstrap]
 
     def _rk(self, *arguments: str) -> str:
-        """A command's output.
+        """Run a command and return its output.
 
         Raises:
-            RaftKafkaError: it failed; its own words are the message.
+            RaftKafkaError: the command failed; the message is its error output.
         """
         done = subprocess.run(
             self._command(*arguments), capture_output=True, text=True, timeout=_COMMAND_TIMEOUT_S, check=False
@@ -248,7 +248,7 @@ class Demonstration:
 
 
 def _rk_as_typed() -> str:
-    """How a reader can call this program: by its name if that is found, else by its path, as `make demo` does."""
+    """The command to show to the user: `rk` if it is on PATH, otherwise its path, as in `make demo`."""
     found, own = shutil.which("rk"), Path(sys.argv[0])
     if own.name != "rk" or (found is not None and Path(found).samefile(own)):
         return "rk"

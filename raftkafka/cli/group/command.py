@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 @click.group(no_args_is_help=True)
 def group() -> None:
-    """Consumer groups: who reads what, and how far it has come."""
+    """Inspect and manage consumer groups and their offsets."""
 
 
 group.add_command(reset_offsets)
@@ -60,7 +60,7 @@ def list_(state: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bo
 @click.option("--members", "what", flag_value="members", help="Members and their partitions.")
 @click.option("--state", "what", flag_value="state", help="State, coordinator and assignor.")
 @click.option(
-    "--watch", metavar="SECONDS", type=click.FloatRange(min=0.1), help="Again and again, until Ctrl-C; so far apart."
+    "--watch", metavar="SECONDS", type=click.FloatRange(min=0.1), help="Repeat at this interval until Ctrl-C."
 )
 @bootstrap_option
 @timeout_option
@@ -68,9 +68,9 @@ def list_(state: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bo
 def describe(
     groups: Sequence[str], what: str, watch: float | None, bootstrap_server: str, timeout_ms: int, json: bool
 ) -> int:
-    """Show what groups read and how far they are behind.
+    """Show the partitions, offsets and lag of groups.
 
-    Of all groups where none is named.
+    Without an argument, shows all groups.
     """
     import asyncio
 
@@ -129,7 +129,7 @@ def _show(reports: Sequence[GroupReport], what: str, *, json: bool, again: bool)
 @timeout_option
 @json_option
 def delete(groups: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
-    """Delete groups without members, with all they have committed."""
+    """Delete empty groups and their committed offsets."""
     from raftkafka.cli.session import run
 
     async def delete_groups() -> None:
@@ -151,7 +151,7 @@ def delete(groups: Sequence[str], bootstrap_server: str, timeout_ms: int, json: 
 @timeout_option
 @json_option
 def delete_offsets(name: str, topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
-    """Forget what a group has committed in a topic that none of its members reads."""
+    """Delete a group's offsets for a topic that none of its members reads."""
     from raftkafka.cli.group.scope import scope_of
     from raftkafka.cli.session import run
     from raftkafka.client.types import TopicPartition

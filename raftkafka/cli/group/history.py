@@ -15,7 +15,7 @@ from raftkafka.model.api.history import DescribePartitionHistoryResponse
 def group_sentences(
     group: GroupDescription, place: str, coordinator: DescribePartitionHistoryResponse
 ) -> Iterator[str]:
-    """First what is so now, then what led to it, the newest last. `place` is the partition that the group's log is in."""
+    """Describe the current state, then its history, oldest first. `place` is the group's offsets partition."""
     now = f"{printable(group.group_id)} is {group.state} in generation {group.generation_id}"
     began = _began(group)
     yield f"{now}." if began is None else f"{now} since {at(began.time_ms)}: {printable(began.reason)}."
@@ -60,7 +60,7 @@ def group_document(
 
 
 def _began(group: GroupDescription) -> GroupEvent | None:
-    """The event that brought the present state; what was noted after it has not changed the state."""
+    """The event that caused the current state. Later events did not change it."""
     found: GroupEvent | None = None
     for event in reversed(group.history):
         if (event.group_state, event.generation_id) != (group.state, group.generation_id):

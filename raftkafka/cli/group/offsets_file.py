@@ -1,7 +1,7 @@
-"""Offsets of a group as CSV: what `--export` writes, and what spreadsheets make of it. Layer 5.
+"""Reads group offsets from CSV, as written by `--export` or saved by a spreadsheet. Layer 5.
 
-Kafka's form is `topic,partition,offset` without a header. Spreadsheets add a header, other separators and byte-order marks, which mark
-themselves. Invariant: a number that could mean two things is refused, never guessed.
+Kafka's format is `topic,partition,offset` without a header. Headers, other separators and byte-order marks are detected
+automatically. Invariant: an ambiguous number is refused, never guessed.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _SEPARATOR_LINE: Final = re.compile(r"sep=([,;\t])")
 """The first line of a file that tells Excel its separator."""
 _WHOLE: Final = re.compile(r"0*\d{1,19}", re.ASCII)
 _DECIMALS: Final = re.compile(r"(?<=\d)[.,]00?")
-"""Of a whole number that a program has written as `5.0`. Three zeros may be a thousand."""
+"""The fraction of an integer written as `5.0`. Three zeros could follow a thousands separator."""
 _OFFSET_NAMES: Final = ("offset", "newoffset", "currentoffset")
 
 
@@ -43,7 +43,7 @@ class _Columns:
 
 
 def whole_number(text: str, most: int) -> int | None:
-    """None for what is no whole number from 0 to `most`; int() would fail for thousands of digits."""
+    """Parse an integer from 0 to `most`, or return None. Plain int() raises for thousands of digits."""
     found = int(text) if len(text) < 100 and _WHOLE.fullmatch(text) else -1
     return found if 0 <= found <= most else None
 
@@ -108,7 +108,7 @@ def _rows(file: Path, text: str) -> Iterator[tuple[int, list[str]]]:
 
 
 def _separator(text: str) -> str:
-    """A tab or semicolon where lines have two of them: names and numbers contain neither, while numbers may contain commas."""
+    """Prefer a tab or semicolon if lines have two of them: cells contain neither, but numbers may contain commas."""
     lines = _QUOTED.sub("", text).split("\n")
     return next((each for each in "\t;" if any(line.count(each) > 1 for line in lines)), ",")
 
@@ -138,7 +138,7 @@ def _named(row: Sequence[str]) -> _Columns | None:
 
 
 def _is_foreign_header(row: Sequence[str]) -> bool:
-    """Names of columns in another language: there is no digit where the numbers belong."""
+    """Detect a header in another language: it has no digits in the numeric columns."""
     return len(row) in (3, 4) and all(row) and not any(char.isdigit() for cell in row[-2:] for char in cell)
 
 
@@ -165,7 +165,7 @@ def _number(place: str, name: str, cell: str, most: int) -> int:
     found = whole_number(cell[: decimals.start()] if decimals and decimals.end() == len(cell) else cell, most)
     if found is None:
         raise _unreadable(
-            f"{place}: not topic,partition,offset: the {name} {cell[:40]!r} is no whole number in plain digits; in a spreadsheet, "
+            f"{place}: not topic,partition,offset: the {name} {cell[:40]!r} is not a whole number in plain digits; in a spreadsheet, "
             "format the column as a number without decimals and separators"
         )
     return found

@@ -1,6 +1,6 @@
-"""What `rk group describe` knows of a group: its partitions with their lag, its members, its state. Layer 5.
+"""The output of `rk group describe`: partitions with lag, members, and state. Layer 5.
 
-The columns are those of Kafka's `kafka-consumer-groups --describe`.
+The columns match `kafka-consumer-groups --describe`.
 """
 
 from __future__ import annotations

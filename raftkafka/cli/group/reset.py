@@ -1,4 +1,4 @@
-"""`rk group reset-offsets`: let a group read again, or leave something out. Layer 5."""
+"""`rk group reset-offsets`: make a group reread or skip records. Layer 5."""
 
 from __future__ import annotations
 
@@ -22,14 +22,16 @@ if TYPE_CHECKING:
 @click.command("reset-offsets")
 @click.argument("name", metavar="GROUP")
 @click.option("--topic", "topics", metavar="TOPIC[:P,P]", multiple=True, help="May be repeated.")
-@click.option("--all-topics", is_flag=True, help="All topics in which the group has committed.")
-@click.option("--to-earliest", is_flag=True, help="To the first record kept.")
-@click.option("--to-latest", is_flag=True, help="Behind the last record.")
-@click.option("--to-current", is_flag=True, help="To what is committed, or the end where nothing is.")
+@click.option("--all-topics", is_flag=True, help="All topics for which the group has committed offsets.")
+@click.option("--to-earliest", is_flag=True, help="To the earliest available record.")
+@click.option("--to-latest", is_flag=True, help="To the end of the log.")
+@click.option("--to-current", is_flag=True, help="To the committed offset, or the end of the log if there is none.")
 @click.option("--to-offset", metavar="N", type=click.IntRange(min=0))
 @click.option("--to-datetime", metavar="TIME", help="YYYY-MM-DDTHH:mm:SS.sss, UTC unless it has a zone.")
-@click.option("--by-duration", metavar="PnDTnHnMnS", help="So long ago.")
-@click.option("--shift-by", metavar="N", type=int, help="So many records on; back where it is negative.")
+@click.option("--by-duration", metavar="PnDTnHnMnS", help="To this long before now.")
+@click.option(
+    "--shift-by", metavar="N", type=int, help="Move forward by this many records; a negative number moves back."
+)
 @click.option(
     "--from-file",
     metavar="FILE",
@@ -37,7 +39,7 @@ if TYPE_CHECKING:
     help="Offsets from CSV: topic,partition,offset.",
 )
 @click.option("--dry-run", is_flag=True, help="Only show what would be done (the default).")
-@click.option("--execute", is_flag=True, help="Do it.")
+@click.option("--execute", is_flag=True, help="Apply the reset.")
 @click.option("--export", is_flag=True, help="Print CSV for --from-file.")
 @bootstrap_option
 @timeout_option
@@ -54,9 +56,9 @@ def reset_offsets(
     json: bool,
     **how: Any,
 ) -> None:
-    """Move what a group without members has committed.
+    """Reset the committed offsets of an empty group.
 
-    Offsets outside of what the log holds become its nearest end. Nothing is changed without --execute.
+    Offsets are clamped to the range of the log. Nothing changes without --execute.
     """
     if dry_run and execute:
         raise click.BadParameter("choose one of --dry-run and --execute", param_hint="--execute")
@@ -67,7 +69,7 @@ def reset_offsets(
     reset = reset_of(how, name)
     scope = scope_of(topics)
     if not scope and not all_topics and how["from_file"] is None:
-        raise click.BadParameter("name a topic, or take --all-topics", param_hint="--topic")
+        raise click.BadParameter("name a topic, or use --all-topics", param_hint="--topic")
 
     async def move() -> dict[TopicPartition, int]:
         async with admin_of(bootstrap_server, timeout_ms) as admin:
@@ -92,11 +94,11 @@ def reset_offsets(
         rows = [(name, each.topic, each.partition, offset) for each, offset in sorted(moved.items())]
         table(("GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"), rows)
     if not execute:
-        say("nothing was changed: --execute does it")
+        say("nothing was changed: add --execute to apply the reset")
 
 
 def reset_of(how: Mapping[str, Any], group_id: str) -> OffsetReset:
-    """What the one option that says where to stands for."""
+    """Build the reset from the single target option."""
     from raftkafka.cli.group.offsets_file import read_offsets
     from raftkafka.cli.group.scope import datetime_ms, duration_ms
     from raftkafka.client.admin import offset_resets
@@ -117,7 +119,7 @@ def reset_of(how: Mapping[str, Any], group_id: str) -> OffsetReset:
     given = [key for key in makers if how[key] is not None and how[key] is not False]
     if len(given) != 1:
         options = ", ".join(f"--{key.replace('_', '-')}" for key in makers)
-        raise click.UsageError(f"say where to by one of {options}")
+        raise click.UsageError(f"choose the target with one of {options}")
     return makers[given[0]](how[given[0]])
 
 

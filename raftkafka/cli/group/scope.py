@@ -1,7 +1,4 @@
-"""What the options of `rk group` mean: partitions, times, durations. Layer 5, pure.
-
-The forms are those of Kafka's `kafka-consumer-groups`.
-"""
+"""Parses partitions, times and durations for `rk group`, in the formats of `kafka-consumer-groups`. Layer 5, pure."""
 
 from __future__ import annotations
 
@@ -24,10 +21,10 @@ _UNITS_MS: Final = (86_400_000, 3_600_000, 60_000, 1_000)
 
 
 def scope_of(topics: Sequence[str]) -> Scope:
-    """`name` or `name:0,1,2` each.
+    """Parse entries of the form `name` or `name:0,1,2`.
 
     Raises:
-        BadParameter: a partition is no number, or larger than one can be.
+        BadParameter: a partition is not a number, or is too large.
     """
     found: Scope = []
     for each in topics:
@@ -59,10 +56,10 @@ def datetime_ms(text: str) -> int:
 
 
 def duration_ms(text: str, option: str = "--by-duration") -> int:
-    """The value of this option in milliseconds.
+    """Parse a duration into milliseconds.
 
     Raises:
-        BadParameter: it is no ISO 8601 duration of days, hours, minutes and seconds, or has more than 63 bits of milliseconds.
+        BadParameter: it is not an ISO 8601 duration of days, hours, minutes and seconds, or exceeds 63 bits.
     """
     match = _DURATION.fullmatch(text)
     if match is None or not any(match.groups()):

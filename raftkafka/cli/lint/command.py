@@ -1,4 +1,4 @@
-"""`rk lint`: what is wrong with `server.properties` files, Kafka's own included, and the way to files that run here. Layer 5."""
+"""`rk lint`: checks `server.properties` files, including Kafka's, and converts them for raftkafka. Layer 5."""
 
 from __future__ import annotations
 
@@ -15,10 +15,12 @@ if TYPE_CHECKING:
 
 @click.command()
 @click.argument("files", metavar="SERVER.PROPERTIES...", nargs=-1, required=True)
-@click.option("--strict", is_flag=True, help="Let warnings count as errors.")
-@click.option("--quiet", is_flag=True, help="Leave the notes out.")
+@click.option("--strict", is_flag=True, help="Treat warnings as errors.")
+@click.option("--quiet", is_flag=True, help="Do not print notes.")
 @click.option(
-    "--fix", is_flag=True, help="Change the files so that nodes start with them; FILE.orig keeps each old one."
+    "--fix",
+    is_flag=True,
+    help="Rewrite the files so that nodes can start with them. Each original is saved as FILE.orig.",
 )
 @click.option("--dry-run", is_flag=True, help="With --fix: show the changes and write nothing.")
 @click.option(
@@ -26,22 +28,22 @@ if TYPE_CHECKING:
     "addresses",
     metavar="ID=HOST",
     multiple=True,
-    help="With --fix: where others reach a node. May be repeated.",
+    help="With --fix: the host at which a node is reachable. May be repeated.",
 )
 @click.option(
     "--certs",
     metavar="DIRECTORY",
-    help="With --fix: let listeners that other hosts reach encrypt, and clients log in; makes the certificates there.",
+    help="With --fix: require TLS and logins on externally reachable listeners, and create certificates in this directory.",
 )
 @click.option(
     "--trusted-network",
     is_flag=True,
-    help="With --fix: allow listeners that other hosts reach, as they are.",
+    help="With --fix: leave externally reachable listeners unprotected.",
 )
 @click.option(
     "--secret-file",
     metavar="PATH",
-    help="With --fix: where the nodes have the cluster's secret. By default cluster.secret beside the first file.",
+    help="With --fix: the path of the cluster secret on the nodes. Default: cluster.secret next to the first file.",
 )
 @json_option
 def lint(
@@ -56,10 +58,10 @@ def lint(
     secret_file: str | None,
     json: bool,
 ) -> int:
-    """Check files of one cluster, each by itself and all together.
+    """Check the settings files of a cluster, individually and against each other.
 
-    They may be Kafka's, of any version. Every finding names its file and line. Exit code 1 where there is an error, with --fix
-    where one is left.
+    The files may come from any Kafka version. Every finding names its file and line. The exit code is 1 if there is an
+    error or, with --fix, if one remains.
     """
     from raftkafka.model.settings.lint import lint
 
@@ -78,7 +80,7 @@ def lint(
         ("--secret-file", secret_file),
     ):
         if given:
-            raise click.BadParameter("it belongs to --fix", param_hint=option)
+            raise click.BadParameter("it needs --fix", param_hint=option)
     return _report(found, len(contents), strict=strict, quiet=quiet, json=json)
 
 

@@ -1,7 +1,7 @@
-"""`rk lint --fix`: show what has to change in the files of a cluster and why, and write it.
+"""`rk lint --fix`: explains and writes the changes that a cluster's files need. Layer 5.
 
-Layer 5. Invariant: all files are written or none, and none is while an error or a question is left. The old content is on the disk
-before a file changes.
+Invariant: either all files are written or none, and none while an error or an open question remains. The old content is
+saved to disk before a file changes.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from raftkafka.model.settings.repair import Draft, Known, Repair, repair
 
 @frozen
 class Answers:
-    """The options that say what no file tells."""
+    """Options that supply information missing from the files."""
 
     addresses: Sequence[str]
     is_trusted: bool
@@ -92,7 +92,7 @@ def _show(found: Sequence[Finding], repaired: Repair, left: Sequence[Finding]) -
         if each.level is not Level.NOTE:
             line(printable(str(each)))
     if repaired.questions:
-        # Half of the changes would mislead.
+        # A partial list of changes would mislead.
         return
     for draft in repaired.drafts:
         for change in draft.changes:
@@ -149,7 +149,7 @@ def _document(
 
 
 def _write(drafts: Sequence[Draft], contents: Mapping[str, bytes], secret: Path | None) -> dict[str, str]:
-    """Write the changed files; their names and those of the old content. Files are written in place: owner, mode and links remain."""
+    """Write the changed files in place, keeping owner, mode and links. Return the backup name of each."""
     old = {draft.name: _keep(draft.name) for draft in drafts}
     if secret is not None and not secret.exists():
         from raftkafka.cli.up.layout import write_secret

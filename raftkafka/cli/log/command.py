@@ -1,6 +1,6 @@
-"""`rk log`: look into segment files, check them, and take over those of Kafka. Layer 5.
+"""`rk log`: dump and verify segment files, and import Kafka's. Layer 5.
 
-But for `adopt`, nothing is written, and no node has to run. A segment that a node writes to at the moment may end in the middle of a batch.
+Only `adopt` writes, and no node needs to run. The active segment of a running node may end in the middle of a batch.
 """
 
 from __future__ import annotations
@@ -15,26 +15,26 @@ from raftkafka.cli.options import json_option
 
 @click.group(no_args_is_help=True)
 def log() -> None:
-    """Look into the files of partition logs, or take over those of Kafka."""
+    """Inspect partition log files, or import them from Kafka."""
 
 
 @log.command()
 @click.argument("files", metavar="FILE...", nargs=-1, required=True)
 @click.option("--deep", is_flag=True, help="Show the records, too.")
 @click.option("--offset", metavar="N", type=click.IntRange(min=0), help="Begin with the batch that has this offset.")
-@click.option("--max-batches", metavar="N", type=click.IntRange(min=1), help="End after so many.")
+@click.option("--max-batches", metavar="N", type=click.IntRange(min=1), help="Stop after this many batches.")
 @json_option
 def dump(files: Sequence[str], deep: bool, offset: int | None, max_batches: int | None, json: bool) -> int:
-    """Show what stands in segment files.
+    """Show the contents of segment files.
 
-    FILE ends in .log, .index, .timeindex, .txnindex (aborted transactions) or .snapshot (producers). All is shown as Kafka's kafka-dump-log
-    shows it. Exit code 1 where a batch or a file is damaged.
+    FILE ends in .log, .index, .timeindex, .txnindex (aborted transactions) or .snapshot (producers). The format follows
+    kafka-dump-log. The exit code is 1 if a batch or file is damaged.
     """
     from raftkafka.cli.log.segments import Dump
 
     sound = True
     for path in files:
-        # Also what comes behind a damaged file is shown.
+        # Continue with the remaining files after a damaged one.
         sound = Dump(path, deep=deep, offset=offset, most=max_batches, json=json).show() and sound
     return int(not sound)
 
@@ -44,9 +44,10 @@ def dump(files: Sequence[str], deep: bool, offset: int | None, max_batches: int 
 @click.option("--deep", is_flag=True, help="Read the records, too: that decompresses everything.")
 @json_option
 def verify(paths: Sequence[str], deep: bool, json: bool) -> int:
-    """Check segments: batches, offsets, checksums, and the indexes beside them.
+    """Check the batches, offsets, checksums and indexes of segments.
 
-    Of a directory, every segment in it. Exit code 0: all of it is sound; 1: something is not, and a line says what and where.
+    For a directory, checks every segment in it. Prints each problem with its location, and exits with code 1 if there
+    is any.
     """
     from raftkafka.cli.log.segments import segments_of, verified
     from raftkafka.cli.output import as_json, line
@@ -76,12 +77,12 @@ def verify(paths: Sequence[str], deep: bool, json: bool) -> int:
 @click.argument("properties", metavar="SERVER.PROPERTIES")
 @click.argument("directories", metavar="DIRECTORY...", nargs=-1, required=True)
 def adopt(properties: str, directories: Sequence[str]) -> int:
-    """Take over partitions of a Kafka broker, with their offsets, into empty ones of this node.
+    """Import a Kafka broker's partitions, with their offsets, into empty partitions of this node.
 
-    DIRECTORY is one of Kafka's log.dirs/TOPIC-NUMBER; neither Kafka nor the node may run. Partitions that have no replica on this
-    node are left out. Records that Kafka has deleted stay away. Transactions are as they were; open ones need the directories of
-    __transaction_state in the same call. What was written is read back and compared: offsets, counts and checksums. A log that is
-    damaged or not whole is refused. Exit code 1: some were refused.
+    DIRECTORY is a TOPIC-NUMBER directory under Kafka's log.dirs. Both Kafka and the node must be stopped. Partitions
+    without a replica on this node are skipped. Deleted records stay deleted. Transactions keep their state; open ones
+    need the directories of __transaction_state in the same call. The copy is read back to compare offsets, counts and
+    checksums. A damaged or incomplete log is refused, and the exit code is then 1.
     """
     import asyncio
 

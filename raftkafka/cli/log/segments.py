@@ -1,4 +1,4 @@
-"""Segment files for `rk log`: found, read, dumped, checked. Layer 5. The checks themselves are in `storage.inspection`."""
+"""Finds, reads, dumps and verifies segment files for `rk log`. Layer 5. The checks are in `storage.inspection`."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ _NAMES: Final = {code: name for name, code in CODECS.items()}
 _ROWS: Final = {".txnindex": aborted_rows, ".snapshot": producer_rows}
 _SUFFIXES: Final = (".log", ".index", ".timeindex", *_ROWS)
 INT32_MAX: Final = (1 << 31) - 1
-"""Sequences begin again at 0 behind it."""
+"""Sequences wrap to 0 after this value."""
 
 PROBLEMS_MAX: Final = 100
-"""Of one segment: a file that is damaged all over need not be told byte by byte."""
+"""Per segment, to limit the output for a badly damaged file."""
 
 
 @dataclass(slots=True)
@@ -50,7 +50,7 @@ def segments_of(path: str) -> list[str]:
 
 
 def base_offset_of(path: str, *, wanted: tuple[str, ...] = _SUFFIXES) -> int:
-    """The offset in the name of a segment's file; raises ConfigurationError where it is none."""
+    """The offset in a segment's file name. Raises ConfigurationError for other names."""
     name, suffix = os.path.splitext(os.path.basename(path))
     if suffix not in wanted or not name.isdecimal() or len(name) > 20:
         raise ConfigurationError(f"{path}: the name of a segment is an offset and {' or '.join(wanted)}")
@@ -109,7 +109,7 @@ class Dump:
     json: bool
 
     def show(self) -> bool:
-        """Print it; False where something in it is damaged."""
+        """Print the file. Return False if it is damaged."""
         base_offset = base_offset_of(self.path)
         if not self.json:
             line(f"Dumping {self.path}")
@@ -197,7 +197,7 @@ class Dump:
 
 
 def _of_batch(seen: Seen, *, valid: bool) -> dict[str, Any]:
-    """In the words of Kafka's DumpLogSegments."""
+    """Uses the field names of Kafka's DumpLogSegments."""
     header = seen.header
     numbered = header.producer_id >= 0 and header.base_sequence >= 0
     return {

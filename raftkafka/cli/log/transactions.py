@@ -1,6 +1,7 @@
-"""What the files of a partition say of transactions, in the words of Kafka's DumpLogSegments. Layer 5, pure.
+"""Decodes the transaction data in a partition's files, in the format of Kafka's DumpLogSegments. Layer 5, pure.
 
-Markers, the rows of `.txnindex` files and producer snapshots, and the records of `__transaction_state`, with fields that this broker does not use.
+It covers markers, `.txnindex` files, producer snapshots and `__transaction_state` records, including fields that this
+broker does not use.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ _TOPIC_MIN_BYTES: Final = 2
 
 
 def marker(record: Record) -> dict[str, Any]:
-    """The outcome in a control record; its type as a number where it is no marker, nothing where there is no key."""
+    """Decode a control record: a marker's outcome, the numeric type of any other, or nothing if it has no key."""
     if record.key is None or record.value is None:
         return {}
     kind = int.from_bytes(record.key[2:4], "big")
@@ -60,7 +61,7 @@ def producer_rows(path: str, content: bytes) -> Iterator[dict[str, Any]]:
     """
     rows = producer_state.rows(content)
     if rows is None:
-        raise CorruptionError(f"{path} is no whole snapshot of producers")
+        raise CorruptionError(f"{path} is not a complete producer snapshot")
     for each in rows:
         told = {
             "producerId": each.producer_id,
@@ -81,7 +82,7 @@ def producer_rows(path: str, content: bytes) -> Iterator[dict[str, Any]]:
 
 
 def state_texts(record: Record) -> dict[str, str]:
-    """Key and payload of a record of `__transaction_state` as JSON. What cannot be read is told in place of the key."""
+    """Key and payload of a `__transaction_state` record as JSON. A decoding error replaces the key."""
     try:
         if record.key is None:
             raise ProtocolError("the record has no key")

@@ -1,7 +1,7 @@
-"""What a producer was told about its lines: counts, places, digests, times. Layer 5, pure but for the clock it is given.
+"""The delivery report of `rk produce`: counts, offsets, digests, times. Layer 5, pure: the clock is an argument.
 
-With acks=1 delivery is at least once: a line whose acknowledgement was lost is sent again and may stand in the log twice. A report
-therefore speaks of *acknowledged places*: the offsets that the brokers named, and the lines that must be found there.
+With acks=1, a line whose acknowledgement was lost is resent and may be in the log twice. The report therefore lists the
+acknowledged offsets and the lines that must be found there.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ ACKS_KEPT_MAX: Final = 100_000
 
 
 class PartitionDelivery:
-    """One partition: `ranges` are inclusive and rise; the digest is over the lines in offset order, a line feed after each."""
+    """`ranges` are inclusive and ascending. The digest covers the lines in offset order, each with a line feed."""
 
     __slots__ = ("_digest", "acks", "lines", "ranges")
 
@@ -54,13 +54,13 @@ class DeliveryReport:
         self.bytes = 0
 
     def acknowledge(self, partition: int, first_offset: int, lines: Sequence[bytes]) -> None:
-        """Lines that lie at `first_offset` and the offsets after it."""
+        """Record lines acknowledged at consecutive offsets from `first_offset`."""
         mine = self._partitions.setdefault(partition, PartitionDelivery())
         mine.acknowledge(first_offset, lines, self._now_ms())
         self.count(lines)
 
     def count(self, lines: Sequence[bytes]) -> None:
-        """Lines of which only the number matters (acks=0 names no places)."""
+        """Count lines that have no known offsets (acks=0)."""
         self.lines += len(lines)
         self.bytes += sum(map(len, lines))
 

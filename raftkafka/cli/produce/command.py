@@ -29,22 +29,22 @@ _PROGRESS_S: Final = 0.5
 @click.argument("topic")
 @click.option("--file", type=click.Path(path_type=Path), help="Read this file instead of stdin.")
 @click.option("--partition", metavar="N", type=click.IntRange(min=0), help="Default: spread, or by key.")
-@click.option("--key-separator", help="What stands before it in a line is the record's key; \\t is a tab.")
+@click.option("--key-separator", help="The text before this separator is the record's key; \\t is a tab.")
 @click.option("--header", "headers", metavar="NAME=VALUE", multiple=True, help="A header of every record; repeatable.")
-@click.option("--rate", metavar="N", type=click.FloatRange(min=0, min_open=True), help="Records per second, at most.")
+@click.option("--rate", metavar="N", type=click.FloatRange(min=0, min_open=True), help="Maximum records per second.")
 @click.option(
     "--acks",
     type=click.Choice(("0", "1", "all")),
     default="all",
     show_default=True,
-    help="Who must have the record before it counts.",
+    help="Which replicas must acknowledge a record.",
 )
 @click.option(
     "--compression",
     type=click.Choice(("none", "gzip", "snappy", "lz4", "zstd")),
     default="none",
     show_default=True,
-    help="How batches are packed.",
+    help="The compression codec for batches.",
 )
 @click.option(
     "--delivery-timeout-ms",
@@ -52,12 +52,12 @@ _PROGRESS_S: Final = 0.5
     type=click.IntRange(min=1),
     default=120_000,
     show_default=True,
-    help="Patience per record, in milliseconds.",
+    help="The delivery timeout per record, in milliseconds.",
 )
 @click.option(
     "--report",
     type=click.Path(path_type=Path),
-    help="Write what was acknowledged, and where it lies, as JSON to this file.",
+    help="Write a JSON report of the acknowledged offsets to this file.",
 )
 @bootstrap_option
 @timeout_option
@@ -150,8 +150,8 @@ class _Session:
         """Send the lines of `file`, or of stdin, through a producer with these settings.
 
         Raises:
-            ApiError: the topic, or the partition, cannot be had; once lines were taken a failure is told by `finish`.
-            RaftKafkaError: a line is longer than any record may be.
+            ApiError: the topic or partition is not available. Later delivery failures are reported by `finish`.
+            RaftKafkaError: a line exceeds the maximum record size.
             OSError: the lines cannot be read.
         """
         from raftkafka.cli.produce.lines import read_groups
@@ -162,7 +162,7 @@ class _Session:
 
         with _source(file) as chunks:
             async with Producer(**settings, **client_options()) as producer:
-                # Ask first: a topic that cannot be had is said at once, not after the first line.
+                # Report an unavailable topic immediately, not after the first line.
                 with told_when_slow(settings["bootstrap_servers"], settings["max_block_ms"]):
                     self._check_partition(await producer.partitions_for(self._topic))
                 try:
@@ -185,7 +185,7 @@ class _Session:
             raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, no_partition(self._topic, self._partition, partitions))
 
     def finish(self, report: Path | None, *, json: bool, interrupted: bool) -> int:
-        """Say how it went; the exit code."""
+        """Print the result and return the exit code."""
         self._progress.close()
         document = self._report.as_json()
         if report is not None:
@@ -200,7 +200,7 @@ class _Session:
         unknown = self._taken - self._report.lines
         if self._failure is not None or unknown:
             reason = sentence(self._failure) if self._failure is not None else "interrupted"
-            say(f"{reason} ({self._report.lines} lines acknowledged, {unknown} not or not known)")
+            say(f"{reason} ({self._report.lines} lines acknowledged, {unknown} failed or unknown)")
             return 1
         if not json and (interrupted or not sys.stdin.isatty()):
             say(f"{self._report.lines} lines in {self._report.seconds:.2f} s")
@@ -219,7 +219,7 @@ class _Session:
             await self._send_one_by_one(producer, group)
 
     async def _send_group(self, producer: Producer, group: Sequence[bytes]) -> None:
-        await producer.ready()  # lines wait as long as it takes; the first that times out ends the command
+        await producer.ready()  # no timeout needed: the first expired record ends the command
         future = await producer.send_batch(self._topic, group, partition=self._partition)
 
         def done(future: asyncio.Future[BatchMetadata]) -> None:
@@ -280,7 +280,7 @@ def _headers(words: Sequence[str]) -> Headers:
 
 @contextmanager
 def _source(file: Path | None) -> Iterator[AsyncIterator[bytes]]:
-    """Chunks of the file, or of stdin; what is no regular file (a named pipe) may keep us waiting, as stdin may."""
+    """Chunks of the file, or of stdin. A special file such as a named pipe may block, like stdin."""
     from raftkafka.cli.produce.lines import read_descriptor, read_file
 
     if file is not None and file.is_file():

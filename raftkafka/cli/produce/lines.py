@@ -1,8 +1,8 @@
-"""Lines from a file or a file descriptor, in groups that make good record batches. Layer 5.
+"""Reads lines from a file or descriptor, in groups sized for record batches. Layer 5.
 
-A descriptor is read in a daemon thread: stdin may be a terminal, a pipe or a file, and no event loop can wait for all three. The
-thread reads ahead by a few chunks and no further, so that a fast source does not fill the memory. A file never keeps anybody
-waiting, so that it is read through aiofiles.
+A daemon thread reads descriptors: stdin may be a terminal, a pipe or a file, and no event loop can wait for all three.
+It reads only a few chunks ahead, so a fast source cannot fill memory. Regular files never block indefinitely and are
+read through aiofiles.
 """
 
 from __future__ import annotations
@@ -22,11 +22,7 @@ _CHUNKS_AHEAD: Final = 4
 
 
 async def read_file(path: str) -> AsyncIterator[bytes]:
-    """What a regular file holds.
-
-    Raises:
-        OSError: it cannot be read.
-    """
+    """Yield the chunks of a regular file. Raises OSError."""
     import aiofiles
 
     async with aiofiles.open(path, "rb", buffering=0) as file:
@@ -35,11 +31,7 @@ async def read_file(path: str) -> AsyncIterator[bytes]:
 
 
 async def read_descriptor(descriptor: int) -> AsyncIterator[bytes]:
-    """What the descriptor gives, until its end.
-
-    Raises:
-        OSError: it cannot be read.
-    """
+    """Yield chunks from the descriptor until end of file. Raises OSError."""
     loop = asyncio.get_running_loop()
     queue: asyncio.Queue[bytes | OSError] = asyncio.Queue()
     room = threading.Semaphore(_CHUNKS_AHEAD)

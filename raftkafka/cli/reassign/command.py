@@ -32,10 +32,11 @@ def reassign() -> None:
 @timeout_option
 @json_option
 def execute(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
-    """Begin the moves of FILE, in place of those under way.
+    """Start the moves in FILE, replacing running moves of the same partitions.
 
-    FILE ('-' for stdin) is JSON as Kafka's kafka-reassign-partitions reads it: {"version":1,"partitions":[{"topic":"t",
-    "partition":0,"replicas":[2,3]}]}. The first replica is the preferred leader. See `rk reassign list` for what is not done yet.
+    FILE ('-' for stdin) is JSON in the format of kafka-reassign-partitions:
+    {"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[2,3]}]}. The first replica is the preferred
+    leader. `rk reassign list` shows unfinished moves.
     """
     from raftkafka.cli.session import run
 
@@ -59,9 +60,9 @@ def execute(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> N
 @timeout_option
 @json_option
 def cancel(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
-    """Take back those moves of FILE that are under way.
+    """Cancel the running moves of the partitions in FILE.
 
-    FILE is as for `rk reassign execute`; its replicas are not looked at.
+    FILE has the format of `rk reassign execute`; its replica lists are ignored.
     """
     from raftkafka.cli.session import run
 
@@ -86,17 +87,17 @@ def cancel(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> No
 
 @reassign.command()
 @click.option("--topic", "topics", metavar="TOPIC", multiple=True, required=True, help="May be repeated.")
-@click.option("--brokers", metavar="ID,...", required=True, help="The brokers that shall hold the replicas.")
-@click.option("--disable-rack-aware", is_flag=True, help="Leave racks out of account.")
+@click.option("--brokers", metavar="ID,...", required=True, help="The target brokers for the replicas.")
+@click.option("--disable-rack-aware", is_flag=True, help="Ignore racks.")
 @bootstrap_option
 @timeout_option
 @json_option
 def generate(
     topics: Sequence[str], brokers: str, disable_rack_aware: bool, bootstrap_server: str, timeout_ms: int, json: bool
 ) -> None:
-    """Propose how partitions could lie on other brokers.
+    """Propose a placement of partitions on the given brokers.
 
-    What is printed is a FILE for `rk reassign execute`; nothing is moved. With --json, the present replicas stand beside it.
+    Prints a FILE for `rk reassign execute` and moves nothing. With --json, the output includes the current replicas.
     """
     from raftkafka.cli.reassign.files import as_file, assignment_of
     from raftkafka.cli.session import run
@@ -105,7 +106,7 @@ def generate(
     try:
         wanted = [int(each) for each in brokers.split(",")]
     except ValueError:
-        raise click.BadParameter(f"{brokers!r} is no list of ids", param_hint="--brokers") from None
+        raise click.BadParameter(f"{brokers!r} is not a list of ids", param_hint="--brokers") from None
 
     async def propose() -> tuple[str, str]:
         async with admin_of(bootstrap_server, timeout_ms) as admin:
@@ -127,9 +128,9 @@ def generate(
 @timeout_option
 @json_option
 def verify(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> int:
-    """Say how the moves of FILE stand.
+    """Show the status of the moves in FILE.
 
-    The exit code is 1 as long as one of them is not completed.
+    The exit code is 1 until all of them are complete.
     """
     from raftkafka.cli.reassign.files import MoveState, assignment_of, describe_state, state_of
     from raftkafka.cli.session import run
@@ -202,7 +203,7 @@ def list_(bootstrap_server: str, timeout_ms: int, json: bool) -> None:
 
 
 def _targets(file: Path) -> dict[TopicPartition, Sequence[int]]:
-    """What a file of Kafka's form asks for; raises BadParameter with the reason why it cannot be read."""
+    """Read a reassignment file in Kafka's format. Raises BadParameter."""
     from raftkafka.cli import json_file
     from raftkafka.cli.reassign.files import parse_moves
     from raftkafka.model.errors import RaftKafkaError

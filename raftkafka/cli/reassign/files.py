@@ -1,7 +1,7 @@
-"""Files of kafka-reassign-partitions and kin: what they ask for, and what is written into one. Layer 5, pure.
+"""Reads and writes the JSON files of kafka-reassign-partitions and related tools. Layer 5, pure.
 
-{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[2,3],"log_dirs":["any","any"]}]}. A directory other than "any" is
-refused: raftkafka chooses the directory of a replica itself.
+{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[2,3],"log_dirs":["any","any"]}]}. A directory other
+than "any" is refused: raftkafka chooses each replica's directory itself.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _OFFSET_MAX: Final = (1 << 63) - 1
 
 
 class FormatError(RaftKafkaError):
-    """The text is not of the form that is needed; the message says what is wrong with it."""
+    """The file is malformed; the message says how."""
 
 
 def parse_moves(text: str) -> dict[TopicPartition, Replicas]:
@@ -66,7 +66,7 @@ def parse_partitions(text: str) -> list[TopicPartition]:
 
 
 def parse_offsets(text: str) -> dict[TopicPartition, int]:
-    """Offsets below which records go: {"version":1,"partitions":[{"topic":"t","partition":0,"offset":5}]}. Raises FormatError."""
+    """Parse deletion offsets: {"version":1,"partitions":[{"topic":"t","partition":0,"offset":5}]}. Raises FormatError."""
     offsets: dict[TopicPartition, int] = {}
     for number, entry in enumerate(_entries(_document(text), "partitions")):
         match entry:
@@ -94,7 +94,7 @@ def as_file(assignment: Mapping[TopicPartition, Replicas]) -> str:
 
 
 def assignment_of(topics: Iterable[TopicMetadata]) -> dict[TopicPartition, Replicas]:
-    """What the replicas of all partitions are now."""
+    """The current replicas of all partitions."""
     return {
         TopicPartition(topic.name, each.partition): list(each.replica_nodes)
         for topic in topics
@@ -103,7 +103,7 @@ def assignment_of(topics: Iterable[TopicMetadata]) -> dict[TopicPartition, Repli
 
 
 class MoveState(Enum):
-    """How a move stands. OTHER: nothing is under way, and the replicas are not those that were asked for."""
+    """The status of a move. OTHER means that no move is running and the replicas differ from the target."""
 
     COMPLETED = "completed"
     IN_PROGRESS = "in_progress"
@@ -116,7 +116,7 @@ def state_of(
     ongoing: Container[TopicPartition],
     now: Mapping[TopicPartition, Replicas],
 ) -> MoveState:
-    """`ongoing` must have been asked for before `now`, so that a move which ends meanwhile counts as under way."""
+    """Query `ongoing` before `now`, so that a move that ends in between counts as running."""
     if partition in ongoing:
         return MoveState.IN_PROGRESS
     return MoveState.COMPLETED if list(now.get(partition, ())) == list(target) else MoveState.OTHER
@@ -148,7 +148,7 @@ def _document(text: str) -> Any:
         raise FormatError(f"not JSON: {error}{typed}") from error
     if not isinstance(document, dict):
         raise FormatError('not an object with "version": 1')
-    # Kafka takes a missing version for the first one.
+    # Kafka treats a missing version as 1.
     if (version := document.get("version", 1)) != 1:
         raise FormatError(f"Not supported version field value {json.dumps(version)}")
     return document
@@ -163,12 +163,12 @@ def _number(text: str) -> int | float:
 def _entries(document: Any, name: str) -> list[Any]:
     entries = document.get(name)
     if not isinstance(entries, list) or not entries:
-        raise FormatError(f'"{name}" is no list with entries')
+        raise FormatError(f'"{name}" must be a non-empty list')
     return entries
 
 
 def _unusable(text: str, name: str, number: int, entry: object, needed: str) -> FormatError:
-    """What is wrong with an entry, with its line and what it says."""
+    """The error for an invalid entry, with its line number and content."""
     shown = json.dumps(entry, ensure_ascii=False)
     shown = shown if len(shown) <= 120 else f"{shown[:120]}..."
     hint = "; ids and offsets are whole numbers without quotes" if isinstance(entry, dict) else ""

@@ -1,4 +1,4 @@
-"""`kafka-acls.sh`: who may do what, with the options and words of Kafka's AclCommand. Layer 5."""
+"""`kafka-acls.sh`, with the options and output of Kafka's AclCommand. Layer 5."""
 
 from __future__ import annotations
 
@@ -29,29 +29,29 @@ TOOL: Final = tool(
     BOOTSTRAP_SERVER,
     COMMAND_CONFIG,
     ZOOKEEPER,
-    Option("bootstrap-controller", "Not taken: every node is a broker and answers --bootstrap-server.", "servers"),
+    Option("bootstrap-controller", "Not supported: every node is a broker and answers --bootstrap-server.", "servers"),
     Option("add", "Create access control lists."),
     Option("remove", "Delete access control lists."),
     Option("list", "Show the lists of a resource, or all; with --principal those of one principal."),
     Option("topic", "A topic; * is every topic.", "topic"),
     Option("group", "A consumer group; * is every group.", "group"),
-    Option("transactional-id", "A transactional id; * is every one.", "transactional-id"),
+    Option("transactional-id", "A transactional id; * is every id.", "transactional-id"),
     Option("delegation-token", "A delegation token.", "delegation-token"),
-    Option("user-principal", "A user principal as a resource, for tokens.", "user-principal"),
+    Option("user-principal", "The user whose delegation tokens the entry covers.", "user-principal"),
     Option("cluster", "The cluster itself."),
     Option(
         "resource-pattern-type", "literal (the default), prefixed; when listing or removing also any, match.", "type"
     ),
-    Option("allow-principal", "Who may, such as User:alice; User:* is every user.", "allow-principal"),
-    Option("deny-principal", "Who may not, in the same form.", "deny-principal"),
-    Option("allow-host", "The address from which --allow-principal holds; the default is every address.", "allow-host"),
-    Option("deny-host", "The address from which --deny-principal holds; the default is every address.", "deny-host"),
+    Option("allow-principal", "The principal to allow, such as User:alice; User:* is every user.", "allow-principal"),
+    Option("deny-principal", "The principal to deny, in the same form.", "deny-principal"),
+    Option("allow-host", "The client address for --allow-principal; default: every address.", "allow-host"),
+    Option("deny-host", "The client address for --deny-principal; default: every address.", "deny-host"),
     Option("principal", "With --list: only the lists of this principal.", "principal"),
     Option("operation", "The operation, such as Read; the default is All.", "operation"),
     Option("producer", "WRITE, DESCRIBE and CREATE on the topic, as a producer needs them."),
     Option("consumer", "READ and DESCRIBE on the topic, READ on the group, as a consumer needs them."),
     Option("idempotent", "With --producer: IDEMPOTENT_WRITE on the cluster."),
-    Option("force", "Ask for no confirmation."),
+    Option("force", "Do not ask for confirmation."),
 )
 _RESOURCES: Final = {
     "topic": AclResourceType.TOPIC,
@@ -75,7 +75,7 @@ def main(parsed: Parsed) -> int:
     from raftkafka.model.errors import ApiError
 
     _check(parsed)
-    # Before anybody is asked: what cannot be meant is said at once.
+    # Report usage errors before connecting.
     wanted = dict(_acls(parsed)) if not parsed.has("list") else {}
 
     async def act() -> None:
@@ -99,7 +99,7 @@ def main(parsed: Parsed) -> int:
 def _check(parsed: Parsed) -> None:
     """As AclCommandOptions.checkArgs. Raises UsageError."""
     if parsed.has("bootstrap-controller"):
-        raise UsageError("--bootstrap-controller is not taken here: name a broker with --bootstrap-server")
+        raise UsageError("--bootstrap-controller is not supported: name a broker with --bootstrap-server")
     if not parsed.has("bootstrap-server"):
         raise UsageError("One of --bootstrap-server or --bootstrap-controller must be specified")
     if sum(map(parsed.has, ("add", "remove", "list"))) != 1:
@@ -150,7 +150,7 @@ def _resources(parsed: Parsed) -> list[_Resource]:
 
 
 def _acls(parsed: Parsed) -> Iterator[tuple[_Resource, list[AclBinding]]]:
-    """What is to be added or removed, for each resource. Raises UsageError."""
+    """The ACLs to add or remove, by resource. Raises UsageError."""
     who = list(_who(parsed))
     for resource in _resources(parsed):
         kind, name, pattern = resource
@@ -206,7 +206,7 @@ def _operations(parsed: Parsed, kind: int) -> Sequence[AclOperation]:
 def _operation(text: str) -> AclOperation:
     found = _OPERATIONS.get(text.strip().replace("_", "").lower())
     if found is None:
-        raise UsageError(f"operation {text} is none of {', '.join(each.name for each in _OPERATIONS.values())}")
+        raise UsageError(f"operation {text} is not one of {', '.join(each.name for each in _OPERATIONS.values())}")
     return found
 
 

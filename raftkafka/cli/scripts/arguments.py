@@ -1,4 +1,4 @@
-"""Command lines of the tools that Kafka parses with argparse4j, a Java port of `argparse`: the same words are understood here. Layer 5.
+"""Command lines of the tools that Kafka parses with argparse4j, a Java port of `argparse`. Layer 5.
 
 Tools that Kafka parses with jopt-simple use `options` and `entry`.
 """
@@ -25,16 +25,16 @@ class Parser(argparse.ArgumentParser):
 
 
 def parser_of(name: str, summary: str, *, version: tuple[str, ...] = ("--version",)) -> Parser:
-    """Of a script, with --version, or the names that Kafka's tool has for it."""
+    """Build a script's parser. `version` holds the option names that Kafka's tool uses for --version."""
     from raftkafka import __version__
 
     parser = Parser(prog=name, description=summary)
-    parser.add_argument(*version, action="version", version=f"raftkafka {__version__}", help="Display the version.")
+    parser.add_argument(*version, action="version", version=f"raftkafka {__version__}", help="Show the version.")
     return parser
 
 
 def add_servers(parser: argparse.ArgumentParser, *, short: bool = False) -> None:
-    """The cluster that a tool asks, and --command-config."""
+    """Add the bootstrap options and --command-config."""
     parser.add_argument(
         *(["--bootstrap-server", "-b"] if short else ["--bootstrap-server"]),
         metavar="HOST:PORT,...",
@@ -43,19 +43,19 @@ def add_servers(parser: argparse.ArgumentParser, *, short: bool = False) -> None
     parser.add_argument(
         *(["--bootstrap-controller", "-C"] if short else ["--bootstrap-controller"]),
         metavar="HOST:PORT,...",
-        help="Not taken: every node is a broker and answers --bootstrap-server.",
+        help="Not supported: every node is a broker and answers --bootstrap-server.",
     )
     parser.add_argument(
         *(["--command-config", "-c"] if short else ["--command-config"]),
         metavar="FILE",
-        help="Property file containing configs to be passed to Admin Client.",
+        help="A file of client settings, such as TLS and login.",
     )
 
 
 def servers_of(arguments: argparse.Namespace) -> str:
     """The value of --bootstrap-server. Raises UsageError."""
     if arguments.bootstrap_controller is not None:
-        raise UsageError("--bootstrap-controller is not taken here: name a broker with --bootstrap-server")
+        raise UsageError("--bootstrap-controller is not supported: name a broker with --bootstrap-server")
     if not arguments.bootstrap_server:
         raise UsageError("--bootstrap-server must be specified")
     return str(arguments.bootstrap_server)

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 TOOL: Final = tool(
     "kafka-broker-api-versions.sh",
-    "This tool helps to retrieve broker version information.",
+    "Shows the API versions that each broker supports.",
     BOOTSTRAP_SERVER,
     COMMAND_CONFIG,
 )
@@ -35,7 +35,7 @@ def main(parsed: Parsed) -> int:
 
 
 async def show_versions(servers: str, config_file: str | None) -> int:
-    """Print the versions of every broker that is not fenced; the exit code. Raises ApiError where no broker answers."""
+    """Print the versions of every unfenced broker and return the exit code. Raises ApiError if none responds."""
     from raftkafka.cli.scripts.admin import admin_at
 
     async with admin_at(servers, config_file, patience_ms=_PATIENCE_MS) as admin:
@@ -48,7 +48,7 @@ async def show_versions(servers: str, config_file: str | None) -> int:
 
 
 async def _ask(broker: DescribedBroker) -> Served | str:
-    """What a broker serves, or why it is not known."""
+    """Return the broker's supported versions, or an error message."""
     from raftkafka.cli.scripts.kafka_versions import served_by
     from raftkafka.model.errors import ProtocolError
 
@@ -80,6 +80,6 @@ def table(served: Served) -> str:
 
 
 def _name(broker: DescribedBroker) -> str:
-    """As Kafka's clients write a node."""
+    """Format a node as Kafka's clients do."""
     fenced = str(broker.fenced).lower()
     return f"{broker.host}:{broker.port} (id: {broker.node_id} rack: {broker.rack or 'null'} isFenced: {fenced})"

@@ -19,14 +19,14 @@ def run() -> NoReturn:
 
 
 def parser() -> Parser:
-    whole = parser_of("kafka-cluster.sh", "The Kafka cluster tool.")
+    whole = parser_of("kafka-cluster.sh", "Shows a cluster's id and brokers.")
     commands = whole.add_subparsers(dest=COMMAND, required=True, metavar="COMMAND")
     summaries = {
-        "cluster-id": "Get information about the ID of a cluster.",
+        "cluster-id": "Print the cluster id.",
         "list-endpoints": "List endpoints.",
-        "api-versions": "Get information about the api versions of the brokers.",
-        "unregister": "Not served: a broker stays registered.",
-        "unregister-controller": "Not served; see kafka-metadata-quorum.sh remove-controller.",
+        "api-versions": "Print each broker's API versions.",
+        "unregister": "Not supported: a broker stays registered.",
+        "unregister-controller": "Not supported; see kafka-metadata-quorum.sh remove-controller.",
     }
     for name, summary in summaries.items():
         command = commands.add_parser(name, help=summary)

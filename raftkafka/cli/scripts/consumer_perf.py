@@ -21,24 +21,28 @@ if TYPE_CHECKING:
 
 TOOL: Final = tool(
     "kafka-consumer-perf-test.sh",
-    "This tool is used to verify the consumer performance.",
+    "Measures the throughput of one consumer.",
     BOOTSTRAP_SERVER,
-    Option("broker-list", "The older name of --bootstrap-server.", "server to connect to"),
-    Option("topic", "The topic to consume from; this or --include is REQUIRED.", "topic"),
-    Option("include", "Regular expression: the topics to consume from.", "regex"),
-    Option("num-records", "REQUIRED: The number of records to consume.", "count"),
+    Option("broker-list", "The older name of --bootstrap-server.", "host:port"),
+    Option("topic", "Read this topic; either this or --include is required.", "topic"),
+    Option("include", "Read all topics that match this regular expression.", "regex"),
+    Option("num-records", "Stop after this many records (required).", "count"),
     Option("messages", "The older name of --num-records.", "count"),
-    Option("group", "The consumer group id; perf-consumer- and a number where it is not given.", "gid"),
-    Option("from-latest", "Start with the end of the log where the group has no offset, not with the beginning."),
+    Option("group", "Join this group; default: perf-consumer- followed by a number.", "gid"),
+    Option("from-latest", "If the group has no offset, start at the end of the log instead of the beginning."),
     Option("fetch-size", "Bytes to fetch from a partition in one request; default: 1048576.", "size"),
-    Option("timeout", "Milliseconds without a record after which to end; default: 10000.", "milliseconds", "10000"),
+    Option("timeout", "Exit after this many milliseconds without a record; default: 10000.", "milliseconds", "10000"),
     Option("show-detailed-stats", "Print a line for each reporting interval."),
     Option("reporting-interval", "Milliseconds between two lines; default: 5000.", "interval_ms"),
-    Option("date-format", "Of times, as java.text.SimpleDateFormat; default: yyyy-MM-dd HH:mm:ss:SSS.", "date format"),
+    Option(
+        "date-format",
+        "The time format, in java.text.SimpleDateFormat syntax; default: yyyy-MM-dd HH:mm:ss:SSS.",
+        "date format",
+    ),
     Option("hide-header", "Leave out the header."),
     Option("command-config", "Property file of the consumer.", "config file"),
     Option("consumer.config", "The older name of --command-config.", "config file"),
-    Option("command-property", "A property of the consumer; it goes before those of the file.", "key=value"),
+    Option("command-property", "A consumer property; overrides the file.", "key=value"),
     Option("print-metrics", "Accepted: the consumer keeps no metrics."),
     Option("socket-buffer-size", "Accepted and ignored.", "size"),
     Option("threads", "Accepted for Kafka 2.4; it is ignored there, too.", "count"),
@@ -144,7 +148,7 @@ class _Test:
             consumer.subscribe(pattern=pattern_of(self._include or ""), listener=Listener())
 
     async def _read(self, consumer: Consumer, began_ms: int) -> tuple[int, int]:
-        """Until there are enough records, or none came for too long; how many, and their size in bytes."""
+        """Read until the record limit or the idle timeout. Return the record count and total bytes."""
         count = size_bytes = last_count = last_bytes = last_joined_ms = 0
         heard_ms = told_ms = began_ms
         while count < self._wanted:
@@ -175,7 +179,7 @@ class _Test:
 
 
 def columns(count: int, size_bytes: int, new_count: int, new_bytes: int, elapsed_ms: int, joined_ms: int) -> str:
-    """Totals, and rates of what came in `elapsed_ms`, of which rebalances took `joined_ms`."""
+    """Format the totals, and the rates over `elapsed_ms`, which includes `joined_ms` of rebalancing."""
     fetched_ms = elapsed_ms - joined_ms
     return (
         f"{size_bytes / _MIB:.4f}, {_per_second(new_bytes / _MIB, elapsed_ms):.4f}, {count}, "
@@ -193,7 +197,7 @@ def _now_ms() -> int:
 
 
 def _date(time_ms: int, pattern: str) -> str:
-    """The letters of SimpleDateFormat that make up dates and times in numbers."""
+    """Format a time, supporting the numeric fields of SimpleDateFormat."""
     text = pattern.replace("%", "%%")
     for letters, directive in _DATE_PARTS.items():
         text = text.replace(letters, directive)

@@ -1,6 +1,6 @@
-"""`kafka-delete-records.sh`: delete what lies below an offset. Layer 5.
+"""`kafka-delete-records.sh`: delete the records below an offset. Layer 5.
 
-As with Kafka, a partition that was refused is named beside the others; the exit code is then 1, where Kafka says 0.
+As in Kafka, refused partitions are listed with the others. The exit code is then 1, while Kafka's is 0.
 """
 
 from __future__ import annotations
@@ -13,13 +13,12 @@ from raftkafka.cli.scripts.options import Option, Parsed
 
 TOOL: Final = tool(
     "kafka-delete-records.sh",
-    "This tool helps to delete records of the given partitions down to the specified offset.",
+    "Deletes each partition's records below an offset.",
     BOOTSTRAP_SERVER,
     COMMAND_CONFIG,
     Option(
         "offset-json-file",
-        'REQUIRED: The JSON file with offset per partition: {"partitions": [{"topic": "foo", "partition": 1, '
-        '"offset": 1}], "version":1}',
+        'The offsets (required): {"version": 1, "partitions": [{"topic": "orders", "partition": 0, "offset": 500}]}',
         "path",
     ),
 )
@@ -44,7 +43,7 @@ def main(parsed: Parsed) -> int:
         async with admin_of(parsed) as admin:
             sys.stdout.write("Executing records delete operation\nRecords delete operation completed:\n")
             for partition, offset in offsets.items():
-                # One by one: a request for all of them ends with the first that is refused.
+                # One call per partition: a combined call would raise at the first refusal.
                 try:
                     [low_watermark] = (await admin.delete_records({partition: offset})).values()
                 except ApiError as error:

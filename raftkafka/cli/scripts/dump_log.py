@@ -1,6 +1,7 @@
-"""`kafka-dump-log.sh`: what stands in segment files, in the words of Kafka 4's DumpLogSegments. Layer 5.
+"""`kafka-dump-log.sh`: prints segment files in the format of Kafka 4's DumpLogSegments. Layer 5.
 
-The files are only read, and no node has to run. `rk log dump` and `rk log verify` show the same with JSON, offsets and checks of their own.
+It only reads, and no node needs to run. `rk log dump` and `rk log verify` add JSON output, start offsets and further
+checks.
 """
 
 from __future__ import annotations
@@ -28,24 +29,23 @@ _STRING: Final = "StringDecoder"
 
 TOOL: Final = tool(
     "kafka-dump-log.sh",
-    "This tool helps to parse a log file and dump its contents to the console, useful for debugging a seemingly corrupt "
-    "log segment.",
+    "Prints the batches, records and index entries in segment files.",
     Option(
         "files",
-        "REQUIRED: The comma separated list of .log, .index, .timeindex, .txnindex and .snapshot files.",
+        "The .log, .index, .timeindex, .txnindex or .snapshot files, separated by commas (required).",
         "file1, file2, ...",
     ),
     Option("print-data-log", "Print keys and values, too."),
     Option("deep-iteration", "Print a line for each record."),
-    Option("max-bytes", "Read so many bytes of a .log at most.", "size"),
+    Option("max-bytes", "Read at most this many bytes of a .log file.", "size"),
     Option("index-sanity-check", "Only check indexes against their segments."),
     Option("verify-index-only", "Only check indexes against their segments."),
-    Option("key-decoder-class", "Only StringDecoder, the default, is known.", "class", _STRING),
-    Option("value-decoder-class", "Only StringDecoder, the default, is known.", "class", _STRING),
+    Option("key-decoder-class", "Only StringDecoder, the default, is supported.", "class", _STRING),
+    Option("value-decoder-class", "Only StringDecoder, the default, is supported.", "class", _STRING),
     Option("max-message-size", "Accepted and ignored.", "size"),
     Option(_TRANSACTIONS, "Print the records of __transaction_state as JSON."),
     Option("skip-record-metadata", "With --print-data-log: only keys and values."),
-    *(Option(name, "Not taken: records are shown as they are, with --print-data-log.") for name in _DECODERS),
+    *(Option(name, "Not supported: use --print-data-log to see the raw records.") for name in _DECODERS),
 )
 _INT32_MAX: Final = (1 << 31) - 1
 
@@ -59,10 +59,10 @@ def main(parsed: Parsed) -> int:
     parsed.check_required("files")
     for name in _DECODERS:
         if parsed.has(name):
-            raise UsageError(f"--{name} is not taken here: use --print-data-log")
+            raise UsageError(f"--{name} is not supported: use --print-data-log")
     for name in ("key-decoder-class", "value-decoder-class"):
         if _STRING not in (parsed.text(name) or _STRING):
-            raise UsageError(f"{parsed.text(name)} cannot be had: only {_STRING} is known")
+            raise UsageError(f"{parsed.text(name)} is not supported: only {_STRING} is available")
     checks = parsed.has("index-sanity-check") or parsed.has("verify-index-only")
     for path in [each.strip() for each in parsed.needed("files").split(",") if each.strip()]:
         suffix = os.path.splitext(path)[1]

@@ -1,6 +1,6 @@
-"""What the scripts have in common: how one starts, --help, --version, --zookeeper, errors in one line. Layer 5.
+"""Code shared by the scripts: start-up, --help, --version, --zookeeper and one-line errors. Layer 5.
 
-Exit codes as Kafka's tools: 0, 1 for everything that failed, wrong usage too, 130 after Ctrl-C.
+Exit codes match Kafka's tools: 0 for success, 1 for any failure including wrong usage, 130 after Ctrl-C.
 """
 
 from __future__ import annotations
@@ -18,14 +18,12 @@ LOG_FORMAT: Final = "[%(asctime)s] %(levelname)s %(message)s (%(name)s)"
 """As Kafka's tools-log4j.properties."""
 
 _SHARED: Final = (
-    Option("help", "Print usage information."),
-    Option("version", "Display the version."),
+    Option("help", "Show this help."),
+    Option("version", "Show the version."),
 )
-ZOOKEEPER: Final = Option("zookeeper", "Not taken: use --bootstrap-server.", "hosts")
-BOOTSTRAP_SERVER: Final = Option("bootstrap-server", "REQUIRED: The server(s) to connect to.", "server to connect to")
-COMMAND_CONFIG: Final = Option(
-    "command-config", "Property file containing configs to be passed to Admin Client.", "config file"
-)
+ZOOKEEPER: Final = Option("zookeeper", "Not supported: use --bootstrap-server.", "hosts")
+BOOTSTRAP_SERVER: Final = Option("bootstrap-server", "Broker addresses, separated by commas (required).", "host:port")
+COMMAND_CONFIG: Final = Option("command-config", "A file of client settings, such as TLS and login.", "config file")
 
 
 def tool(name: str, summary: str, *options: Option, takes_zookeeper: bool = False) -> Tool:
@@ -68,7 +66,7 @@ def run_tool(tool: Tool, main: Callable[[Parsed], int], arguments: Sequence[str]
 
 
 def refuse_zookeeper(parsed: Parsed) -> None:
-    """Say what to write instead of --zookeeper; raises UsageError."""
+    """Reject --zookeeper with a UsageError that suggests the replacement."""
     if parsed.has("zookeeper"):
         raise UsageError(f"{parsed.tool.name} does not take --zookeeper here: {instead_of_zookeeper(parsed)}")
 
@@ -87,7 +85,7 @@ def _host_of(address: str) -> str:
 
 
 def warn(text: str) -> None:
-    """One line beside the result, as Kafka's log of tools looks."""
+    """Print a warning to stderr in the log format of Kafka's tools."""
     import time
 
     now = time.time()
@@ -97,7 +95,7 @@ def warn(text: str) -> None:
 
 
 def run_async(main: Coroutine[Any, Any, Result], *, until_reader_leaves: bool = False) -> Result:
-    """The coroutine's result, on uvloop; what the client warns of goes to stderr in Kafka's form."""
+    """Run the coroutine on uvloop. Client warnings go to stderr in Kafka's log format."""
     from raftkafka.cli.session import run
 
     return run(main, log_format=LOG_FORMAT, until_reader_leaves=until_reader_leaves)

@@ -1,6 +1,6 @@
-"""What `kafka-storage.sh` and `kafka-features.sh` both say about feature levels without asking a broker. Layer 5.
+"""The offline feature-level commands of `kafka-storage.sh` and `kafka-features.sh`. Layer 5.
 
-`metadata.version` is the one feature; its levels are those of `model.features`, not the numbers of Kafka's releases.
+`metadata.version` is the only feature. Its levels come from `model.features` and are not Kafka release numbers.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ def add_commands(commands: argparse._SubParsersAction[Parser]) -> None:
     """`version-mapping` and `feature-dependencies`."""
     mapping = commands.add_parser("version-mapping", help="Show the feature levels that a new cluster begins with.")
     mapping.add_argument(
-        "--release-version", "-r", metavar="VERSION", help=f"Of raftkafka; only {__version__} is known."
+        "--release-version", "-r", metavar="VERSION", help=f"A raftkafka version; only {__version__} is supported."
     )
-    dependencies = commands.add_parser("feature-dependencies", help="Show what a feature level needs.")
+    dependencies = commands.add_parser("feature-dependencies", help="Show the dependencies of a feature level.")
     dependencies.add_argument(
         "--feature",
         "-f",
@@ -33,7 +33,7 @@ def add_commands(commands: argparse._SubParsersAction[Parser]) -> None:
 
 
 def show_mapping(release: str | None) -> None:
-    """Raises UsageError for another release than this one."""
+    """Raises UsageError for any release but this one."""
     if release not in (None, __version__):
         raise UsageError(f"Unknown release.version '{release}'. Supported versions are: {__version__}")
     sys.stdout.write(f"{METADATA_VERSION}={SUPPORTED.highest} ({__version__})\n")

@@ -1,4 +1,4 @@
-"""`kafka-features.sh`: the feature level of the metadata, shown and raised. Layer 5."""
+"""`kafka-features.sh`: shows and raises the metadata feature level. Layer 5."""
 
 from __future__ import annotations
 
@@ -18,22 +18,26 @@ def run() -> NoReturn:
 
 
 def parser() -> Parser:
-    whole = parser_of("kafka-features.sh", "This tool manages feature flags in Kafka.")
+    whole = parser_of("kafka-features.sh", "Shows and raises feature levels.")
     add_servers(whole)
     commands = whole.add_subparsers(dest=COMMAND, required=True, metavar="COMMAND")
-    describe = commands.add_parser("describe", help="Describe the current active feature flags.")
+    describe = commands.add_parser("describe", help="Show the supported and finalized levels.")
     describe.add_argument("--node-id", metavar="ID", type=int, help="The broker to ask.")
-    upgrade = commands.add_parser("upgrade", help="Upgrade one or more feature flags.")
-    downgrade = commands.add_parser("downgrade", help="Refused by the controller: there is no way back.")
-    disable = commands.add_parser("disable", help="The same as downgrading the level to zero.")
+    upgrade = commands.add_parser("upgrade", help="Raise a feature level.")
+    downgrade = commands.add_parser("downgrade", help="Refused by the controller: levels cannot be lowered.")
+    disable = commands.add_parser("disable", help="A downgrade to level 0.")
     for each in (upgrade, downgrade):
-        each.add_argument("--metadata", metavar="VERSION", help="Not taken: a release of Kafka.")
-        each.add_argument("--release-version", metavar="VERSION", help="Not taken: a release of Kafka.")
+        each.add_argument(
+            "--metadata", metavar="VERSION", help="Not supported: levels are not Kafka releases. Use --feature."
+        )
+        each.add_argument(
+            "--release-version", metavar="VERSION", help="Not supported: levels are not Kafka releases. Use --feature."
+        )
     for each in (upgrade, downgrade, disable):
         each.add_argument(
             "--feature", metavar="FEATURE[=LEVEL]", action="append", default=[], help="metadata.version=2"
         )
-        each.add_argument("--dry-run", action="store_true", help="Validate the change, but do not perform it.")
+        each.add_argument("--dry-run", action="store_true", help="Only check whether the change is possible.")
     for each in (downgrade, disable):
         each.add_argument("--unsafe", action="store_true", help="Accepted; the controller refuses nevertheless.")
     feature_levels.add_commands(commands)
@@ -62,7 +66,7 @@ def _levels(command: str, arguments: argparse.Namespace) -> dict[str, int]:
         levels = dict.fromkeys(arguments.feature, 0)
     elif release := arguments.release_version or arguments.metadata:
         raise UsageError(
-            f"{release} is a release of Kafka, and feature levels here are not its: "
+            f"{release} is a release of Kafka, and raftkafka has its own feature levels: "
             "name a level with --feature metadata.version=LEVEL"
         )
     else:

@@ -19,16 +19,16 @@ if TYPE_CHECKING:
 
 TOOL: Final = tool(
     "kafka-get-offsets.sh",
-    "An interactive shell for getting topic-partition offsets.",
+    "Prints offsets as topic:partition:offset.",
     BOOTSTRAP_SERVER,
-    Option("broker-list", "The older name of --bootstrap-server.", "server to connect to"),
+    Option("broker-list", "The older name of --bootstrap-server.", "host:port"),
     COMMAND_CONFIG,
-    Option("topic", "A regular expression for topics; all topics where it is not given.", "topic"),
-    Option("partitions", "The partitions of each topic, 0,1,2; all where it is not given.", "partition ids"),
+    Option("topic", "A regular expression for topics; default: all.", "topic"),
+    Option("partitions", "The partitions of each topic, such as 0,1,2; default: all.", "partition ids"),
     Option(
         "topic-partitions",
-        "Topics, each with a partition or a range, in place of the two above: topic1:1,topic2:0-3,topic3,topic4:5-,"
-        "topic5:-3. The end of a range is not part of it.",
+        "Replaces --topic and --partitions: topics with an optional partition or range, such as "
+        "orders:2,audit,clicks:4-8,views:8-,logs:-4. A range excludes its end.",
         "topic1:1,topic2:0-3,...",
     ),
     Option(
@@ -54,7 +54,7 @@ _TIMES: Final = {
     "earliest-pending-upload": None,
     "-6": None,
 }
-"""No log is tiered: all of it is local, and there is no offset of the two last kinds."""
+"""There is no tiered storage: every log is local, so the last two kinds have no offset."""
 _RULE: Final = re.compile(r"([^:,]*)(?::(?:([0-9]*)|(?:([0-9]*)-([0-9]*))))?")
 """Kafka's: a topic's pattern, and a partition or a range."""
 

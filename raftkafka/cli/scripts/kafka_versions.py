@@ -15,7 +15,7 @@ from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Writer
 
 _API_VERSIONS: Final = 18
 _VERSION: Final = 3
-"""The first with features."""
+"""The first version that reports features."""
 _ANSWER_MAX_BYTES: Final = 1 << 20
 _SUPPORTED, _EPOCH, _FINALIZED = 0, 1, 2
 """Tags of the answer."""
@@ -58,7 +58,7 @@ async def _ask(host: str, port: int) -> Served:
 
 
 def decoded(body: bytes) -> Served:
-    """The answer behind the correlation id. Raises ProtocolError."""
+    """Decode the response after its correlation id. Raises ProtocolError."""
     given = FlexibleReader(body, _VERSION)
     if code := given.int16():
         raise ProtocolError(f"ApiVersions was refused with error {code}")
@@ -79,7 +79,7 @@ def decoded(body: bytes) -> Served:
 
 
 def _features(encoded: bytes) -> dict[str, Range]:
-    """Names with two levels, in the order of the answer: finalized ones begin with the highest."""
+    """Each feature's two levels in wire order: finalized features list the maximum first."""
     given = FlexibleReader(encoded, _VERSION)
     found = {}
     for _ in range(given.count(6)):

@@ -1,4 +1,4 @@
-"""`kafka-leader-election.sh`: let preferred replicas lead, or, uncleanly, whoever is there. Layer 5."""
+"""`kafka-leader-election.sh`: preferred and unclean leader elections. Layer 5."""
 
 from __future__ import annotations
 
@@ -14,18 +14,17 @@ if TYPE_CHECKING:
 
 TOOL: Final = tool(
     "kafka-leader-election.sh",
-    "This tool attempts to elect a new leader for a set of topic partitions. The type of elections supported are "
-    "preferred replicas and unclean replicas.",
+    "Runs a preferred or unclean leader election.",
     BOOTSTRAP_SERVER,
-    Option("admin.config", "Configuration properties files to pass to the admin client.", "config file"),
+    Option("admin.config", "A file of client settings, such as TLS and login.", "config file"),
     Option("command-config", "The newer name of --admin.config.", "config file"),
-    Option("election-type", "REQUIRED: preferred or unclean.", "type"),
+    Option("election-type", "preferred or unclean (required).", "type"),
     Option("topic", "The topic of the partition.", "topic name"),
-    Option("partition", "The partition; REQUIRED if --topic is specified.", "partition id"),
-    Option("all-topic-partitions", "All partitions that have need of an election."),
+    Option("partition", "The partition number; --topic needs it.", "partition id"),
+    Option("all-topic-partitions", "All partitions that need an election."),
     Option(
         "path-to-json-file",
-        'Several partitions: {"partitions": [{"topic": "foo", "partition": 1}, {"topic": "foobar", "partition": 2}]}',
+        'Several partitions: {"partitions": [{"topic": "orders", "partition": 0}, {"topic": "audit", "partition": 3}]}',
         "path",
     ),
 )

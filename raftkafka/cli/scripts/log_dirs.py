@@ -1,4 +1,4 @@
-"""`kafka-log-dirs.sh`: what lies in the log directories of brokers, as JSON. Layer 5."""
+"""`kafka-log-dirs.sh`: the contents of brokers' log directories, as JSON. Layer 5."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ if TYPE_CHECKING:
 
 TOOL: Final = tool(
     "kafka-log-dirs.sh",
-    "This tool helps to query log directory usage on the specified brokers.",
+    "Prints the replicas and sizes in each broker's log directories as JSON.",
     BOOTSTRAP_SERVER,
     COMMAND_CONFIG,
-    Option("describe", "REQUIRED: Describe the log directories."),
-    Option("broker-list", "The brokers to be queried, 0,1,2; all where it is not given.", "broker list"),
-    Option("topic-list", "The topics to be queried, topic1,topic2; all where it is not given.", "topic list"),
+    Option("describe", "Print the report (required)."),
+    Option("broker-list", "Only these broker ids, such as 1,2,3; default: all.", "broker list"),
+    Option("topic-list", "Only these topics, such as orders,audit; default: all.", "topic list"),
 )
 _OFFLINE: Final = "org.apache.kafka.common.errors.KafkaStorageException"
-"""What Kafka calls the error of a directory that cannot be used."""
+"""Kafka's error for an offline directory."""
 
 
 def run() -> NoReturn:

@@ -1,4 +1,4 @@
-"""`kafka-metadata-quorum.sh`: the Raft voters and observers, shown and changed. Layer 5."""
+"""`kafka-metadata-quorum.sh`: shows and changes the Raft voters and observers. Layer 5."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from raftkafka.model.api.cluster import DescribeQuorumResponse, QuorumReplica
 
 _NOT_TOLD = -1
-"""Times of fetches: the leader counts what is durable on each node, and keeps no such times."""
+"""The placeholder for fetch times: the leader tracks each node's durable index, but no times."""
 _REPLICATION: Final = (
     "NodeId",
     "DirectoryId",
@@ -33,27 +33,27 @@ def run() -> NoReturn:
 
 
 def parser() -> Parser:
-    whole = parser_of("kafka-metadata-quorum.sh", "This tool describes kraft metadata quorum status.")
+    whole = parser_of("kafka-metadata-quorum.sh", "Shows and changes the Raft voters.")
     add_servers(whole)
     commands = whole.add_subparsers(dest=COMMAND, required=True, metavar="COMMAND")
-    describe = commands.add_parser("describe", help="Describe the metadata quorum info.")
+    describe = commands.add_parser("describe", help="Show the leader, voters and observers.")
     which = describe.add_mutually_exclusive_group(required=True)
     which.add_argument("--status", action="store_true", help="A short summary.")
     which.add_argument("--replication", action="store_true", help="How far each node has replicated.")
     describe.add_argument("--human-readable", action="store_true", help="Accepted: there are no times to show.")
-    add = commands.add_parser("add-controller", help="Let the node of --command-config vote.")
-    remove = commands.add_parser("remove-controller", help="Take the vote from a node.")
+    add = commands.add_parser("add-controller", help="Promote the node configured in --command-config to a voter.")
+    remove = commands.add_parser("remove-controller", help="Demote a voter to an observer.")
     remove.add_argument("--controller-id", "-i", metavar="ID", type=int, required=True, help="The id of the node.")
     remove.add_argument(
         "--controller-directory-id",
         "-d",
         metavar="ID",
         required=True,
-        help="As describe --replication shows it; AAAAAAAAAAAAAAAAAAAAAA stands for the one that the node has.",
+        help="The id shown by describe --replication; AAAAAAAAAAAAAAAAAAAAAA means the node's current one.",
     )
     remove.add_argument("--unregister", action="store_true", help="Refused: a node stays registered as a broker.")
     for each in (add, remove):
-        each.add_argument("--dry-run", action="store_true", help="Print what would be done, but do not do it.")
+        each.add_argument("--dry-run", action="store_true", help="Preview the change without applying it.")
     return whole
 
 
@@ -95,7 +95,7 @@ def status(quorum: DescribeQuorumResponse, cluster_id: str) -> str:
 
 
 def replication(quorum: DescribeQuorumResponse) -> str:
-    """Kafka's table, with a tab behind each column."""
+    """Kafka's table, with a tab after each column."""
     end = _end_of_leader(quorum)
     rows: list[tuple[object, ...]] = []
     leader = [each for each in quorum.voters if each.node_id == quorum.leader_id]

@@ -1,7 +1,7 @@
-"""Options as Kafka's tools read them. Layer 5, pure.
+"""Parses options as Kafka's tools do. Layer 5, pure.
 
-Kafka parses with jopt-simple: options have two dashes and no abbreviations, values follow a blank or `=`, and what is wrong is
-said in the words below. A value may not look like an option of the same tool, which jopt would take for a value.
+Kafka uses jopt-simple: options have two dashes and no abbreviations, and a value follows a space or `=`. The error
+messages match jopt's. Unlike jopt, this parser refuses a value that looks like an option of the same tool.
 """
 
 from __future__ import annotations
@@ -18,12 +18,12 @@ _WIDTH: Final = 100
 
 
 class UsageError(RaftKafkaError):
-    """The command line cannot be meant like this; the message is Kafka's."""
+    """The command line is invalid; the message is Kafka's."""
 
 
 @dataclass(frozen=True, slots=True)
 class Option:
-    """`argument` names the value, None for a flag; with `implied` the value may be left out and is that."""
+    """`argument` names the value and is None for a flag. `implied` is used when the value is omitted."""
 
     name: str
     help: str
@@ -37,7 +37,7 @@ class Tool:
     summary: str
     options: tuple[Option, ...]
     takes_zookeeper: bool = False
-    """Whether --zookeeper works, rather than being told what to write instead."""
+    """Whether --zookeeper is supported. If not, the error suggests a replacement."""
 
 
 class Parsed:
@@ -50,7 +50,7 @@ class Parsed:
         self.order = tuple(order)
         """The names of the options as they came, repeated ones included."""
         self.others = tuple(others)
-        """Words that are no option. Kafka ignores them."""
+        """Arguments that are not options. Kafka ignores them."""
         self._values = values
 
     def has(self, name: str) -> bool:
@@ -70,7 +70,7 @@ class Parsed:
         return values[0]
 
     def either(self, name: str, older: str) -> str | None:
-        """The value of an option that has an older name, too; the newer name goes first. Raises UsageError."""
+        """The value of an option or of its older alias; the newer name takes precedence. Raises UsageError."""
         return self.text(name) if self.has(name) else self.text(older)
 
     def needed(self, name: str) -> str:
@@ -95,7 +95,7 @@ class Parsed:
                 raise UsageError(f'Missing required argument "[{name}]"')
 
     def check_apart(self, name: str, others: Iterable[str]) -> None:
-        """`name` cannot stand beside any of the others."""
+        """Raise UsageError if `name` is combined with any of `others`."""
         for other in others if self.has(name) else ():
             if self.has(other):
                 raise UsageError(f'Option "[{name}]" can\'t be used with option "[{other}]"')

@@ -1,6 +1,7 @@
-"""`kafka-preferred-replica-election.sh`: let preferred replicas lead again. Layer 5.
+"""`kafka-preferred-replica-election.sh`: moves leadership back to preferred replicas. Layer 5.
 
-Options and words are those of the PreferredReplicaLeaderElectionCommand of Kafka 2.4; later versions have `kafka-leader-election.sh`.
+Options and output match Kafka 2.4's PreferredReplicaLeaderElectionCommand; later versions have
+`kafka-leader-election.sh`.
 """
 
 from __future__ import annotations
@@ -17,14 +18,13 @@ if TYPE_CHECKING:
 
 TOOL: Final = tool(
     "kafka-preferred-replica-election.sh",
-    "This tool helps to causes leadership for each partition to be transferred back to the 'preferred replica', it can "
-    "be used to balance leadership among the servers.",
+    "Makes the first replica of each partition its leader again.",
     BOOTSTRAP_SERVER,
     Option("zookeeper", "DEPRECATED: the ZooKeeper port of nodes that have zookeeper.listener.", "urls"),
-    Option("admin.config", "Configuration properties files to pass to the admin client.", "config file"),
+    Option("admin.config", "A file of client settings, such as TLS and login.", "config file"),
     Option(
         "path-to-json-file",
-        'The partitions, all where it is not given: {"partitions": [{"topic": "foo", "partition": 1}]}',
+        'The partitions (default: all): {"partitions": [{"topic": "orders", "partition": 0}]}',
         "path",
     ),
     takes_zookeeper=True,

@@ -38,16 +38,16 @@ def main(arguments: Sequence[str]) -> int:
     from raftkafka.node.main import CONFIGURATION_EXIT, load_settings, run_broker
 
     if daemon:
-        # Nobody sees what a process in the background says of its settings: look at them before.
+        # Validate the settings first: the user would not see errors of a background process.
         load_settings(words[0], overrides)
         return _in_background(words)
 
     code = run_broker(words[0], overrides=overrides)
-    return 1 if code == CONFIGURATION_EXIT else code  # Kafka's script knows no other
+    return 1 if code == CONFIGURATION_EXIT else code  # Kafka's script only fails with 1
 
 
 def overrides_of(words: Sequence[str]) -> dict[str, str] | None:
-    """The keys and values of `--override k=v` words, None where they are something else."""
+    """Parse `--override k=v` arguments; None if they are malformed."""
     found: dict[str, str] = {}
     left = list(reversed(words))
     while left:
@@ -62,7 +62,7 @@ def overrides_of(words: Sequence[str]) -> dict[str, str] | None:
 
 
 def _in_background(words: Sequence[str]) -> int:
-    """As kafka-run-class.sh does it: detached from the terminal, what it says goes to $LOG_DIR/kafkaServer.out."""
+    """Detach from the terminal and log to $LOG_DIR/kafkaServer.out, as kafka-run-class.sh does."""
     import subprocess
 
     directory = os.environ.get("LOG_DIR") or "logs"

@@ -1,7 +1,7 @@
-"""Kafka's properties of clients, from files and `key=value` words, as arguments of our clients. Layer 5.
+"""Converts Kafka client properties, from files or `key=value` arguments, to our clients' arguments. Layer 5.
 
-A key is known when the client's constructor has a parameter of that name (`fetch.min.bytes`, `fetch_min_bytes`). Others are named
-in a warning, as Kafka does. `security` reads those that protect the connection.
+A key is known if the client's constructor has a matching parameter (`fetch.min.bytes`, `fetch_min_bytes`). Other keys
+cause a warning, as in Kafka. `security` handles the TLS and login keys.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from raftkafka.cli.scripts.entry import warn
 from raftkafka.model.errors import ConfigurationError
 
 _UNSET: Final = frozenset({"connect", "random", "clock", "partitioner", "bootstrap_servers", "options"})
-"""Parameters that no property speaks of."""
+"""Parameters that properties cannot set."""
 _SERIALIZERS: Final = ("key.serializer", "value.serializer", "key.deserializer", "value.deserializer")
 _ASSIGNORS: Final = {
     "RangeAssignor": "range",
@@ -22,12 +22,12 @@ _ASSIGNORS: Final = {
     "StickyAssignor": "sticky",
     "CooperativeStickyAssignor": "cooperative-sticky",
 }
-"""What Kafka's classes are called here."""
+"""Maps Kafka's assignor classes to our names."""
 _BYTES: Final = ("ByteArray", "String")
 
 
 def words(pairs: Iterable[str]) -> dict[str, str]:
-    """Of `key=value` words, the later ones first; without `=` the value is empty, as in Kafka."""
+    """Parse `key=value` arguments; later ones win. Without `=` the value is empty, as in Kafka."""
     return {key: value for key, _, value in (pair.partition("=") for pair in pairs) if key}
 
 

@@ -1,7 +1,7 @@
-"""`kafka-storage.sh`: what guides for Kafka call before the first start of a node. Layer 5.
+"""`kafka-storage.sh`, which Kafka tutorials run before a node's first start. Layer 5.
 
-A node makes its log directories itself, so `format` checks the settings and writes nothing. Its exit codes are Kafka's: 1 for a directory
-that is in use, unless --ignore-formatted allows that.
+A node creates its own log directories, so `format` checks the settings and writes nothing. As in Kafka, it exits with 1
+for a directory that is in use, unless --ignore-formatted is given.
 """
 
 from __future__ import annotations
@@ -33,13 +33,18 @@ def run() -> NoReturn:
 
 
 def parser() -> Parser:
-    whole = parser_of("kafka-storage.sh", "The Kafka storage tool: a node needs no formatting, and nothing is written.")
+    whole = parser_of(
+        "kafka-storage.sh",
+        "Checks a node's settings and log directories. Nodes need no formatting, so nothing is written.",
+    )
     commands = whole.add_subparsers(dest=COMMAND, required=True, metavar="COMMAND")
     info = commands.add_parser("info", help="Show the log directories of this node.")
     form = commands.add_parser("format", help="Check that a node can be started with its settings.")
     for each in (info, form):
         each.add_argument("--config", "-c", metavar="FILE", required=True, help="The node's server.properties.")
-    form.add_argument("--cluster-id", "-t", metavar="ID", required=True, help="Accepted; the cluster draws its own id.")
+    form.add_argument(
+        "--cluster-id", "-t", metavar="ID", required=True, help="Ignored: the cluster generates its own id."
+    )
     form.add_argument("--ignore-formatted", "-g", action="store_true", help="Accept directories that are in use.")
     form.add_argument("--release-version", "-r", metavar="VERSION", help="Accepted; see version-mapping.")
     form.add_argument(
@@ -59,7 +64,7 @@ def parser() -> Parser:
         "--initial-controllers", "-I", metavar="ID@HOST:PORT:DIRECTORY,...", help="Must be in controller.quorum.voters."
     )
     feature_levels.add_commands(commands)
-    commands.add_parser("random-uuid", help="Print a random UUID.")
+    commands.add_parser("random-uuid", help="Generate an id in Kafka's UUID format.")
     return whole
 
 
@@ -89,7 +94,7 @@ def random_uuid() -> str:
 
 
 def _settings(path: str) -> Settings:
-    """Without a word about settings that have another meaning here. Raises OSError and ConfigurationError."""
+    """Load the settings without warnings about differences from Kafka. Raises OSError and ConfigurationError."""
     from raftkafka.model.settings.load import load
 
     with open(path, "rb") as file:
@@ -115,19 +120,19 @@ def _format(arguments: argparse.Namespace) -> int:
     sys.stdout.write(
         f"{arguments.config}: node {settings.node_id} can be started with this file.\n"
         "Nothing needs formatting and nothing was written: a node makes its log directories when it starts.\n"
-        f"The cluster draws its own id in place of {arguments.cluster_id}; kafka-cluster.sh cluster-id shows it.\n"
+        f"The cluster generates its own id in place of {arguments.cluster_id}; kafka-cluster.sh cluster-id shows it.\n"
     )
     return 0
 
 
 def _check_voters(arguments: argparse.Namespace, settings: Settings) -> None:
-    """The voters stand in the file alone. Raises UsageError where an option names others."""
+    """Only the file defines the voters. Raises UsageError if an option contradicts it."""
     voters = {int(each.node_id): (each.host, each.port) for each in settings.voters}
     if arguments.standalone and voters.keys() - {settings.node_id}:
         raise UsageError(f"--standalone: {arguments.config} names {len(voters)} nodes in controller.quorum.voters")
     if arguments.initial_controllers is None:
         return
-    # id@host:port:directory, where Kafka wants the id of a log directory; here nodes draw it.
+    # Entries are id@host:port:directory. Drop the directory id, which nodes generate themselves.
     entries = [each.strip().rpartition(":")[0] for each in arguments.initial_controllers.split(",")]
     wanted = set()
     for entry in entries:
@@ -177,6 +182,6 @@ def _metadata(path: str) -> str:
 
 
 def _log_dirs(settings: Settings) -> list[str]:
-    """Sorted, that of the metadata among them."""
+    """The sorted log directories, including the metadata directory."""
     metadata = () if settings.metadata_log_dir is None else (settings.metadata_log_dir,)
     return sorted({str(each) for each in (*settings.log_dirs, *metadata)})

@@ -1,4 +1,4 @@
-"""The tables of Kafka's newer tools: columns as wide as their content, with a tab behind each. Layer 5, pure."""
+"""The tables of Kafka's newer tools: padded columns, each followed by a tab. Layer 5, pure."""
 
 from __future__ import annotations
 

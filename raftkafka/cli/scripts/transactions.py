@@ -1,4 +1,4 @@
-"""`kafka-transactions.sh`: transactions and the producers of a partition, shown and aborted. Layer 5."""
+"""`kafka-transactions.sh`: shows transactions and producers, and aborts transactions. Layer 5."""
 
 from __future__ import annotations
 
@@ -72,18 +72,18 @@ def parser() -> Parser:
         metavar="MS",
         type=int,
         default=-1,
-        help="Only transactions that are open for longer; a negative number: all.",
+        help="Only transactions open for longer than this; a negative number selects all.",
     )
     listing.add_argument("--transactional-id-pattern", metavar="REGEX", help="Only ids that match as a whole.")
     describe = commands.add_parser("describe", help="The transaction of one id.")
-    describe.add_argument("--transactional-id", metavar="ID", required=True, help="The id.")
+    describe.add_argument("--transactional-id", metavar="ID", required=True, help="The transactional id.")
     producers = commands.add_parser("describe-producers", help="The producers that have written to a partition.")
     producers.add_argument("--broker-id", metavar="ID", type=int, help="Ask this replica instead of the leader.")
     _add_partition(producers)
     abort = commands.add_parser("abort", help="End a hanging transaction in one partition.")
     _add_partition(abort)
     abort.add_argument("--start-offset", metavar="N", type=int, help="The first offset of the transaction.")
-    abort.add_argument("--producer-id", metavar="ID", type=int, help="Instead of the offset, with the two epochs.")
+    abort.add_argument("--producer-id", metavar="ID", type=int, help="Use with both epochs instead of --start-offset.")
     abort.add_argument("--producer-epoch", metavar="N", type=int, help="As describe-producers shows it.")
     abort.add_argument("--coordinator-epoch", metavar="N", type=int, help="As describe-producers shows it.")
     hanging = commands.add_parser("find-hanging", help="Open transactions that no coordinator knows.")
@@ -93,11 +93,11 @@ def parser() -> Parser:
         metavar="MINUTES",
         type=int,
         default=15,
-        help="Only transactions without a record for longer; 15 by default.",
+        help="Only transactions that have written nothing for this many minutes; default: 15.",
     )
     _add_partition(hanging, required=False)
     terminate = commands.add_parser("forceTerminateTransaction", help="Abort the transaction of an id, and fence it.")
-    terminate.add_argument("--transactionalId", metavar="ID", required=True, help="The id.")
+    terminate.add_argument("--transactionalId", metavar="ID", required=True, help="The transactional id.")
     return whole
 
 
@@ -126,7 +126,7 @@ def main(arguments: argparse.Namespace) -> int:
 
 
 def _check(arguments: argparse.Namespace) -> None:
-    """What the parser cannot see. Raises UsageError."""
+    """Check option combinations that the parser cannot. Raises UsageError."""
     match getattr(arguments, COMMAND):
         case "abort" if arguments.start_offset is None:
             if arguments.producer_id is None:
@@ -136,7 +136,7 @@ def _check(arguments: argparse.Namespace) -> None:
                     raise UsageError(f"Missing required argument --{name.replace('_', '-')}")
         case "find-hanging" if arguments.topic is None:
             if arguments.partition is not None:
-                raise UsageError("--partition is of a topic: name it with --topic")
+                raise UsageError("--partition needs --topic")
             if arguments.broker_id is None:
                 raise UsageError("find-hanging needs --topic or --broker-id")
 
@@ -191,7 +191,7 @@ async def _describe_producers(admin: Admin, arguments: argparse.Namespace) -> st
 
 
 async def _abort(admin: Admin, arguments: argparse.Namespace) -> str:
-    """As in Kafka, also a transaction that its coordinator knows; `rk transaction abort` refuses that."""
+    """Like Kafka, abort even a transaction that its coordinator knows; `rk transaction abort` refuses that."""
     from raftkafka.client.admin.transaction_types import AbortTransactionSpec
 
     place = await _partition(admin, arguments)
@@ -252,7 +252,7 @@ async def _terminate(admin: Admin, arguments: argparse.Namespace) -> str:
 
 
 async def _partition(admin: Admin, arguments: argparse.Namespace) -> TopicPartition:
-    """The partition of --topic and --partition. Raises ApiError where it does not exist, for which Kafka's tool waits a minute."""
+    """The partition of --topic and --partition. Raises ApiError if it is missing; Kafka's tool waits a minute."""
     from raftkafka.cli.output import no_partition
     from raftkafka.client.types import TopicPartition
     from raftkafka.model.errors import ApiError, ErrorCode
@@ -273,4 +273,4 @@ _COMMANDS: Final[dict[str, tuple[Callable[[Admin, argparse.Namespace], Awaitable
     "find-hanging": (_find_hanging, "find hanging transactions"),
     "forceTerminateTransaction": (_terminate, "terminate the transaction of `{transactionalId}`"),
 }
-"""What each does, and the words for it where it fails."""
+"""Each command's handler, and its description for error messages."""

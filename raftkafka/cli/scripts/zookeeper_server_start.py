@@ -16,7 +16,7 @@ def run() -> NoReturn:
 
 
 def main(arguments: list[str]) -> int:
-    """Exit code 0, so that whatever starts ZooKeeper before Kafka goes on to Kafka."""
+    """Exit with 0, so that a script that starts ZooKeeper first continues with Kafka."""
     if not arguments:
         sys.stdout.write(f"USAGE: {_NAME} [-daemon] zookeeper.properties\n")
         return 1

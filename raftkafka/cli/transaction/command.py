@@ -22,7 +22,7 @@ _HANGING_AFTER: Final = "PT15M"
 
 @click.group(no_args_is_help=True)
 def transaction() -> None:
-    """Transactions of producers: see them, and end those that hold consumers back."""
+    """Inspect transactions and abort those that block consumers."""
 
 
 @transaction.command("list")
@@ -33,7 +33,7 @@ def transaction() -> None:
     multiple=True,
     help="Only transactions in this state; may be repeated.",
 )
-@click.option("--open-for", metavar="DURATION", help="Only transactions that are open for longer, such as PT10M.")
+@click.option("--open-for", metavar="DURATION", help="Only transactions open for longer than this, such as PT10M.")
 @bootstrap_option
 @timeout_option
 @json_option
@@ -76,9 +76,9 @@ def list_(states: Sequence[str], open_for: str | None, bootstrap_server: str, ti
 @timeout_option
 @json_option
 def describe(ids: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
-    """Show since when transactions are open, when they time out, and where they write.
+    """Show the start time, timeout and partitions of transactions.
 
-    Of all open transactions where no id is given.
+    Without an id, shows all open transactions.
     """
     from raftkafka.cli.session import run
     from raftkafka.cli.transaction import report
@@ -97,7 +97,9 @@ def describe(ids: Sequence[str], bootstrap_server: str, timeout_ms: int, json: b
 
 @transaction.command()
 @click.argument("name", metavar="[TRANSACTIONAL-ID]", required=False)
-@click.option("--partition", metavar="TOPIC-PARTITION", help="Where a hanging transaction is open, such as orders-0.")
+@click.option(
+    "--partition", metavar="TOPIC-PARTITION", help="The partition of a hanging transaction, such as orders-0."
+)
 @click.option("--start-offset", metavar="N", type=click.IntRange(min=0), help="Its first offset in that partition.")
 @bootstrap_option
 @timeout_option
@@ -126,7 +128,7 @@ def abort(
 
     async def abort_in(place: TopicPartition, start_offset: int) -> None:
         async with admin_of(bootstrap_server, timeout_ms) as admin:
-            await admin.describe_topics([place.topic])  # at once says that there is none
+            await admin.describe_topics([place.topic])  # fails immediately if the topic is missing
             await transaction_ending.abort_hanging(admin, place, start_offset)
 
     if name is not None:
@@ -155,7 +157,7 @@ def abort(
     metavar="DURATION",
     default=_HANGING_AFTER,
     show_default=True,
-    help="Only those without a record for longer; at least transaction.max.timeout.ms.",
+    help="Only transactions that have written nothing for this long; use at least transaction.max.timeout.ms.",
 )
 @bootstrap_option
 @timeout_option

@@ -30,44 +30,44 @@ _ELSEWHERE: Final[dict[str, tuple[str | None, str]]] = {
     "bootstrap-controller": ("controllers", "every node is a broker and answers --bootstrap-server"),
     "broker-logger": ("id", "the loggers of a broker have no levels that can be changed"),
     "client-metrics": ("name", "clients send no metrics to the brokers"),
-    "group": ("group", "groups have no configs, their members have"),
-    "zk-tls-config-file": ("path", "with --zookeeper this tool speaks plain text"),
+    "group": ("group", "groups have no configs; configure their members"),
+    "zk-tls-config-file": ("path", "with --zookeeper this tool does not use TLS"),
 }
-"""Options of Kafka for what is not there, with their arguments and the reason."""
+"""Unsupported Kafka options, each with its argument and the reason."""
 
 TOOL: Final = tool(
     "kafka-configs.sh",
-    "This tool helps to manipulate and describe entity config for a topic, client, user or broker.",
+    "Shows and changes topic and broker configs, client quotas and SCRAM credentials.",
     BOOTSTRAP_SERVER,
     COMMAND_CONFIG,
     Option("zookeeper", "DEPRECATED: the ZooKeeper port of nodes that have zookeeper.listener.", "hosts"),
-    Option("alter", "Alter the configuration for the entity."),
-    Option("describe", "List configs for the given entity."),
-    Option("all", "List all configs for the given topic or broker, also those that nobody has set."),
-    Option("add-config", "Configs to be added: 'k1=v1,k2=[v1,v2],k3=v3'.", "k=v,..."),
-    Option("add-config-file", "Property file with configs to be added.", "path"),
-    Option("delete-config", "Config keys to be removed: 'k1,k2'.", "k,..."),
-    Option("ip", "The address.", "ip"),
-    Option("ip-defaults", "The config defaults of all addresses."),
-    Option("entity-type", "topics, clients, users, brokers or ips; users and clients may stand together.", "type"),
-    Option("entity-name", "Name of the entity (topic, client id, user, broker id).", "name"),
-    Option("entity-default", "The default of all clients, users or brokers."),
-    Option("topic", "The topic's name.", "topic"),
-    Option("client", "The client's id.", "client"),
-    Option("user", "The user's name.", "user"),
-    Option("broker", "The broker's id.", "id"),
-    Option("client-defaults", "The config defaults of all clients."),
-    Option("user-defaults", "The config defaults of all users."),
-    Option("broker-defaults", "The config defaults of all brokers."),
-    *(Option(name, f"Not taken: {reason}.", argument) for name, (argument, reason) in _ELSEWHERE.items()),
-    Option("force", "Accepted; nothing is asked."),
+    Option("alter", "Set or delete configs."),
+    Option("describe", "Show the configs that are set."),
+    Option("all", "Also show the default values of a topic or broker."),
+    Option("add-config", "Set these configs: 'k1=v1,k2=[v1,v2],k3=v3'.", "k=v,..."),
+    Option("add-config-file", "Set the configs in this properties file.", "path"),
+    Option("delete-config", "Delete these configs: 'k1,k2'.", "k,..."),
+    Option("ip", "Select this IP address.", "ip"),
+    Option("ip-defaults", "Select the default for addresses."),
+    Option("entity-type", "topics, clients, users, brokers or ips; users and clients can be combined.", "type"),
+    Option("entity-name", "Select this topic, client id, user or broker id.", "name"),
+    Option("entity-default", "Select the default for the entity type."),
+    Option("topic", "Select this topic.", "topic"),
+    Option("client", "Select this client id.", "client"),
+    Option("user", "Select this user.", "user"),
+    Option("broker", "Select this broker id.", "id"),
+    Option("client-defaults", "Select the default for client ids."),
+    Option("user-defaults", "Select the default for users."),
+    Option("broker-defaults", "Select the default for brokers."),
+    *(Option(name, f"Not supported: {reason}.", argument) for name, (argument, reason) in _ELSEWHERE.items()),
+    Option("force", "Ignored: this script never prompts."),
     takes_zookeeper=True,
 )
 
 
 @frozen
 class _Entity:
-    """`names` go with `types`, the empty one for the default; there may be fewer of them, which stands for all."""
+    """`names` pair with `types`. An empty name selects the default entity; a missing name selects all."""
 
     types: tuple[str, ...]
     names: tuple[str, ...]
@@ -125,7 +125,7 @@ def _checked(parsed: Parsed) -> _Entity:
     """As ConfigCommandOptions.checkArgs; raises UsageError."""
     for name, (_, reason) in _ELSEWHERE.items():
         if parsed.has(name):
-            raise UsageError(f"--{name} is not taken here: {reason}")
+            raise UsageError(f"--{name} is not supported: {reason}")
     if parsed.has("alter") == parsed.has("describe"):
         raise UsageError("Command must include exactly one action: --describe, --alter")
     parsed.check_apart("describe", ("add-config", "add-config-file", "delete-config"))
@@ -183,7 +183,7 @@ def _entity(parsed: Parsed) -> _Entity:
 
 
 def _changes(parsed: Parsed) -> dict[str, str | None]:
-    """What is to be set, and what is to be deleted (None). Raises UsageError."""
+    """The configs to set, with None for those to delete. Raises UsageError."""
     import re
 
     from raftkafka.cli.scripts.settings import read_file
@@ -254,7 +254,7 @@ def _resource(kind: str, name: str) -> ConfigResource:
 
 
 async def _configs(admin: Admin, kind: str, name: str, *, everything: bool) -> list[DescribedConfig]:
-    """By name; without `everything` those that were set for exactly this entity."""
+    """The configs by name. Without `everything`, only those set on this exact entity."""
     from raftkafka.model.api.configs import ConfigSource
 
     if kind == "topics":
@@ -318,7 +318,7 @@ async def _alter_quotas(admin: Admin, entity: _Entity, changes: Mapping[str, str
 
     if credentials := {key: value for key, value in changes.items() if scram.is_scram(key)}:
         if entity.types != ("users",):
-            raise ConfigurationError("SCRAM credentials are of users alone, not of client ids")
+            raise ConfigurationError("SCRAM credentials apply only to users, not to client ids")
         await scram.alter(admin, entity.names[0], credentials)
         changes = {key: value for key, value in changes.items() if key not in credentials}
         if not changes:

@@ -21,7 +21,7 @@ def is_scram(key: str) -> bool:
 
 
 def check(changes: Mapping[str, str | None]) -> None:
-    """Before anybody is asked. Raises ConfigurationError."""
+    """Validate the credentials before connecting. Raises ConfigurationError."""
     for key, value in changes.items():
         if is_scram(key) and value is not None:
             _parsed(key, value)
@@ -33,7 +33,7 @@ async def alter(admin: Admin, user: str, changes: Mapping[str, str | None]) -> N
     from raftkafka.model.api.scram import ScramDeletion
 
     if not user:
-        raise ConfigurationError("SCRAM credentials are of one user: name him with --entity-name or --user")
+        raise ConfigurationError("SCRAM credentials need one user: name the user with --entity-name or --user")
     upsertions = []
     for key, value in changes.items():
         if value is not None:
@@ -58,7 +58,7 @@ def _parsed(key: str, value: str) -> tuple[str, int]:
 
 
 async def describe(admin: Admin, users: Iterable[str]) -> None:
-    """Of these users, or of all where none is named."""
+    """Print the credentials of these users, or of all if none is given."""
     names = list(users)
     for each in await admin.describe_user_scram_credentials(names or None):
         if each.error_code is not ErrorCode.NONE:

@@ -1,7 +1,7 @@
-"""`kafka-configs.sh --zookeeper`: the operations and words of the ConfigCommand of Kafka 2.4. Layer 5.
+"""`kafka-configs.sh --zookeeper`, with the operations and output of Kafka 2.4's ConfigCommand. Layer 5.
 
-An entity is a path below /config: `topics/T`, `brokers/1`, `users/U`, `clients/C` or `users/U/clients/C`, with the names of users and
-clients encoded as Kafka's Sanitizer does, `<default>` for the one that stands for all.
+An entity is a path under /config: `topics/T`, `brokers/1`, `users/U`, `clients/C` or `users/U/clients/C`. User and
+client names are encoded as by Kafka's Sanitizer; `<default>` is the default entity.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _QUOTAS: Final = frozenset({"users", "clients"})
 
 
 class _Part(NamedTuple):
-    """`name` as in the path; None stands for every one there is."""
+    """`name` is the path component; None selects all names."""
 
     kind: str
     name: str | None
@@ -41,7 +41,7 @@ Entity = tuple[_Part, ...]
 
 
 def entity_of(types: Sequence[str], names: Sequence[str]) -> Entity:
-    """Of what stands on the command line: the user before the client id, whichever came first."""
+    """Build the entity from the command line. The user always precedes the client id."""
     parts = []
     for at, kind in enumerate(types):
         name = names[at] if at < len(names) else None
@@ -52,19 +52,19 @@ def entity_of(types: Sequence[str], names: Sequence[str]) -> Entity:
 
 
 def describe(parsed: Parsed, entity: Entity) -> None:
-    """What is set for it, for each one where it stands for many. Raises ZookeeperError."""
+    """Print the configs of every matching entity. Raises ZookeeperError."""
     everybody = entity == (_Part("users", None),)
     with connected(parsed) as client:
         for each in _every(client, entity):
             configs = read_configs(client, _path(each))
             if configs or not everybody:
-                # A user without own quotas may have clients that have some.
+                # A user without quotas may have client ids with quotas.
                 pairs = ",".join(f"{key}={value}" for key, value in configs.items())
                 sys.stdout.write(f"Configs for {_words(each)} are {pairs}\n")
 
 
 def alter(parsed: Parsed, entity: Entity, changes: Mapping[str, str | None]) -> None:
-    """Set, or delete what is None. Raises ZookeeperError."""
+    """Set configs, deleting those whose value is None. Raises ZookeeperError."""
     kind, name = entity[0]
     with connected(parsed) as client:
         if kind == "brokers":
@@ -83,7 +83,7 @@ def alter(parsed: Parsed, entity: Entity, changes: Mapping[str, str | None]) -> 
 
 
 def _every(client: Client, entity: Entity) -> Iterator[Entity]:
-    """The entity itself, or all that it stands for."""
+    """Expand an entity into all that it matches."""
     at = next((at for at, part in enumerate(entity) if part.name is None), None)
     if at is None:
         yield entity
@@ -98,7 +98,7 @@ def _every(client: Client, entity: Entity) -> Iterator[Entity]:
 
 
 def _check_broker(client: Client, name: str, changes: Mapping[str, str | None]) -> None:
-    """While brokers run, ZooKeeper's way is for throttles alone: they would learn of nothing else in time."""
+    """While brokers run, only throttles may change through ZooKeeper: they would not see other changes in time."""
     others = [key for key, value in changes.items() if value is not None and key not in RATES]
     running = live_brokers(client)
     if not others or not (running if name == DEFAULT else int(name) in running):

@@ -10,30 +10,30 @@ from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 
 TOOL: Final = tool(
     "kafka-console-consumer.sh",
-    "This tool helps to read data from Kafka topics and outputs it to standard output.",
+    "Prints the records of topics to stdout.",
     BOOTSTRAP_SERVER,
     ZOOKEEPER,
-    Option("topic", "The topic to consume on.", "topic"),
-    Option("include", "Regular expression: the topics to consume on.", "regex"),
-    Option("whitelist", "The older name of --include, which goes first.", "regex"),
-    Option("partition", "The partition to consume from, from its end unless --offset is given.", "partition"),
+    Option("topic", "Read this topic.", "topic"),
+    Option("include", "Read all topics that match this regular expression.", "regex"),
+    Option("whitelist", "The older name of --include, which takes precedence.", "regex"),
+    Option("partition", "Read only this partition, starting at --offset.", "partition"),
     Option("offset", "A number, 'earliest' or 'latest' (default).", "consume offset"),
-    Option("from-beginning", "Start with the first message that is there."),
-    Option("max-messages", "The number of messages after which to end.", "num_messages"),
-    Option("timeout-ms", "End when no message has come for so many milliseconds.", "timeout_ms"),
+    Option("from-beginning", "Start at the earliest available record."),
+    Option("max-messages", "Exit after this many records.", "num_messages"),
+    Option("timeout-ms", "Exit after this many milliseconds without a record.", "timeout_ms"),
     Option("formatter", "DefaultMessageFormatter, NoOpMessageFormatter or OffsetsMessageFormatter.", "class"),
     Option("property", "A property of the formatter: print.key, print.timestamp, ...", "key=value"),
-    Option("formatter-config", "Property file for the formatter; --property goes before it.", "config file"),
+    Option("formatter-config", "Properties file for the formatter; --property overrides it.", "config file"),
     Option("key-deserializer", "String, ByteArray, Short, Integer or Long.", "class"),
     Option("value-deserializer", "String, ByteArray, Short, Integer or Long.", "class"),
-    Option("skip-message-on-error", "Leave out a message that cannot be shown, rather than end."),
+    Option("skip-message-on-error", "Skip records that cannot be formatted instead of exiting."),
     Option("formatter-property", "The newer name of --property.", "key=value"),
     Option("consumer-property", "A property of the consumer.", "key=value"),
-    Option("consumer.config", "Property file for the consumer; --consumer-property goes before it.", "config file"),
+    Option("consumer.config", "Properties file for the consumer; --consumer-property overrides it.", "config file"),
     Option("command-property", "The newer name of --consumer-property.", "key=value"),
     Option("command-config", "The newer name of --consumer.config.", "config file"),
     Option("isolation-level", "read_uncommitted (default) or read_committed.", "level"),
-    Option("group", "The consumer group id.", "group"),
+    Option("group", "Join this consumer group.", "group"),
     Option("enable-systest-events", "Accepted and ignored."),
 )
 
@@ -47,7 +47,7 @@ def run() -> NoReturn:
 
 
 def main(parsed: Parsed) -> int:
-    """Print until enough was printed, or somebody ends it; the exit code."""
+    """Print records until a limit or a signal, and return the exit code."""
     from raftkafka.cli.scripts.console_consumer.consume import Following
     from raftkafka.cli.scripts.console_consumer.formatter import KEYS, formatter_of
     from raftkafka.cli.scripts.console_consumer.offsets_formatter import OffsetsFormatter
@@ -67,7 +67,7 @@ def main(parsed: Parsed) -> int:
         shown = {"print.value": "false"}
     for key in shown:
         if key not in KEYS:
-            warn(f"The property '{key}' was supplied but isn't a known one of the formatter.")
+            warn(f"The property '{key}' was supplied but is not known to the formatter.")
     properties = read_file(parsed.either("command-config", "consumer.config"))
     properties |= words((*parsed.many("consumer-property"), *parsed.many("command-property")))
     if parsed.has("from-beginning") and properties.get("auto.offset.reset", "earliest") != "earliest":
@@ -131,9 +131,9 @@ def _check(parsed: Parsed, include: str | None) -> None:
             "or a non-negative long."
         )
     if parsed.text("isolation-level") not in {None, "read_committed", "read_uncommitted"}:
-        raise UsageError("isolation-level is read_committed or read_uncommitted")
+        raise UsageError("isolation-level must be read_committed or read_uncommitted")
     if _formatter(parsed) not in _FORMATTERS:
-        raise UsageError(f"formatter {parsed.text('formatter')} cannot be had: known are {', '.join(_FORMATTERS)}")
+        raise UsageError(f"formatter {parsed.text('formatter')} is not supported: choose from {', '.join(_FORMATTERS)}")
     parsed.check_required("bootstrap-server")
 
 

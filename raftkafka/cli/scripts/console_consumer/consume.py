@@ -1,7 +1,7 @@
-"""What the console consumer does: find the partitions, read, print, end when told to. Layer 5.
+"""The console consumer's loop: find partitions, read and print. Layer 5.
 
-Values alone are taken a batch at a time. Where more of a record is to be shown the batches are decoded here, since only
-they know whether their times are of the producers or of the brokers.
+Plain values are read a batch at a time. For other fields this module decodes the batches itself, because only the batch
+header has the timestamp type.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from raftkafka.model.errors import ApiError
 _POLL_MS: Final = 500
 _SLOW_S: Final = 3.0
 _LOOK_AGAIN_S: Final = 10.0
-"""How often topics and partitions that are new are looked for; Kafka waits for metadata.max.age.ms, five minutes."""
+"""How often to check for new topics and partitions. Kafka uses metadata.max.age.ms, five minutes."""
 
 
 class Following:
@@ -61,11 +61,11 @@ class Following:
         self._code = 0
 
     async def run(self) -> int:
-        """Print until enough was printed, nothing has come for long enough, or a signal ends it; the exit code.
+        """Print until the record limit, the idle timeout or a signal, and return the exit code.
 
         Raises:
-            ApiError: a topic, a partition or an offset cannot be had.
-            FormatError: a message cannot be shown.
+            ApiError: a topic, partition or offset is not available.
+            FormatError: a record cannot be formatted.
         """
         task = asyncio.current_task()
         assert task is not None, "a coroutine runs in a task"
@@ -85,20 +85,20 @@ class Following:
                 except asyncio.CancelledError:
                     if not self._code:
                         raise
-                    task.uncancel()  # what was printed is committed yet
+                    task.uncancel()  # the printed records must still be committed
         except BrokenPipeError:
-            # Nobody listens any more. Python would complain once more when it flushes stdout at exit.
+            # The reader closed the pipe. Prevent a second error when Python flushes stdout at exit.
             os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
             sys.stderr.write("Unable to write to standard out, closing consumer.\n")
         return self._code
 
     async def _print(self) -> None:
-        """Raises TimeoutError when nothing has come for as long as --timeout-ms says."""
+        """Raises TimeoutError if no record arrives within --timeout-ms."""
         loop = asyncio.get_running_loop()
         async with asyncio.timeout(self._timeout_s):
             await self._assign_all()
         looked = last = loop.time()
-        looks = not self._in_group and self._partition is None  # a group learns of what is new by itself
+        looks = not self._in_group and self._partition is None  # a group detects new partitions itself
         poll = self._poll_values if self._formatter.values_only else self._poll_records
         while self._left != 0:
             wait_ms = _POLL_MS
@@ -122,7 +122,7 @@ class Following:
         if self._in_group:
             self._consumer.subscribe(pattern=self._pattern())
             return
-        slow = f"No answer from {self._servers}, or no topic that is asked for; waiting"
+        slow = f"No answer from {self._servers}, or no matching topic; waiting"
         timer = asyncio.get_running_loop().call_later(_SLOW_S, warn, slow)
         try:
             partitions = await self._partitions()
@@ -144,7 +144,7 @@ class Following:
                 self._consumer.seek_to_end(each)
 
     async def _assign_new(self) -> None:
-        """Take up what has come since: it has not been read at all, so it is read from its beginning."""
+        """Assign newly created partitions and read them from the beginning."""
         known = self._consumer.assignment()
         added = [each for each in await self._partitions() if each not in known]
         if added:
@@ -156,7 +156,7 @@ class Following:
         return [each for topic in topics for each in await self._partitions_of(topic)]
 
     async def _partitions_of(self, topic: str) -> list[TopicPartition]:
-        """Waits for as long as the topic may yet appear. Raises ApiError where it cannot."""
+        """Wait for the topic to appear. Raises ApiError on a permanent error."""
         while True:
             try:
                 return await self._consumer.partitions_for(topic)
@@ -176,7 +176,7 @@ class Following:
         assert self._include is not None, "a topic or a pattern was asked for"
         return pattern_of(self._include)
 
-    # Printing. What was handed out and is not printed, because there is enough, is sought again: a group must not commit it.
+    # Printing. Seek back over records beyond the limit, so that the group does not commit them.
 
     async def _poll_values(self, wait_ms: int) -> bool:
         polled = await self._consumer.poll_values(wait_ms)
@@ -225,7 +225,7 @@ class Following:
             self._write(b"".join(lines), len(lines))
 
     def _seek_back(self, partition: TopicPartition, offset: int) -> None:
-        # A rebalance may have taken the partition between two polls; whoever has it now reads on from what is committed.
+        # A rebalance may have revoked the partition; its new owner resumes at the committed offset.
         if partition in self._consumer.assignment():
             self._consumer.seek(partition, offset)
 

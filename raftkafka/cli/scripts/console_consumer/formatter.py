@@ -1,4 +1,4 @@
-"""Records into the lines of the console consumer, as Kafka's DefaultMessageFormatter writes them. Layer 5, pure."""
+"""Formats records as Kafka's DefaultMessageFormatter does. Layer 5, pure."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ class Formatter:
 
     @property
     def values_only(self) -> bool:
-        """A line is the value: keys, headers and times need not be decoded."""
+        """Whether only values are printed, so that keys, headers and timestamps need no decoding."""
         others = (self.print_timestamp, self.print_partition, self.print_offset, self.print_headers, self.print_key)
         return self.print_value and not any(others) and self.value is _as_it_is
 
@@ -64,7 +64,7 @@ class Formatter:
         return self.line_separator.join([*values, b""])  # type: ignore[list-item]  # None was replaced
 
     def record(self, partition: int, record: Record, *, append_time: bool) -> bytes:
-        """One record with everything asked for; `append_time` tells what kind of time it has. Raises FormatError."""
+        """Format one record. `append_time` gives its timestamp type. Raises FormatError."""
         columns: list[bytes] = []
         if self.print_timestamp:
             kind = "LogAppendTime" if append_time else "CreateTime"
@@ -91,7 +91,7 @@ class Formatter:
 
 
 def formatter_of(properties: Mapping[str, str]) -> Formatter:
-    """The formatter that these properties ask for; those it does not know are left alone. Raises ConfigurationError."""
+    """Build a formatter, ignoring unknown properties. Raises ConfigurationError."""
     flags = {key.replace(".", "_"): properties[key].strip().lower() == "true" for key in _FLAGS if key in properties}
     texts = {key.replace(".", "_"): properties[key].encode() for key in _TEXTS if key in properties}
     deserializers = {

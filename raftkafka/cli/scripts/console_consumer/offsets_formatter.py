@@ -9,7 +9,7 @@ from raftkafka.record.iterate import Record
 
 
 class OffsetsFormatter(Formatter):
-    """Other records of that topic, those of groups, have no line."""
+    """Prints offset commits and skips group metadata records."""
 
     __slots__ = ()
 
@@ -18,7 +18,7 @@ class OffsetsFormatter(Formatter):
         return False
 
     def record(self, partition: int, record: Record, *, append_time: bool) -> bytes:
-        """Raises FormatError where the record is of another topic."""
+        """Raises FormatError if the record comes from another topic."""
         try:
             found = None if record.key is None else decode(record.key, record.value)
         except ProtocolError as error:

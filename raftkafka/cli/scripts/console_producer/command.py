@@ -1,6 +1,6 @@
-"""`kafka-console-producer.sh`: lines of stdin become records. Layer 5.
+"""`kafka-console-producer.sh`: sends lines of stdin as records. Layer 5.
 
-A record that cannot be delivered is told at once and the others are sent, as in Kafka; the exit code is then 1, where Kafka says 0.
+As in Kafka, a failed record is reported immediately and sending continues. The exit code is then 1, while Kafka's is 0.
 """
 
 from __future__ import annotations
@@ -20,30 +20,30 @@ if TYPE_CHECKING:
 
 TOOL: Final = tool(
     "kafka-console-producer.sh",
-    "This tool helps to read data from standard input and publish it to Kafka.",
+    "Sends each line of stdin to a topic as a record.",
     BOOTSTRAP_SERVER,
     ZOOKEEPER,
-    Option("broker-list", "The older name of --bootstrap-server, which goes first.", "broker-list"),
-    Option("topic", "REQUIRED: The topic to produce messages to.", "topic"),
+    Option("broker-list", "The older name of --bootstrap-server, which takes precedence.", "broker-list"),
+    Option("topic", "Write to this topic (required).", "topic"),
     Option("sync", "Send one message at a time."),
     Option("compression-codec", "'none', 'gzip', 'snappy', 'lz4' or 'zstd'; 'gzip' without a value.", "codec", "gzip"),
-    Option("batch-size", "Bytes of a batch.", "size"),
-    Option("max-partition-memory-bytes", "Bytes of a batch; goes before --batch-size.", "bytes"),
-    Option("message-send-max-retries", "Not used: messages are tried again until delivery.timeout.ms.", "retries"),
-    Option("retry-backoff-ms", "Milliseconds before a message is tried again.", "ms"),
-    Option("timeout", "Milliseconds that a message may wait for others to travel with it.", "timeout_ms"),
-    Option("request-required-acks", "The required acks: 0, 1, or all (-1), the default.", "acks"),
-    Option("request-timeout-ms", "Milliseconds until a request is given up.", "ms"),
-    Option("metadata-expiry-ms", "Milliseconds until what is known of the cluster is asked for again.", "ms"),
-    Option("max-block-ms", "Milliseconds that a message may wait for its topic.", "ms"),
-    Option("max-memory-bytes", "Bytes of all messages that wait to be sent.", "bytes"),
-    Option("socket-buffer-size", "Not used: the kernel chooses.", "size"),
-    Option("line-reader", "Only Kafka's LineMessageReader, the default, is known.", "reader_class"),
+    Option("batch-size", "The batch size in bytes.", "size"),
+    Option("max-partition-memory-bytes", "The batch size in bytes; overrides --batch-size.", "bytes"),
+    Option("message-send-max-retries", "Ignored: records are retried until delivery.timeout.ms.", "retries"),
+    Option("retry-backoff-ms", "The delay before a retry, in milliseconds.", "ms"),
+    Option("timeout", "How long a record may wait for its batch to fill, in milliseconds.", "timeout_ms"),
+    Option("request-required-acks", "0, 1, or all (-1); default: all.", "acks"),
+    Option("request-timeout-ms", "The request timeout in milliseconds.", "ms"),
+    Option("metadata-expiry-ms", "The metadata refresh interval in milliseconds.", "ms"),
+    Option("max-block-ms", "How long a record may wait for topic metadata, in milliseconds.", "ms"),
+    Option("max-memory-bytes", "The size of the send buffer in bytes.", "bytes"),
+    Option("socket-buffer-size", "Ignored: the kernel chooses the size.", "size"),
+    Option("line-reader", "Only Kafka's LineMessageReader, the default, is supported.", "reader_class"),
     Option("property", "A property of the line reader: parse.key, key.separator, ...", "key=value"),
-    Option("reader-config", "Property file for the line reader; --property goes before it.", "config file"),
+    Option("reader-config", "Properties file for the line reader; --property overrides it.", "config file"),
     Option("reader-property", "The newer name of --property.", "key=value"),
     Option("producer-property", "A property of the producer.", "key=value"),
-    Option("producer.config", "Property file for the producer; --producer-property goes before it.", "config file"),
+    Option("producer.config", "Properties file for the producer; --producer-property overrides it.", "config file"),
     Option("command-property", "The newer name of --producer-property.", "key=value"),
     Option("command-config", "The newer name of --producer.config.", "config file"),
 )
@@ -65,7 +65,7 @@ def run() -> NoReturn:
 
 
 def main(parsed: Parsed) -> int:
-    """Send what stdin gives until its end; the exit code."""
+    """Send stdin until end of file, and return the exit code."""
     from raftkafka.cli.scripts.console_producer.line_reader import KEYS, reader_of
     from raftkafka.cli.scripts.entry import run_async
     from raftkafka.cli.scripts.settings import arguments_for, read_file, words
@@ -76,7 +76,9 @@ def main(parsed: Parsed) -> int:
         raise UsageError('Missing required argument "[bootstrap-server]"')
     parsed.check_required("topic")
     if "LineMessageReader" not in (parsed.text("line-reader") or "LineMessageReader"):
-        raise UsageError(f"line-reader {parsed.text('line-reader')} cannot be had: only LineMessageReader is known")
+        raise UsageError(
+            f"line-reader {parsed.text('line-reader')} is not supported: only LineMessageReader is available"
+        )
     for name in ("message-send-max-retries", "socket-buffer-size"):
         if parsed.has(name):
             warn(f"--{name} is not used")
@@ -85,7 +87,7 @@ def main(parsed: Parsed) -> int:
     )
     for key in reader_properties:
         if key not in KEYS and key != "topic":
-            warn(f"The property '{key}' was supplied but isn't a known one of the line reader.")
+            warn(f"The property '{key}' was supplied but is not known to the line reader.")
     properties = {"client.id": "console-producer", **read_file(parsed.either("command-config", "producer.config"))}
     properties |= words((*parsed.many("producer-property"), *parsed.many("command-property"))) | _of_options(parsed)
     sending = _Sending(parsed.needed("topic"), reader_of(reader_properties), sync=parsed.has("sync"))
@@ -113,7 +115,7 @@ class _Sending:
         self._prompts = sys.stdin.isatty() and sys.stdout.isatty()
 
     async def run(self, producer: Producer) -> None:
-        """Send everything that stdin gives. Raises LineError, ApiError, OSError; what was taken before is delivered."""
+        """Send all of stdin. Raises LineError, ApiError or OSError; earlier lines are still delivered."""
         from raftkafka.cli.produce.lines import read_descriptor, read_groups
         from raftkafka.model.errors import RaftKafkaError
 

@@ -1,4 +1,4 @@
-"""Lines of a terminal or a pipe into records, as Kafka's LineMessageReader cuts them. Layer 5, pure."""
+"""Parses input lines into records as Kafka's LineMessageReader does. Layer 5, pure."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ KEYS: Final = (
 
 
 class LineError(RaftKafkaError):
-    """A line has not the parts that were announced; nothing of it is sent."""
+    """A line lacks a configured part and is not sent."""
 
 
 @frozen
 class LineReader:
-    """headers, `headers_delimiter`, key, `key_separator`, value: each part is there when it was asked for."""
+    """A line is: headers, `headers_delimiter`, key, `key_separator`, value. Headers and key are parsed on request."""
 
     parse_key: bool = False
     key_separator: bytes = b"\t"
@@ -41,11 +41,11 @@ class LineReader:
 
     @property
     def values_only(self) -> bool:
-        """A line is its value: there is nothing to cut."""
+        """Whether the whole line is the value."""
         return not self.parse_key and not self.parse_headers and self.null_marker is None
 
     def read(self, line: bytes, number: int) -> tuple[bytes | None, bytes | None, Headers]:
-        """Key, value, headers of the line of this number, counted from 1. Raises LineError."""
+        """Return key, value and headers. `number` is the 1-based line number. Raises LineError."""
         headers: bytes | None = None
         key: bytes | None = None
         value: bytes | None = line
@@ -89,7 +89,7 @@ class LineReader:
 
 
 def reader_of(properties: Mapping[str, str]) -> LineReader:
-    """The reader that these properties ask for; those it does not know are left alone. Raises ConfigurationError."""
+    """Build a reader, ignoring unknown properties. Raises ConfigurationError."""
     given = {key: properties[key] for key in KEYS if key in properties}
     flags = {
         key.replace(".", "_"): given.pop(key).strip().lower() == "true"

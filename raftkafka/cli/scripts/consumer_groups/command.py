@@ -1,6 +1,6 @@
 """`kafka-consumer-groups.sh`: list, describe, delete, delete-offsets, reset-offsets. Layer 5.
 
-What goes wrong is said as Kafka says it, "Error: ..." on stdout; the exit code is then 1, where Kafka's older versions say 0.
+As in Kafka, errors go to stdout as "Error: ...". The exit code is then 1, while older Kafka versions return 0.
 """
 
 from __future__ import annotations
@@ -35,38 +35,37 @@ _PATIENCE_MS: Final = 5_000
 
 TOOL: Final = tool(
     "kafka-consumer-groups.sh",
-    "This tool helps to list all consumer groups, describe a consumer group, delete consumer group info, or reset "
-    "consumer group offsets.",
+    "Shows and manages consumer groups and their offsets.",
     BOOTSTRAP_SERVER,
     COMMAND_CONFIG,
     ZOOKEEPER,
-    Option("list", "List all consumer groups."),
-    Option("describe", "Describe consumer group and list offset lag (number of messages not yet processed)."),
-    Option("delete", "Delete groups without members, with what they have committed."),
-    Option("reset-offsets", "Move what a group without members has committed; only shown without --execute."),
-    Option("delete-offsets", "Delete what a group has committed for a topic."),
-    Option("group", "The consumer group we wish to act on; may be repeated.", "consumer group"),
-    Option("all-groups", "Apply to all consumer groups."),
+    Option("list", "Print the group ids."),
+    Option("describe", "Show a group's offsets and lag, members or state."),
+    Option("delete", "Delete empty groups and their offsets."),
+    Option("reset-offsets", "Change an empty group's offsets; only a preview without --execute."),
+    Option("delete-offsets", "Delete a group's offsets for a topic."),
+    Option("group", "Select this group; may be repeated.", "consumer group"),
+    Option("all-groups", "Select every group."),
     Option("topic", "The topic: name, or name:0,1,2 for some of its partitions; may be repeated.", "topic"),
-    Option("all-topics", "All topics in which a group has committed, for --reset-offsets."),
-    Option("members", "Describe members of the group, for --describe."),
-    Option("offsets", "Describe partitions with their lag, the default of --describe."),
-    Option("state", "Describe the state of the group, or list groups with their states, or in them.", "state", ""),
-    Option("type", "List groups with their types, or of these types: classic, consumer.", "types", ""),
-    Option("validate-regex", "Say whether a regular expression is valid; no other option is needed.", "regex"),
+    Option("all-topics", "With --reset-offsets: every topic for which the group has offsets."),
+    Option("members", "With --describe: show the members."),
+    Option("offsets", "With --describe: show partitions and lag (the default)."),
+    Option("state", "Show group states. With --list, a value filters by state.", "state", ""),
+    Option("type", "With --list: show group types. A value (classic, consumer) filters by type.", "types", ""),
+    Option("validate-regex", "Check a regular expression; needs no other option.", "regex"),
     Option("verbose", "Show which partitions members have, for --describe --members."),
-    Option("dry-run", "Only show results of --reset-offsets."),
+    Option("dry-run", "Preview --reset-offsets without applying it."),
     Option("execute", "Execute --reset-offsets."),
     Option("export", "Print --reset-offsets as CSV."),
-    Option("to-offset", "Reset offsets to a specific offset.", "offset"),
-    Option("to-datetime", "Reset offsets to a time: YYYY-MM-DDTHH:mm:SS.sss.", "datetime"),
-    Option("by-duration", "Reset offsets to so long ago: PnDTnHnMnS.", "duration"),
-    Option("to-earliest", "Reset offsets to earliest offset."),
-    Option("to-latest", "Reset offsets to latest offset."),
-    Option("to-current", "Reset offsets to current offset."),
-    Option("shift-by", "Reset offsets shifting current offset by n; back where it is negative.", "n"),
-    Option("from-file", "Reset offsets to values defined in CSV file.", "path"),
-    Option("timeout", "Milliseconds of patience, default 5000.", "timeout (ms)"),
+    Option("to-offset", "Move to this offset.", "offset"),
+    Option("to-datetime", "Move to this time: YYYY-MM-DDTHH:mm:SS.sss.", "datetime"),
+    Option("by-duration", "Move to this long before now: PnDTnHnMnS.", "duration"),
+    Option("to-earliest", "Move to the start of the log."),
+    Option("to-latest", "Move to the end of the log."),
+    Option("to-current", "Keep the committed offset, or use the end of the log if there is none."),
+    Option("shift-by", "Move forward by this many records; a negative number moves back.", "n"),
+    Option("from-file", "Move to the offsets in this CSV file.", "path"),
+    Option("timeout", "The timeout in milliseconds; default: 5000.", "timeout (ms)"),
 )
 
 
@@ -162,7 +161,7 @@ async def _groups(admin: Admin, parsed: Parsed) -> list[str]:
 
 
 async def _list(admin: Admin, parsed: Parsed) -> int:
-    """With --type and --state a table that has these columns; their values choose groups."""
+    """List groups. --type and --state add columns, and their values act as filters."""
     types, states = _listed(parsed.text("type")), _listed(parsed.text("state"))
     if unknown := [each for each in types if each not in _TYPES]:
         raise UsageError(f"Invalid types list '{','.join(unknown)}'. Valid types are: Consumer, Classic")
@@ -206,7 +205,7 @@ async def _describe(admin: Admin, parsed: Parsed) -> int:
 
 
 def _is_there(group: GroupDescription) -> bool:
-    """Say what is to be said beside the table."""
+    """Print any notice about the group's state, and return whether the group exists."""
     if group.state == "Dead":
         _error(f"Consumer group '{group.group_id}' does not exist.")
         return False
@@ -297,7 +296,7 @@ async def _reset(admin: Admin, parsed: Parsed) -> int:
 
 
 def _reset_of(parsed: Parsed, group: str) -> Any:
-    """Where to, from the option that says it. Raises UsageError."""
+    """Build the reset from the target option. Raises UsageError."""
     from pathlib import Path
 
     import click
@@ -324,7 +323,7 @@ def _reset_of(parsed: Parsed, group: str) -> Any:
 async def _scope(
     admin: Admin, group: str, topics: Sequence[str], reset: Any = None, *, all_topics: bool = False
 ) -> list[TopicPartition]:
-    """The partitions that --topic or --all-topics speak of. Raises UsageError, or ApiError where one does not exist."""
+    """The partitions that --topic or --all-topics selects. Raises UsageError, or ApiError if one does not exist."""
     import click
 
     from raftkafka.cli.group.reset import partitions_of

@@ -1,6 +1,6 @@
-"""The tables of `kafka-consumer-groups.sh`, in the columns of Kafka's ConsumerGroupCommand. Layer 5, pure.
+"""The tables of `kafka-consumer-groups.sh`, with the columns of Kafka's ConsumerGroupCommand. Layer 5, pure.
 
-Ids are chosen by whoever connects: what a terminal would obey, or read as another line, is shown as `\\x1b` (Kafka passes it on).
+Clients choose their own ids, so control characters and line breaks are escaped, as in `\\x1b`. Kafka prints them raw.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ _COLUMN_MIN = 15
 
 
 def offsets(report: GroupReport) -> str:
-    """What a group reads, partition by partition; members without a partition stand at the end."""
+    """One row per partition, followed by the members that have none."""
     idle = [member for member in report.group.members if not member.partitions]
     rows = [
         (
@@ -59,7 +59,7 @@ def offsets(report: GroupReport) -> str:
 
 
 def members(group: GroupDescription, *, verbose: bool) -> str:
-    """The members of a group, with --verbose and their partitions."""
+    """The members of a group; --verbose adds their partitions."""
     static = any(member.group_instance_id for member in group.members)
     head = ["GROUP", "CONSUMER-ID", *(["GROUP-INSTANCE-ID"] if static else []), "HOST", "CLIENT-ID", "#PARTITIONS"]
     rows = [
@@ -92,7 +92,7 @@ def state(group: GroupDescription, coordinator: str) -> str:
 
 
 def new_offsets(groups: Mapping[str, Mapping[TopicPartition, int]]) -> str:
-    """Where the offsets of groups are moved."""
+    """The offsets of groups after a reset."""
     widths = {0: 30, 1: 30, 2: 10, 3: 15}
     lines = [_row(("GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"), widths)] if groups else []
     lines += [
@@ -104,7 +104,7 @@ def new_offsets(groups: Mapping[str, Mapping[TopicPartition, int]]) -> str:
 
 
 def deleted_offsets(outcomes: Mapping[TopicPartition, str]) -> str:
-    """What became of each partition."""
+    """The deletion result of each partition."""
     widths = {0: 30, 1: 15, 2: 15}
     rows = [(each.topic, str(each.partition), outcome) for each, outcome in sorted(outcomes.items())]
     return "".join("\n" + _row(row, widths) for row in (("TOPIC", "PARTITION", "STATUS"), *rows)) + "\n"
@@ -115,7 +115,7 @@ def _member(member: MemberDescription | None) -> tuple[str, str, str]:
 
 
 def _share(partitions: Iterable[TopicPartition]) -> str:
-    """`(0,1), (2)`: the numbers of each topic."""
+    """The partition numbers by topic: `(0,1), (2)`."""
     by_topic = groupby(sorted(partitions), key=lambda each: each.topic)
     return ", ".join(f"({','.join(str(each.partition) for each in mine)})" for _, mine in by_topic) or "-"
 

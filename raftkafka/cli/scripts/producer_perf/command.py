@@ -1,6 +1,6 @@
-"""`kafka-producer-perf-test.sh`: how fast records are acknowledged. Layer 5.
+"""`kafka-producer-perf-test.sh`: producer throughput and latency. Layer 5.
 
-Records without a key are handed over in portions, so a portion has one latency, from the hand-over to its acknowledgement.
+Keyless records are sent in portions. All records of a portion share one latency, from the send to its acknowledgement.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 _PORTION_BYTES: Final = 131_072
 _PORTION_RECORDS_MAX: Final = 5_000
 _PORTIONS_PER_SECOND: Final = 50
-"""At a given throughput, so that it is even."""
+"""Keeps a limited throughput even."""
 _DISTRIBUTIONS: Final = ("none", "range", "random")
 
 
@@ -35,29 +35,41 @@ def run() -> NoReturn:
 
 
 def parser() -> Parser:
-    whole = parser_of("kafka-producer-perf-test.sh", "This tool is used to verify the producer performance.")
+    whole = parser_of("kafka-producer-perf-test.sh", "Measures the throughput and latency of one producer.")
     add = whole.add_argument
     add("--bootstrap-server", metavar="HOST:PORT,...", help="The brokers; bootstrap.servers may name them as well.")
-    add("--topic", required=True, help="Produce records to this topic.")
-    add("--num-records", metavar="N", type=int, required=True, help="Number of records to produce.")
-    add("--throughput", metavar="N", type=float, required=True, help="Records per second, about; -1 for no limit.")
+    add("--topic", required=True, help="The target topic.")
+    add("--num-records", metavar="N", type=int, required=True, help="Stop after this many records.")
+    add("--throughput", metavar="N", type=float, required=True, help="Approximate records per second; -1 for no limit.")
     payload = whole.add_mutually_exclusive_group(required=True)
     payload.add_argument("--record-size", metavar="BYTES", type=int, help="Size of the records' values.")
     payload.add_argument("--payload-file", metavar="FILE", help="Draw values from the lines of this file.")
     payload.add_argument("--payload-monotonic", action="store_true", help="Values are numbers: 0, 1, 2, ...")
     add("--payload-delimiter", metavar="TEXT", default="\\n", help="Ends a value in --payload-file; default: \\n.")
     for name, dest in (("--command-property", "properties"), ("--producer-props", "properties")):
-        add(name, dest=dest, metavar="NAME=VALUE", nargs="+", action="extend", default=[], help="Of the producer.")
+        add(name, dest=dest, metavar="NAME=VALUE", nargs="+", action="extend", default=[], help="A producer property.")
     for name, dest in (("--command-config", "config"), ("--producer.config", "config")):
         add(name, dest=dest, metavar="FILE", help="Property file of the producer.")
     add("--print-metrics", action="store_true", help="Accepted: the producer keeps no metrics.")
-    add("--transactional-id", metavar="ID", help="Refused: there are no transactions.")
-    add("--transaction-duration-ms", metavar="N", type=int, help="Refused: there are no transactions.")
-    add("--warmup-records", metavar="N", type=int, default=0, help="So many records are left out of a second summary.")
-    add("--reporting-interval", metavar="MS", type=int, default=5_000, help="Between two lines; default: 5000.")
+    add("--transactional-id", metavar="ID", help="Not supported by this script.")
+    add("--transaction-duration-ms", metavar="N", type=int, help="Not supported by this script.")
+    add(
+        "--warmup-records",
+        metavar="N",
+        type=int,
+        default=0,
+        help="Print a second summary that excludes this many initial records.",
+    )
+    add(
+        "--reporting-interval",
+        metavar="MS",
+        type=int,
+        default=5_000,
+        help="Milliseconds between progress lines; default: 5000.",
+    )
     add("--record-key-range", metavar="N", type=int, help="Keys are numbers below this.")
     add("--key-distribution", choices=_DISTRIBUTIONS, default="none", help="No keys, keys in turn, or random keys.")
-    add("--random-seed", metavar="N", type=int, default=0, help="Of random values and keys.")
+    add("--random-seed", metavar="N", type=int, default=0, help="The seed for random values and keys.")
     return whole
 
 
@@ -85,7 +97,7 @@ def main(arguments: argparse.Namespace) -> int:
 def _check(arguments: argparse.Namespace) -> None:
     """Raises UsageError."""
     if arguments.transactional_id is not None or arguments.transaction_duration_ms is not None:
-        raise UsageError("--transactional-id and --transaction-duration-ms are not taken: there are no transactions")
+        raise UsageError("--transactional-id and --transaction-duration-ms are not supported by this script")
     if arguments.num_records <= 0:
         raise UsageError("--num-records must be greater than zero.")
     if arguments.record_size is not None and arguments.record_size <= 0:
@@ -161,7 +173,7 @@ class _Test:
                 await self._send(producer, range(sent, sent + count))
                 sent += count
             await producer.flush()
-            await asyncio.sleep(0)  # the futures tell of the last records in the next turn of the loop
+            await asyncio.sleep(0)  # the last futures run their callbacks in the next loop iteration
         ended_ms = _now_ms()
         _tell(self._all.total(ended_ms))
         if self._steady is not None:

@@ -11,7 +11,7 @@ _MIB: Final = 1024 * 1024
 
 
 class Latencies:
-    """Of the records of one run. `tell` gets a line for each interval."""
+    """The statistics of one run. `tell` receives one line per interval."""
 
     def __init__(
         self, records: int, *, began_ms: float, interval_ms: float, tell: Callable[[str], None] | None
@@ -26,7 +26,7 @@ class Latencies:
         self._sum_ms = self._max_ms = self._window_sum_ms = self._window_max_ms = 0
 
     def add(self, count: int, size_bytes: int, sent_ms: float, now_ms: float) -> None:
-        """So many records, handed over at `sent_ms`, are acknowledged."""
+        """Record the acknowledgement of `count` records that were sent at `sent_ms`."""
         latency_ms = int(now_ms - sent_ms)
         self._samples += [latency_ms] * ((self.count + count) // self._every - self.count // self._every)
         self.count += count

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from raftkafka.model.errors import RaftKafkaError
 
 Of = Callable[[int], bytes]
-"""What the record of this number has, counted from 0."""
+"""Maps a 0-based record number to its key or value."""
 
 
 def random_payload(size_bytes: int, dice: random.Random) -> Of:
@@ -26,7 +26,7 @@ def from_file(path: str, delimiter: str, dice: random.Random) -> tuple[Of, int]:
     """Payloads drawn from a file, and how many there are. Raises OSError, RaftKafkaError."""
     with open(path, "rb") as file:
         text = file.read()
-    # As Kafka, which reads with a Scanner: what follows the last delimiter counts if there is something.
+    # As with Kafka's Scanner, text after the last delimiter counts only if it is not empty.
     payloads = text.split(delimiter.encode())
     if not payloads[-1]:
         payloads.pop()

@@ -1,6 +1,6 @@
 """`kafka-reassign-partitions.sh`: generate, execute, verify, cancel, list. Layer 5.
 
-Words are those of Kafka 3.9; with --zookeeper those of Kafka 2.4, see `reassign_partitions_zookeeper`.
+The output matches Kafka 3.9, or Kafka 2.4 with --zookeeper (see the `zookeeper` module).
 """
 
 from __future__ import annotations
@@ -50,42 +50,46 @@ _RUN_VERIFY: Final = "Warning: You must run --verify periodically, until the rea
 
 TOOL: Final = tool(
     "kafka-reassign-partitions.sh",
-    "This tool helps to move topic partitions between replicas.",
+    "Plans, starts, checks and cancels moves of replicas to other brokers.",
     BOOTSTRAP_SERVER,
     COMMAND_CONFIG,
     Option("zookeeper", "DEPRECATED: the ZooKeeper port of nodes that have zookeeper.listener.", "hosts"),
     Option("generate", "Propose a reassignment; nothing is moved."),
     Option("execute", "Begin the moves of --reassignment-json-file."),
-    Option("verify", "Say how the moves of --reassignment-json-file stand."),
-    Option("cancel", "Take back those moves of --reassignment-json-file that are under way."),
+    Option("verify", "Show the status of the moves in --reassignment-json-file."),
+    Option("cancel", "Cancel the running moves in --reassignment-json-file."),
     Option("list", "List the moves that are under way."),
     Option(
         "reassignment-json-file",
-        '{"partitions": [{"topic": "foo", "partition": 1, "replicas": [1,2,3]}], "version":1}',
+        '{"version": 1, "partitions": [{"topic": "orders", "partition": 0, "replicas": [2, 3]}]}',
         "path",
     ),
-    Option("topics-to-move-json-file", '{"topics": [{"topic": "foo"},{"topic": "foo1"}], "version":1}', "path"),
-    Option("broker-list", 'The brokers to move to, in the form "0,1,2".', "brokerlist"),
-    Option("disable-rack-aware", "Leave racks out of account."),
-    Option("additional", "Begin these moves beside those that are under way."),
+    Option("topics-to-move-json-file", '{"version": 1, "topics": [{"topic": "orders"}, {"topic": "audit"}]}', "path"),
+    Option("broker-list", "The target broker ids, such as 1,2,3.", "brokerlist"),
+    Option("disable-rack-aware", "Ignore racks."),
+    Option("additional", "Start these moves even if others are running."),
     Option(
-        "throttle", "Bytes per second for what is moved between brokers; --verify takes the limit away.", "throttle"
+        "throttle",
+        "Limit copying between brokers to this many bytes per second; --verify removes the limit.",
+        "throttle",
     ),
     Option(
         "replica-alter-log-dirs-throttle",
         "Accepted and ignored: replicas are not moved between directories.",
         "replicaAlterLogDirsThrottle",
     ),
-    Option("disallow-replication-factor-change", "Refuse moves to more or fewer replicas than there are."),
-    Option("bootstrap-controller", "Not taken: every node is a broker and answers --bootstrap-server.", "controllers"),
-    Option("preserve-throttles", "Do not modify broker or topic throttles."),
+    Option("disallow-replication-factor-change", "Refuse moves that change the number of replicas."),
+    Option(
+        "bootstrap-controller", "Not supported: every node is a broker and answers --bootstrap-server.", "controllers"
+    ),
+    Option("preserve-throttles", "Keep the throttles when verifying or cancelling."),
     Option("timeout", "Accepted and ignored: replicas are not moved between directories.", "timeout"),
     takes_zookeeper=True,
 )
 
 
 class _TerseError(RaftKafkaError):
-    """Its message is all that is printed, as of Kafka's TerseException."""
+    """Only its message is printed, like Kafka's TerseException."""
 
 
 def run() -> NoReturn:
@@ -131,8 +135,8 @@ def _check(parsed: Parsed) -> str:
         raise UsageError(f"Command must include exactly one action: {', '.join('--' + name for name in _NEEDED)}")
     action = actions[0]
     if parsed.has("bootstrap-controller"):
-        raise UsageError("--bootstrap-controller is not taken here: name a broker with --bootstrap-server")
-    # Kafka's form with --zookeeper takes both: brokers are asked about directories only.
+        raise UsageError("--bootstrap-controller is not supported: name a broker with --bootstrap-server")
+    # Kafka accepts both options: with --zookeeper, it asks brokers only about log directories.
     if not parsed.has("bootstrap-server") and not parsed.has("zookeeper"):
         raise UsageError("Please specify --bootstrap-server")
     parsed.check_apart("zookeeper", ("additional", "preserve-throttles", "disallow-replication-factor-change"))

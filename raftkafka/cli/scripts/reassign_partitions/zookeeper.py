@@ -1,4 +1,4 @@
-"""`kafka-reassign-partitions.sh --zookeeper`: operations and words of the ReassignPartitionsCommand of Kafka 2.4. Layer 5."""
+"""`kafka-reassign-partitions.sh --zookeeper`, compatible with Kafka 2.4's ReassignPartitionsCommand. Layer 5."""
 
 from __future__ import annotations
 
@@ -124,7 +124,7 @@ def _check(client: Client, targets: Mapping[TopicPartition, Replicas], now: Mapp
 def _limit(
     client: Client, targets: Mapping[TopicPartition, Replicas], now: Mapping[TopicPartition, Replicas], throttle: int
 ) -> None:
-    """Of every broker that has one of these partitions, or is to have it."""
+    """Throttle every current or target broker of these partitions."""
     for node in sorted(
         {node for assignment in (now, targets) for replicas in assignment.values() for node in replicas}
     ):
@@ -133,7 +133,7 @@ def _limit(
 
 
 def _verify(client: Client, targets: Mapping[TopicPartition, Replicas]) -> None:
-    # First what is under way: what ends in between counts as under way.
+    # Read the running moves first, so that a move that ends in between counts as running.
     ongoing = _ongoing(client)
     now = _assignment(client, [each.topic for each in targets])
     sys.stdout.write("Status of partition reassignment: \n")
@@ -152,7 +152,7 @@ def _verify(client: Client, targets: Mapping[TopicPartition, Replicas]) -> None:
 
 
 def _unthrottle(client: Client, topics: Iterable[str]) -> bool:
-    """Of all brokers, since nobody knows any more which of them took part. Whether there was a throttle."""
+    """Clear the throttles of all brokers, since the participants are not recorded. Return whether any was set."""
     changed = False
     entities: list[tuple[str, Sequence[str]]] = [(f"brokers/{node}", RATES) for node in live_brokers(client)]
     entities += [(f"topics/{topic}", (LEADERS, FOLLOWERS)) for topic in sorted(topics)]
@@ -173,7 +173,7 @@ def _assignment(client: Client, topics: Iterable[str]) -> dict[TopicPartition, R
 
 
 def _ongoing(client: Client) -> dict[TopicPartition, Replicas]:
-    """What the node names. Raises ZookeeperError."""
+    """The moves listed in the reassignment znode. Raises ZookeeperError."""
     from raftkafka.client.types import TopicPartition
 
     try:

@@ -1,4 +1,4 @@
-"""`kafka-topics.sh`: create, list, describe, alter, delete. Layer 5. The source of options and words is Kafka's TopicCommand."""
+"""`kafka-topics.sh`, with the options and output of Kafka's TopicCommand. Layer 5."""
 
 from __future__ import annotations
 
@@ -29,34 +29,34 @@ _COLLISION: Final = (
 
 TOOL: Final = tool(
     "kafka-topics.sh",
-    "This tool helps to create, delete, describe, or change a topic.",
+    "Shows and manages topics.",
     BOOTSTRAP_SERVER,
     COMMAND_CONFIG,
     Option(
         "zookeeper", "DEPRECATED: The ZooKeeper port of nodes that have zookeeper.listener, or a ZooKeeper.", "hosts"
     ),
-    Option("list", "List all available topics."),
-    Option("create", "Create a new topic."),
-    Option("delete", "Delete a topic."),
-    Option("alter", "Alter the number of partitions and replica assignment."),
-    Option("describe", "List details for the given topics."),
-    Option("topic", "The topic; a regular expression, except for --create.", "topic"),
-    Option("topic-id", "The topic-id to describe.", "topic-id"),
-    Option("config", "A topic configuration override for the topic being created.", "name=value"),
-    Option("delete-config", "A topic configuration override to be removed; with --zookeeper only.", "name"),
-    Option("partitions", "The number of partitions of the topic being created or altered.", "# of partitions"),
-    Option("replication-factor", "The replication factor of each partition being created.", "replication factor"),
+    Option("list", "Print topic names."),
+    Option("create", "Create the topic named by --topic."),
+    Option("delete", "Delete the topics that --topic matches."),
+    Option("alter", "Add partitions to a topic."),
+    Option("describe", "Show each partition's leader, replicas and ISR."),
+    Option("topic", "A name with --create; otherwise a regular expression that selects topics.", "topic"),
+    Option("topic-id", "With --describe: select the topic by id.", "topic-id"),
+    Option("config", "Set a config of the new topic; may be repeated.", "name=value"),
+    Option("delete-config", "Delete a topic config; only with --zookeeper.", "name"),
+    Option("partitions", "With --create or --alter: the total partition count.", "# of partitions"),
+    Option("replication-factor", "With --create: replicas per partition.", "replication factor"),
     Option("replica-assignment", "Brokers of each partition: 1:2,2:3 are two partitions.", "id:id,id:id,..."),
-    Option("under-replicated-partitions", "Only describe under-replicated partitions."),
-    Option("unavailable-partitions", "Only describe partitions whose leader is not available."),
-    Option("under-min-isr-partitions", "Only describe partitions whose isr is smaller than the configured minimum."),
-    Option("at-min-isr-partitions", "Only describe partitions whose isr is as small as the configured minimum."),
-    Option("topics-with-overrides", "Only describe topics that have overridden configs."),
-    Option("if-exists", "When altering, deleting or describing: do nothing where the topic does not exist."),
-    Option("if-not-exists", "When creating: do nothing where the topic exists."),
-    Option("exclude-internal", "Exclude internal topics when listing or describing."),
+    Option("under-replicated-partitions", "With --describe: only partitions with a replica outside the ISR."),
+    Option("unavailable-partitions", "With --describe: only partitions without a live leader."),
+    Option("under-min-isr-partitions", "With --describe: only partitions below min.insync.replicas."),
+    Option("at-min-isr-partitions", "With --describe: only partitions exactly at min.insync.replicas."),
+    Option("topics-with-overrides", "With --describe: only topics with non-default configs."),
+    Option("if-exists", "With --alter, --delete or --describe: a missing topic is not an error."),
+    Option("if-not-exists", "With --create: an existing topic is not an error."),
+    Option("exclude-internal", "With --list or --describe: hide internal topics."),
     Option("disable-rack-aware", "Accepted for Kafka 2.4; the brokers place replicas."),
-    Option("force", "Accepted for Kafka 2.4; nothing is asked."),
+    Option("force", "Accepted for Kafka 2.4; this script never prompts."),
     Option("partition-size-limit-per-response", "Accepted; answers are not paged.", "number"),
     takes_zookeeper=True,
 )
@@ -67,7 +67,7 @@ def run() -> NoReturn:
 
 
 def main(parsed: Parsed) -> int:
-    """One action; the exit code."""
+    """Run one action and return the exit code."""
     from raftkafka.cli.scripts.entry import run_async
     from raftkafka.model.errors import ApiError, RaftKafkaError
 
@@ -125,7 +125,7 @@ def _check(parsed: Parsed) -> None:
 
 
 def _check_for_zookeeper(parsed: Parsed) -> None:
-    """What ZooKeeper has no answer for, other than a broker: the defaults. Raises UsageError."""
+    """Require explicit values: unlike a broker, ZooKeeper has no defaults. Raises UsageError."""
     if parsed.has("create") and not parsed.has("replica-assignment"):
         parsed.check_required("partitions", "replication-factor")
         _check_numbers(parsed)
@@ -214,7 +214,7 @@ async def _alter(admin: Admin, parsed: Parsed, topics: Sequence[str]) -> None:
     described = await admin.describe_topics(topics)
     await admin.create_partitions(
         [
-            # Kafka's form names all partitions, those that are there already first.
+            # Kafka's format lists all partitions, existing ones first.
             NewPartitions(
                 name=topic.name,
                 count=count,

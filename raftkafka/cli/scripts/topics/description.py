@@ -1,6 +1,6 @@
-"""What `kafka-topics.sh --describe` prints, in the words and columns of Kafka's TopicCommand. Layer 5, pure.
+"""The output of `kafka-topics.sh --describe`, in the format of Kafka's TopicCommand. Layer 5, pure.
 
-The columns Elr and LastKnownElr of Kafka 4 are left out: answers about metadata do not hold them, and Kafka 2.4 had none.
+Kafka 4's columns Elr and LastKnownElr are omitted: Metadata responses lack them, as did Kafka 2.4.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ Ongoing = Mapping[TopicPartition, OngoingReassignment]
 
 @frozen
 class Report:
-    """Which partitions are wanted; all of them, with their topics, where nothing is set. `live` are the brokers that are there."""
+    """The partition filters. Without a filter, all topics and partitions are shown. `live` holds the live brokers."""
 
     live: Collection[int]
     under_replicated: bool = False
@@ -57,7 +57,7 @@ def describe(
 
 
 def topic_id_text(topic_id: bytes) -> str:
-    """As Kafka's Uuid: base64 for addresses, without padding."""
+    """The format of Kafka's Uuid: URL-safe base64 without padding."""
     return urlsafe_b64encode(topic_id).decode().rstrip("=")
 
 
@@ -84,7 +84,7 @@ def _is_wanted(each: PartitionMetadata, moving: OngoingReassignment | None, min_
 
 
 def _replication_factor(each: PartitionMetadata, moving: OngoingReassignment | None) -> int:
-    """Without the replicas that are on their way."""
+    """Excludes replicas that a reassignment is adding."""
     if moving is None or not {*moving.adding_replicas, *moving.removing_replicas} & set(each.replica_nodes):
         return len(each.replica_nodes)
     return len(moving.replicas) - len(moving.adding_replicas)

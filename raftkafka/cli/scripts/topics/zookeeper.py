@@ -1,4 +1,4 @@
-"""`kafka-topics.sh --zookeeper`: the operations and words of the ZookeeperTopicService of Kafka 2.4. Layer 5."""
+"""`kafka-topics.sh --zookeeper`, with the operations and output of Kafka 2.4's ZookeeperTopicService. Layer 5."""
 
 from __future__ import annotations
 
@@ -20,11 +20,11 @@ Matches = Callable[[Sequence[str]], list[str]]
 
 @frozen
 class Request:
-    """What the command line asks for, checked."""
+    """The validated command line."""
 
     parsed: Parsed
     matches: Matches
-    """The names among those given that --topic means."""
+    """Filters topic names by --topic."""
     configs: Mapping[str, str]
     assignment: Sequence[Sequence[int]]
 
@@ -101,7 +101,7 @@ def _create(client: Client, request: Request) -> None:
         alike = [each for each in sorted(client.get_children(TOPICS)) if collision_key(each) == key]
         if alike:
             raise ZookeeperError(f"Topic '{name}' collides with existing topics: {', '.join(alike)}")
-        # The configs go first, so that they are in force when the topic is there.
+        # Write the configs first, so that they apply as soon as the topic exists.
         write_configs(client, f"topics/{name}", request.configs, tell=False)
         client.create(f"{TOPICS}/{name}", encoded(_document({str(at): each for at, each in enumerate(replicas)})))
     except NodeExistsError:
@@ -150,14 +150,14 @@ def _grow(client: Client, request: Request, topic: str) -> None:
             f"The number of partitions for a topic can only be increased. Topic {topic} currently has {len(there)} "
             f"partitions, {wanted} would not be an increase."
         )
-    # Kafka's form names all partitions, those that are there already first.
+    # Kafka's format lists all partitions, existing ones first.
     added = [list(each) for each in request.assignment[len(there) :]]
     if not request.assignment:
         added = placed(racks(client, request.parsed), wanted - len(there), len(there["0"]))
     elif len(request.assignment) != wanted:
         raise UsageError(f"--replica-assignment names {len(request.assignment)} partitions, --partitions {wanted}")
     numbered = {str(at): each for at, each in enumerate(added, len(there))}
-    # Only over what was read: another tool's change in between must not be lost.
+    # Write conditionally on the version, so that a concurrent change is not lost.
     client.set(path, encoded({**document, "partitions": {**there, **numbered}}), version=stat.version)
 
 
@@ -211,7 +211,7 @@ def _lines(client: Client, parsed: Parsed, topic: str, live: set[int]) -> list[s
 
 
 def _state(client: Client, path: str) -> tuple[int, list[int]]:
-    """Leader and ISR; nobody and none before the controller has written them."""
+    """The leader and ISR; no leader and an empty ISR until the controller has written them."""
     try:
         state = decoded(client.get(path)[0], path)
     except NoNodeError:

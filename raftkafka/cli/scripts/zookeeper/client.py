@@ -13,7 +13,7 @@ from raftkafka.cli.scripts.zookeeper.session import Client, NoNodeError, Zookeep
 
 _PORT: Final = 2181
 _PATIENCE_S: Final = 30.0
-"""Kafka's connection time-out of its tools, and their session's."""
+"""The connection and session timeout of Kafka's tools."""
 _CHANGE: Final = "/config/changes/config_change_"
 
 
@@ -59,7 +59,7 @@ def decoded(data: bytes | None, path: str) -> dict[str, Any]:
 
 
 def not_kafkas(path: str) -> ZookeeperError:
-    """For a node in which somebody else has left something else."""
+    """The error for a znode whose content is not in Kafka's format."""
     return ZookeeperError(f"{path} does not hold what Kafka writes there")
 
 
@@ -68,7 +68,7 @@ def encoded(document: Mapping[str, Any]) -> bytes:
 
 
 def read_configs(client: Client, entity: str) -> dict[str, str]:
-    """Of `topics/T`, `brokers/1`, ...; none where there is no node."""
+    """The configs of `topics/T`, `brokers/1`, ...; empty if the znode is missing."""
     # The second name is that of a cluster below feature level 2, see `znodes.kafka_nodes`.
     for name in dict.fromkeys((entity, entity.replace("%7E", "~"))):
         path = f"/config/{name}"
@@ -82,7 +82,7 @@ def read_configs(client: Client, entity: str) -> dict[str, str]:
 
 
 def write_configs(client: Client, entity: str, configs: Mapping[str, str], *, tell: bool) -> None:
-    """As AdminZkClient: the node is set, else created; with `tell` the brokers are told to read it again."""
+    """Set or create the znode, like AdminZkClient. `tell` also notifies the brokers."""
     path, data = f"/config/{entity}", encoded({"version": 1, "config": dict(configs)})
     try:
         client.set(path, data)

@@ -1,4 +1,4 @@
-"""What Kafka's nodes in ZooKeeper say of brokers and replicas, and where the tools of Kafka 2.4 place new ones. Layer 5."""
+"""Reads brokers and replicas from Kafka's znodes, and places new replicas as Kafka 2.4's tools do. Layer 5."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def live_brokers(client: Client) -> list[int]:
 
 
 def racks(client: Client, parsed: Parsed, among: Iterable[int] | None = None) -> dict[int, str | None]:
-    """The live brokers, those `among` some where they are given, and their racks, None where racks do not count.
+    """The racks of the live brokers, optionally limited to `among`. A rack is None if racks are ignored.
 
     Raises ZookeeperError.
     """
@@ -34,7 +34,7 @@ def racks(client: Client, parsed: Parsed, among: Iterable[int] | None = None) ->
         path = f"/brokers/ids/{node}"
         try:
             data, _ = client.get(path)
-        except NoNodeError:  # it has gone since
+        except NoNodeError:  # the broker left after the listing
             continue
         found[node] = decoded(data, path).get("rack")
     if parsed.has("disable-rack-aware") or not any(found.values()):
@@ -48,7 +48,7 @@ def racks(client: Client, parsed: Parsed, among: Iterable[int] | None = None) ->
 
 
 def partitions_of(document: Mapping[str, Any], path: str) -> Assignment:
-    """The assignment that a topic's node holds. Raises ZookeeperError where another writer has left something else."""
+    """The assignment in a topic's znode. Raises ZookeeperError if it is malformed."""
     found = document.get("partitions")
     if not isinstance(found, dict) or "0" not in found:
         raise not_kafkas(path)
@@ -58,7 +58,7 @@ def partitions_of(document: Mapping[str, Any], path: str) -> Assignment:
 
 
 def replicas_of(client: Client, topics: Iterable[str]) -> dict[tuple[str, int], list[int]]:
-    """The replicas of all partitions of these topics, sorted; none of a topic that is not there. Raises ZookeeperError."""
+    """The replicas of all partitions of these topics, sorted. Missing topics are skipped. Raises ZookeeperError."""
     found: dict[tuple[str, int], list[int]] = {}
     for topic in sorted(set(topics)):
         path = f"{TOPICS}/{topic}"
@@ -72,7 +72,7 @@ def replicas_of(client: Client, topics: Iterable[str]) -> dict[tuple[str, int], 
 
 
 def placed(racks: Mapping[int, str | None], partitions: int, factor: int) -> list[list[int]]:
-    """Leaders in turn from a random broker on, replicas over as many racks as there are. Raises ZookeeperError."""
+    """Assign leaders round-robin from a random broker, and spread replicas over all racks. Raises ZookeeperError."""
     if factor > len(racks):
         raise ZookeeperError(f"Replication factor: {factor} larger than available brokers: {len(racks)}.")
     nodes = list(racks)

@@ -1,6 +1,7 @@
-"""A ZooKeeper client as small as the scripts need it: one connection, one request at a time, no watches. Layer 5.
+"""A minimal ZooKeeper client for the scripts: one connection, one request at a time, no watches. Layer 5.
 
-A script is done in seconds, so the session needs no pings, and a lost connection ends it: the outcome of a change is unknown then.
+A script finishes in seconds, so the session needs no pings. A lost connection ends it and leaves the outcome of a
+pending change unknown.
 """
 
 from __future__ import annotations
@@ -39,13 +40,13 @@ _NAMES: Final = {
     ZkErrorCode.SESSIONEXPIRED: "SessionExpired",
     ZkErrorCode.UNIMPLEMENTED: "Unimplemented",
 }
-"""As ZooKeeper's own exceptions read."""
+"""The error names in ZooKeeper's own exceptions."""
 
 Address = tuple[str, int]
 
 
 class ZookeeperError(RaftKafkaError):
-    """What the other side refused, or why it was not reached."""
+    """The server refused a request or was unreachable."""
 
 
 class NoNodeError(ZookeeperError):

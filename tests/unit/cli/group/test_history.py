@@ -24,7 +24,7 @@ LED = DescribePartitionHistoryResponse(
 
 BECAUSE = (
     f"{PLACE} is led by broker 2 in leader epoch 1 since 2023-11-14 22:13:20 UTC, "
-    "because broker 1 was fenced: no heartbeat came in time"
+    "because broker 1 was fenced: its heartbeat timed out"
 )
 
 

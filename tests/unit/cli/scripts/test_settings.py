@@ -60,7 +60,11 @@ def test_keys_that_nobody_knows_are_named(key: str, capsys: pytest.CaptureFixtur
     [
         ("fetch.min.bytes", "many", "Invalid value many for configuration fetch.min.bytes: Not a number of type INT"),
         ("check.crcs", "1", "Invalid value 1 for configuration check.crcs"),
-        ("security.protocol", "TLS", "security.protocol is one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL, not TLS"),
+        (
+            "security.protocol",
+            "TLS",
+            "security.protocol must be one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL, not TLS",
+        ),
     ],
 )
 def test_values_that_are_wrong(key: str, value: str, message: str) -> None:

@@ -44,7 +44,7 @@ def test_formatting_checks_the_settings_and_writes_nothing(
     assert capsys.readouterr().out.splitlines() == [
         f"{properties}: node 1 can be started with this file.",
         "Nothing needs formatting and nothing was written: a node makes its log directories when it starts.",
-        "The cluster draws its own id in place of MkU3OEVBNTcwNTJENDM2Qg; kafka-cluster.sh cluster-id shows it.",
+        "The cluster generates its own id in place of MkU3OEVBNTcwNTJENDM2Qg; kafka-cluster.sh cluster-id shows it.",
     ]
     assert [each.name for each in tmp_path.iterdir()] == ["server.properties"]
     properties.write_text("node.id=one\n")
