@@ -1,1 +1,1 @@
-"""Layer 4: the console that every node serves - a JSON API under `/api/v1`, and the pages that use it. Imported when first asked for."""
+"""Layer 4: the web console of every node, a JSON API under `/api/v1` and its pages. Imported on first use."""

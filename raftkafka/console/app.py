@@ -1,7 +1,7 @@
 """The console of one node, as an ASGI application. Layer 4.
 
-The pages need nothing of the API, so they come before it is imported; and that goes in steps, because the event loop belongs to the
-broker: no step takes longer than a few hundredths of a second.
+Static pages are served without importing the API. The import runs in steps of a few tens of milliseconds at most,
+because the broker shares the event loop.
 """
 
 from __future__ import annotations
@@ -42,11 +42,11 @@ _STEPS: Final = (
     "raftkafka.console.api.table",
     "raftkafka.console.served",
 )
-"""In an order in which each finds most of what it needs imported already."""
+"""In dependency order, so that each step imports little."""
 
 
 class Console:
-    """`stop` when nobody can ask any more."""
+    """Call `stop` once no more requests can arrive."""
 
     def __init__(self, node: ConsoleNode) -> None:
         self._node = node

@@ -1,4 +1,4 @@
-"""Clients for each caller, so that brokers give him what is his, and refuse the rest. Layer 4."""
+"""Separate clients per caller, so that the brokers enforce each caller's rights. Layer 4."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ if TYPE_CHECKING:
     from raftkafka.client.connection.pool import Connect
 
 CALLERS_MAX: Final = 32
-"""With clients that are open; the one who has not asked for the longest time has his closed."""
+"""The maximum number of callers with open clients. The least recently used clients are closed first."""
 
 ConnectAs = Callable[[Caller | None], "Connect"]
-"""How a caller's clients connect; None is the node itself, which asks as its operator."""
+"""Returns the connect function for a caller. None means the node itself, acting as its operator."""
 
 
 class ClientsOfCallers:
-    """`own` are those of this node. Without `connect_as` nobody has rights of his own, and all share them."""
+    """`own` holds the node's clients. Without `connect_as` there are no per-user rights, and all callers share them."""
 
     def __init__(self, address: Callable[[], tuple[str, int]], connect_as: ConnectAs | None) -> None:
         self._address = address

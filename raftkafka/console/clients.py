@@ -1,6 +1,7 @@
-"""The clients inside the node: what the API changes and asks goes through the node's own listener, as for every client. Layer 4.
+"""The console's clients, which connect to the node's own listener like any other client. Layer 4.
 
-So validation, forwarding to the controller, quotas and error codes are the same as everywhere. One of each kind, made when first needed.
+Validation, forwarding to the controller, quotas and error codes are therefore the same as everywhere. Each kind of
+client is created on first use.
 """
 
 from __future__ import annotations
@@ -21,10 +22,10 @@ READERS_MAX: Final = 4
 FETCH_BYTES: Final = 1 << 20
 PARTITION_BYTES_MIN: Final = 32 << 10
 READ_WAIT_MS: Final = 10
-"""Short: a reader wants what is there, and a fetch that waits at the end of one partition delays those of the others."""
+"""Short, because readers want existing records, and waiting at the end of one partition delays the others."""
 PRODUCE_BYTES_MAX: Final = 2 << 20
 TIMEOUT_MS: Final = 15_000
-"""Of one call; shorter than what the listener gives a whole request, so that a late answer is an error that says so."""
+"""Per call. Shorter than the listener's request timeout, so that the caller gets a specific error."""
 
 
 class Clients:
@@ -69,13 +70,13 @@ class Clients:
 
     @asynccontextmanager
     async def reader(self, partitions: int = 1) -> AsyncIterator[Consumer]:
-        """For one request that reads so many partitions; at most READERS_MAX at a time, the next one waits."""
+        """Yield a consumer for one request that reads `partitions` partitions. Waits while READERS_MAX are in use."""
         share = max(PARTITION_BYTES_MIN, FETCH_BYTES // partitions)
         async with self._reading, self.consumer(FETCH_BYTES, share, wait_ms=READ_WAIT_MS) as consumer:
             yield consumer
 
     def consumer(self, fetch_bytes: int, partition_bytes: int | None = None, *, wait_ms: int = 250) -> Consumer:
-        """Not started yet. `partition_bytes`: the most of one partition in a fetch. `wait_ms`: how long a fetch waits at the end of a log."""
+        """Create an unstarted consumer. `partition_bytes` and `wait_ms` limit each fetch's partition size and wait."""
         from raftkafka.client.consumer.consumer import Consumer
 
         return Consumer(

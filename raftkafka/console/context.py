@@ -1,4 +1,4 @@
-"""What every handler of the API is given beside the request. Layer 4."""
+"""The context that every API handler receives with its request. Layer 4."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from raftkafka.model.topics import INTERNAL_TOPICS
 from raftkafka.ports.access import Caller
 
 SEEN_S: Final = 2.0
-"""What an answer to a change waits for this node's own image to show it, so that a page which asks again sees it."""
+"""How long a response waits for its change to reach this node's image, so that the next read sees it."""
 
 _T = TypeVar("_T")
 
@@ -33,7 +33,7 @@ _T = TypeVar("_T")
 class Context:
     node: ConsoleNode
     clients: Clients
-    """Those of the caller."""
+    """The caller's clients."""
     callers: ClientsOfCallers
     streams: Streams
     live: Live
@@ -43,7 +43,7 @@ class Context:
     caller: Caller = Caller()
 
     def of(self, caller: Caller) -> Context:
-        """The same for one caller, who sees and does what he may."""
+        """A copy of this context with the caller's rights."""
         return replace(self, caller=caller, clients=self.callers.of(caller))
 
     def may(self, operation: int, resource_type: int, name: str = CLUSTER_NAME) -> bool:
@@ -61,13 +61,13 @@ class Context:
         return await self.clients.admin()
 
     def names(self, part: str) -> list[str]:
-        """Topics whose names contain `part`, in any case of letters; internal ones last."""
+        """Topics whose names contain `part`, ignoring case; internal topics last."""
         wanted = part.lower()
         found = [name for name in self.image.topic_ids if wanted in name.lower() and self.shows(name)]
         return sorted(found, key=lambda name: (name in INTERNAL_TOPICS, name))
 
     def topic(self, name: str) -> Topic:
-        """Raises HttpError: there is none of that name, or none that the caller may know of."""
+        """Raises HttpError if the topic does not exist or the caller may not see it."""
         topic = self.image.topic_by_name(name) if self.shows(name) else None
         if topic is None:
             raise unknown_topic(name)
@@ -81,12 +81,12 @@ class Context:
         return found
 
     async def see(self, condition: Callable[[Image], bool]) -> None:
-        """Wait until this node's image shows what another one may have answered."""
+        """Wait until this node's image reflects a change that another node may have acknowledged."""
         await self.node.store.wait_for(condition, timeout_s=SEEN_S)
 
 
 async def or_none(asked: Awaitable[_T]) -> _T | None:
-    """What was asked for, or None where it cannot be had: for numbers that an overview can do without."""
+    """Return the result, or None on failure. For optional figures in an overview."""
     try:
         return await asked
     except (RaftKafkaError, TimeoutError):

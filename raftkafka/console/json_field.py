@@ -67,7 +67,7 @@ def _values(found: Any, steps: tuple[str | int, ...]) -> Iterator[Any]:
 
 
 def _is(found: Any, wanted: str) -> bool:
-    """A text without quotes is meant as it is written: 7 is the number and the text. With quotes it is a text only."""
+    """Unquoted 7 matches both the number and the string. A quoted value matches only a string."""
     if isinstance(found, str) and found == wanted:
         return True
     try:

@@ -1,6 +1,6 @@
-"""How far groups are behind, sampled while somebody looks. Layer 4.
+"""Samples consumer group lag while a page shows it. Layer 4.
 
-Bounded: so many groups, so many samples of each, and nothing at all once nobody has asked for a while.
+The number of groups and of samples per group is bounded, and sampling stops when requests do.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from raftkafka.ports.clock import Clock
 
 INTERVAL_S: Final = 5.0
 UNTIL_S: Final = 120.0
-"""So long after the last one who looked it goes on."""
+"""Sampling continues this long after the last request."""
 SAMPLES_MAX: Final = 360
 GROUPS_MAX: Final = 50
 _TIME_MAX_S: Final = 10.0
@@ -62,7 +62,7 @@ class LagSamples:
     async def _sample_on(self) -> None:
         loop = asyncio.get_running_loop()
         while loop.time() < self._until:
-            # While a broker is away samples are missing; the next one is tried.
+            # Skip samples while a broker is unavailable.
             with suppress(RaftKafkaError, TimeoutError):
                 async with asyncio.timeout(_TIME_MAX_S):
                     await self._sample()
@@ -84,7 +84,7 @@ class LagSamples:
 
 
 async def reports_of(admin: Admin, names: Sequence[str]) -> list[GroupReport]:
-    """Of the groups that exist."""
+    """Return reports for the groups that exist."""
     described = await admin.describe_consumer_groups(names)
     return await report(admin, [each for each in described if each.state != "Dead"])
 

@@ -1,8 +1,8 @@
-"""Merges partitions by time, forwards or backwards, from records that are read ahead. Layer 4, pure.
+"""Merges prefetched records of several partitions by timestamp, forwards or backwards. Layer 4, pure.
 
-Within a partition records keep the order of their offsets. Producers may set times, so a record can be out of order in its partition: a
-single one with a wrong time must not hold back what follows it. Therefore a record is due as soon as any record behind it in `ahead` is due,
-and a lane is refilled before its last record is taken.
+Within a partition, records stay in offset order. Producers may set timestamps, and one wrong timestamp must not hold
+back the records after it. A record is therefore due as soon as any later record in `ahead` is due, and a lane is
+refilled before its last record is taken.
 """
 
 from __future__ import annotations
@@ -20,16 +20,16 @@ WINDOW_FIRST: Final = 8
 """Small, because nothing is known of the size of the records yet."""
 WINDOW_MAX: Final = 1_000
 AHEAD_RECORDS_MAX: Final = 4_000
-"""Of all lanes together, unless there are more lanes than that."""
+"""The total over all lanes, unless there are more lanes than this."""
 AHEAD_BYTES_MAX: Final = 8_000_000
-"""Of all lanes together, where records are not larger than the share of their lane."""
+"""The total over all lanes, unless a record exceeds its lane's share."""
 _GROWTH: Final = 4
 _GAP_MAX: Final = 4 * WINDOW_MAX
-"""Offsets in one window where compaction has left nothing."""
+"""The largest window, in offsets, for crossing a compaction gap."""
 
 
 class Seen:
-    """A record that was read. `message` is None where the search does not want it."""
+    """A scanned record. `message` is None if it does not match the search."""
 
     __slots__ = ("due", "message", "offset", "shown_bytes", "size")
 
@@ -61,7 +61,7 @@ class Lane:
 
     @property
     def is_low(self) -> bool:
-        """There is more to read, and so little is left that it has to be read now."""
+        """Whether the lane needs a refill: its buffer is nearly empty and more records remain."""
         return self._read_to != self.end and len(self.ahead) <= min(self._window, self._most) // 8
 
     @property
@@ -69,12 +69,12 @@ class Lane:
         return self._read_to != self.end and len(self.ahead) <= self._most // 2
 
     def window(self) -> tuple[int, int]:
-        """The offsets to read next: from the first to below the second."""
+        """The half-open offset range to read next."""
         to = self._read_to + self._step * self._window
         return (self._read_to, min(to, self.end)) if self._step > 0 else (max(to, self.end), self._read_to)
 
     def add(self, seen: Sequence[Seen]) -> None:
-        """All that there is in `window()`, by offset."""
+        """Add all records of `window()`, given in offset order."""
         low, high = self.window()
         if not self.ahead:
             self._place = self._read_to
@@ -97,7 +97,7 @@ class Lane:
 
 
 def merged(lanes: Iterable[Lane], *, step: int) -> Iterator[tuple[Lane, Seen]]:
-    """Records by time, until a lane is low. Equal times: by partition."""
+    """Yield records by timestamp, then by partition, until a lane needs a refill."""
     heap = [(step * lane.ahead[0].due, step * lane.partition.partition, lane) for lane in lanes if lane.ahead]
     heapq.heapify(heap)
     while heap:

@@ -1,7 +1,7 @@
-"""What pages are told while they look: numbers of this node each second, and which topics changed. Layer 4.
+"""Live events for open pages: this node's statistics every second, and topic changes. Layer 4.
 
-Nothing is measured while nobody looks. All streams share one measurement; each has a short queue, and what does not fit is dropped: the next
-second says more than the last.
+Measuring runs only while a stream is open, and all streams share it. Each stream has a short queue that drops events
+when full, since newer statistics supersede older ones.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _BETWEEN_CHANGES_S: Final = 0.25
 
 @frozen
 class Stats:
-    """Of this node, over the second before; latencies are None where nothing was measured. Those of the whole cluster are as last measured."""
+    """This node's figures for the last second, and the latest cluster-wide rates. Latencies are None without samples."""
 
     time_ms: int
     records_in_per_s: float
@@ -68,7 +68,7 @@ class Live:
 
     @contextmanager
     def listening(self) -> Iterator[asyncio.Queue[Event]]:
-        """A queue that is filled while this lasts."""
+        """Yield a queue that receives events until the context exits."""
         queue: asyncio.Queue[Event] = asyncio.Queue(QUEUE_MAX)
         self._queues.append(queue)
         if self._measuring is None:
@@ -89,7 +89,7 @@ class Live:
             self._telling = None
 
     def tell(self, event: Event) -> None:
-        """Everybody who listens and has room."""
+        """Send the event to every stream whose queue has room."""
         for queue in self._queues:
             if not queue.full():
                 queue.put_nowait(event)
@@ -124,7 +124,7 @@ class Live:
         cluster = self._throughput.total
 
         def rate(after: int, earlier: int) -> float:
-            # A replica that went takes its counts along: then this second is not known better than "nothing".
+            # Removing a replica can lower the counter; report zero for that second.
             return round(max(0, after - earlier) / seconds, 1)
 
         def quantile_ms(api: str, quantile: float) -> float | None:
@@ -155,7 +155,7 @@ class Live:
             *(each.topic_id for each in changes.partitions),
         }
         names = {image.topics[each].name for each in touched if each in image.topics}
-        # What was deleted has no name any more: look at everything.
+        # The names of deleted topics are no longer known, so refresh everything.
         self._everything = self._everything or bool(changes.topics_deleted) or not names
         self._changed |= names
         if self._telling is None:
@@ -172,7 +172,7 @@ class Live:
 def _quantile_ms(
     bounds: tuple[float, ...], before: tuple[int, ...] | None, now: tuple[int, ...] | None, quantile: float
 ) -> float | None:
-    """The upper bound of the bucket in which the quantile of what came between lies, interpolated as Prometheus does."""
+    """The quantile of the samples between two snapshots, interpolated within its bucket as Prometheus does."""
     if now is None:
         return None
     counts = [after - earlier for after, earlier in zip(now, before or (0,) * len(now), strict=True)]

@@ -1,4 +1,4 @@
-"""Which messages a search wants. Layer 4, pure."""
+"""Matches messages against a search. Layer 4, pure."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from raftkafka.record.iterate import Record
 
 @frozen
 class Filter:
-    """Texts as bytes; None accepts everything. `search` is found in any case of ASCII letters."""
+    """Conditions are bytes; None matches everything. `search` ignores ASCII case."""
 
     search: bytes | None = None
     in_key: bool = True

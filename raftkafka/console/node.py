@@ -1,4 +1,4 @@
-"""What the console knows of the node that serves it. Layer 4."""
+"""The console's interface to the node that serves it. Layer 4."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from raftkafka.ports.consensus import Consensus
 
 
 class Latencies(Protocol):
-    """Counts of durations so far: rising upper bounds in seconds without the last, which is unbounded, and counts per bucket."""
+    """Latency histograms: ascending upper bounds in seconds, and counts per bucket. The last bucket has no bound."""
 
     @property
     def bounds(self) -> tuple[float, ...]: ...
@@ -30,7 +30,7 @@ class Latencies(Protocol):
 
 @frozen
 class ConsoleNode:
-    """`address` is where this node's own clients connect. Everything of it is only read: changes go through the client."""
+    """A read-only view of the node. Changes go through the clients, which connect to `address`."""
 
     settings: Settings
     store: MetadataStore
@@ -41,6 +41,6 @@ class ConsoleNode:
     clock: Clock
     address: Callable[[], tuple[str, int]]
     connect_as: ConnectAs | None = None
-    """None where brokers ask nobody who he is."""
+    """None if the brokers do not identify callers."""
     may: Callable[[Caller, int, int, str], bool] = lambda caller, operation, resource_type, name: True
     """Whether a caller may do an operation to a resource of this type and name."""

@@ -1,4 +1,4 @@
-"""Where logs begin and end, asked of their leaders. Layer 4."""
+"""Fetches log start and end offsets from partition leaders. Layer 4."""
 
 from __future__ import annotations
 
@@ -16,20 +16,20 @@ WAIT_S: Final = 3.0
 
 
 class Extent(NamedTuple):
-    """From `earliest` to below `latest`."""
+    """An offset range; `latest` is exclusive."""
 
     earliest: int
     latest: int
 
 
 async def extents(context: Context, topics: Iterable[Topic]) -> dict[TopicPartition, Extent]:
-    """Of the partitions that somebody leads; those whose leaders do not answer soon are left out."""
+    """Return each partition's range, omitting those without a leader or whose leader does not respond in time."""
     by_leader: dict[int, list[TopicPartition]] = {}
     for topic in topics:
         for each in topic.partitions:
             if each.leader != NO_NODE:
                 by_leader.setdefault(each.leader, []).append(TopicPartition(topic.name, each.index))
-    # One leader that does not answer must not hide what the others say.
+    # One unresponsive leader must not hide the others' results.
     parts = await asyncio.gather(*(_of(context, each) for _, each in sorted(by_leader.items())))
     return {partition: extent for part in parts for partition, extent in part.items()}
 
@@ -38,7 +38,7 @@ async def _of(context: Context, partitions: list[TopicPartition]) -> dict[TopicP
     admin = await context.clients.admin()
 
     async def both() -> tuple[dict[TopicPartition, ListOffsetsPartitionResponse], ...]:
-        # Gathered inside of what is waited for: a gathering that is cancelled from outside, with nobody left to hear of it, complains.
+        # Gather inside the awaited coroutine: asyncio logs an error for a cancelled gather that is never awaited.
         asked = [admin.list_offsets(dict.fromkeys(partitions, timestamp)) for timestamp in (EARLIEST, LATEST)]
         return tuple(await asyncio.gather(*asked))
 

@@ -1,7 +1,7 @@
-"""Reads messages of several partitions in the order of their times, forwards or backwards, with a search. Layer 4.
+"""Reads and searches messages of several partitions in timestamp order, forwards or backwards. Layer 4.
 
-Bounded by records and bytes looked at, by the size of the answer, and by time. Whatever the bound, the messages found are the next ones in
-order, and the places returned are where a later request continues. The event loop is free between two polls.
+A read is bounded by records and bytes scanned, response size and time. Whichever limit ends it, the results have no
+gaps, and a later request can resume at the returned positions. It yields to the event loop between polls.
 """
 
 from __future__ import annotations
@@ -25,12 +25,12 @@ TIME_MAX_S: Final = 8.0
 _POLL_MS: Final = 50
 _ROUND: Final = 200
 _BREATH_BYTES: Final = 256 << 10
-"""After so many bytes were searched, the event loop has its turn."""
+"""Yield to the event loop after searching this many bytes."""
 
 
 @dataclass(slots=True)
 class Budget:
-    """What may still be looked at and answered."""
+    """The remaining scan and response limits."""
 
     records: int
     answer_bytes: int
@@ -80,7 +80,7 @@ class Reading:
             for each in unfinished
         ]
         self.reached_ms: int | None = None
-        """The time up to which everything has been looked at; None before the first message."""
+        """The timestamp that the scan has reached; None before the first message."""
 
     @property
     def places(self) -> dict[TopicPartition, int]:
@@ -110,7 +110,7 @@ class Reading:
                 return
 
     async def _fill(self, lanes: Sequence[Lane]) -> TopicPartition | None:
-        """Read the next window of each; one of those that were not there in time, if any."""
+        """Read each lane's next window. Return a partition that timed out, if any."""
         windows = {lane.partition: lane.window() for lane in lanes}
         seen: dict[TopicPartition, list[Seen]] = {each: [] for each in windows}
         by_partition = {lane.partition: lane for lane in lanes}
@@ -123,7 +123,7 @@ class Reading:
             polled = await self._consumer.poll(_POLL_MS, _ROUND)
             positions = {each: records[-1].offset + 1 for each, records in polled.items()}
             if not polled:
-                # Compaction may have left nothing where records once were: the position has moved all the same.
+                # The position advances over compaction gaps even though no records arrive.
                 positions = {each: await self._consumer.position(each) for each in windows}
             for partition, records in polled.items():
                 seen[partition] += await self._seen(partition, records, windows[partition][1])
@@ -132,7 +132,7 @@ class Reading:
                 del windows[partition]
                 by_partition[partition].add(seen.pop(partition))
             if done:
-                self._consumer.assign(windows)  # what is buffered of the others would keep these from being fetched
+                self._consumer.assign(windows)  # buffered records of other partitions would block these fetches
         return None
 
     async def _seen(self, partition: TopicPartition, records: Sequence[Record], high: int) -> list[Seen]:

@@ -1,4 +1,4 @@
-"""The API with everything behind it, made when it is first asked for. Layer 4."""
+"""Assembles the API and its dependencies on the first request. Layer 4."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How large replicas are, asked of the brokers that have them. Layer 4."""
+"""Fetches replica sizes from the brokers. Layer 4."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from raftkafka.model.ids import NodeId
 WAIT_S: Final = 3.0
 
 Sizes = dict[TopicPartition, dict[NodeId, int]]
-"""Of each partition: the bytes of its replicas by broker, without those that nobody tells."""
+"""Each partition's replica sizes in bytes, by broker. Unreported replicas are omitted."""
 
 
 async def log_dirs(
     context: Context, brokers: Iterable[int] | None = None, *, topics: Iterable[str] | None = None
 ) -> dict[NodeId, tuple[DescribedLogDir, ...]]:
-    """Of the brokers that answer soon."""
+    """The log directories of the brokers that respond in time."""
     admin = await context.admin()
     wanted = sorted(context.image.active()) if brokers is None else list(brokers)
     names = None if topics is None else list(topics)
@@ -35,7 +35,7 @@ async def log_dirs(
 
 
 async def broker_sizes(context: Context) -> dict[NodeId, int]:
-    """What the logs of each broker hold."""
+    """The total log size of each broker."""
     return {
         broker: sum([partition.size_bytes for each in dirs for partition in each.partitions])
         for broker, dirs in (await log_dirs(context)).items()
@@ -53,7 +53,7 @@ async def replica_sizes(context: Context, topics: Iterable[str]) -> Sizes:
 
 
 async def log_sizes(context: Context) -> dict[TopicPartition, LogSize]:
-    """Of all partitions whose leaders answer."""
+    """The sizes of all partitions whose leaders respond."""
     image = context.image
     found, sizes = await asyncio.gather(
         extents(context, image.topics.values()), replica_sizes(context, image.topic_ids)

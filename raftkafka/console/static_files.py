@@ -1,6 +1,6 @@
-"""The pages: files of this package, read once and kept. Layer 4.
+"""Serves the package's static files, which are read once and cached. Layer 4.
 
-Paths are looked up in a table of what there is, so no path that somebody makes up reaches the file system.
+Request paths are looked up in a table and never reach the file system.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ TYPES: Final = {
     ".woff2": "font/woff2",
     ".txt": "text/plain; charset=utf-8",
 }
-"""By the end of a name; a file with any other end is not served."""
+"""Content types by file extension. Other extensions are not served."""
 
 
 @frozen
@@ -51,11 +51,11 @@ class StaticFiles:
         return sorted(self._files)
 
     def answer(self, request: Request) -> Response | None:
-        """None for a path that is no file of ours."""
+        """Return None for an unknown path."""
         file = self._files.get(request.scope["path"])
         if file is None:
             return None
-        # Always asked again, answered without a body as long as the file is the same: a new version is never half there.
+        # Browsers always revalidate by ETag, so they never mix files of two versions.
         headers = {"etag": file.etag, "cache-control": "no-cache"}
         wanted = {each.strip().removeprefix("W/") for each in request.headers.get("if-none-match", "").split(",")}
         if file.etag in wanted or "*" in wanted:

@@ -1,7 +1,7 @@
-"""Streams of server-sent events, as many as we say, each with an end. Layer 4.
+"""Server-sent event streams, limited in number and duration. Layer 4.
 
-A stream takes a connection and work for as long as somebody keeps it, so they are counted; the next one is refused. A reader that does not
-read is cut; one that is merely slow holds up its own stream and nothing else. The format is that of
+Each open stream costs a connection and work, so streams beyond the limit are refused. A client that stops reading is
+disconnected; a slow client delays only its own stream. Format:
 https://html.spec.whatwg.org/multipage/server-sent-events.html.
 """
 
@@ -20,9 +20,9 @@ from raftkafka.ports.access import CONNECTION, Connection
 
 STREAMS_MAX: Final = 64
 STREAM_S: Final = 3_600.0
-"""A browser connects again by itself; so who has logged out does not go on listening for ever."""
+"""The lifetime of a stream, so that a logged-out user cannot listen forever. Browsers reconnect automatically."""
 SILENCE_S: Final = 15.0
-"""So often something is sent, so that a connection which is gone is noticed."""
+"""The keep-alive interval, which detects dead connections."""
 STUCK_S: Final = 30.0
 
 Event = tuple[str, object]
@@ -30,16 +30,16 @@ Event = tuple[str, object]
 
 
 class Streams:
-    """Counts those that are open."""
+    """Counts the open streams."""
 
     def __init__(self) -> None:
         self.open = 0
 
     def of(self, events: Callable[[], AsyncIterator[Event | None]]) -> EventStream:
-        """An answer that runs `events` while somebody listens; None from it is a moment in which nothing has happened.
+        """Return a response that streams `events` while the client is connected. A None event marks an idle interval.
 
         Raises:
-            HttpError: there are STREAMS_MAX already.
+            HttpError: STREAMS_MAX streams are already open.
         """
         if self.open >= STREAMS_MAX:
             raise HttpError(
@@ -52,7 +52,7 @@ class Streams:
 
 
 class EventStream:
-    """An ASGI answer. Its place is taken when it begins, in the same turn of the loop as it was given."""
+    """An ASGI response. It takes its slot when it starts, in the loop iteration that created it."""
 
     def __init__(self, streams: Streams, events: Callable[[], AsyncIterator[Event | None]]) -> None:
         self._streams = streams
@@ -87,7 +87,8 @@ class EventStream:
                     break
             await send({"type": "http.response.body", "body": b"", "more_body": False})
         except TimeoutError:
-            # It has not read for so long: what is not sent is not wanted. The listener cancels us once the connection is gone.
+            # The client has stopped reading: drop the unsent data. The listener cancels this task once the connection
+            # closes.
             connection: Connection = scope["state"][CONNECTION]
             connection.cut()
             await asyncio.sleep(STUCK_S)

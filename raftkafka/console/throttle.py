@@ -1,8 +1,8 @@
-"""The limit of a reassignment that the console began goes when the reassignment has ended. Layer 4.
+"""Removes the throttle of a reassignment that the console started, once it has finished. Layer 4.
 
-As `--verify` of kafka-reassign-partitions.sh takes it away, but without somebody who thinks of it. Invariant: it is taken away only when
-the controller says that nothing moves any more. What a node forgot by its restart stands in `GET /reassignments`, and `DELETE
-/reassignments/throttle` takes it away.
+This automates `kafka-reassign-partitions.sh --verify`. Invariant: the throttle is removed only when the controller
+reports no running moves. A node that restarts forgets the task; `GET /reassignments` then shows the throttle, and
+`DELETE /reassignments/throttle` removes it.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.ids import NodeId
 
 AGAIN_S: Final = 2.0
-"""Between two looks: the image of this node may be behind, and a broker may be away."""
+"""The interval between checks: this node's image may lag, and a broker may be down."""
 LOOK_S: Final = 60.0
 
 _log = logging.getLogger("raftkafka.console")
 
 
 class Throttle:
-    """`stop` when nobody can ask any more."""
+    """Call `stop` once no more requests can arrive."""
 
     def __init__(self, *, store: MetadataStore, clients: Clients) -> None:
         self._store = store
@@ -43,9 +43,9 @@ class Throttle:
         return max(map(int, rates), default=None)
 
     def ends_with_the_moves(self, topics: Iterable[str], brokers: Iterable[int]) -> None:
-        """Take the limits of these topics and of all brokers away as soon as nothing moves.
+        """Remove the throttles of these topics and of all brokers once no move is running.
 
-        `brokers`: those that were limited, of which the image of this node may not know yet.
+        `brokers` lists the newly throttled brokers, which this node's image may not show yet.
         """
         self._topics.update(topics)
         self._brokers.update(brokers)
@@ -53,7 +53,7 @@ class Throttle:
             self._ending = asyncio.get_running_loop().create_task(self._end())
 
     async def clear(self) -> None:
-        """Now, of all. Raises RaftKafkaError."""
+        """Remove all throttles now. Raises RaftKafkaError."""
         await self._clear(filter(self._is_limited, self._store.image.topic_ids), ())
 
     async def _clear(self, topics: Iterable[str], brokers: Iterable[int]) -> None:
@@ -66,7 +66,7 @@ class Throttle:
             self._ending = None
 
     def _limited(self) -> list[tuple[NodeId, Mapping[str, str]]]:
-        """Brokers; a default of all brokers is somebody's standing wish."""
+        """The throttled brokers. A cluster-wide default is the operator's permanent setting and is excluded."""
         return [
             (node, configs)
             for node, configs in self._store.image.broker_configs.items()
@@ -80,7 +80,7 @@ class Throttle:
     async def _end(self) -> None:
         while self._topics:
             await self._store.wait_for(lambda image: not is_moving(image), timeout_s=LOOK_S)
-            # What is limited from here on belongs to moves that begin now, and has a turn of its own.
+            # Throttles added from here on belong to new moves and are handled in the next round.
             topics, self._topics = self._topics, set()
             brokers, self._brokers = self._brokers, set()
             try:
@@ -89,7 +89,7 @@ class Throttle:
                     await self._clear([each for each in topics if self._store.image.topic_by_name(each)], brokers)
                     continue
             except (RaftKafkaError, TimeoutError) as error:
-                _log.warning("the limit of the reassignment is not taken away yet: %s", error)
+                _log.warning("the reassignment throttle could not be removed yet: %s", error)
             self._topics |= topics
             self._brokers |= brokers
             await asyncio.sleep(AGAIN_S)

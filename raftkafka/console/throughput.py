@@ -1,7 +1,7 @@
-"""What is written to the topics of the whole cluster per second, measured while an overview or a list of topics is shown. Layer 4.
+"""Measures cluster-wide write rates while a page shows the overview or the topic list. Layer 4.
 
-A node counts only the partitions that it leads, so the rates come from the ends and sizes of all logs at two moments. The measuring stops
-`UNTIL_S` after the last page that showed it.
+A node counts only the partitions that it leads, so the rates come from two samples of all log end offsets and sizes.
+Measuring stops `UNTIL_S` after the last request.
 """
 
 from __future__ import annotations
@@ -15,15 +15,15 @@ from raftkafka.client.types import TopicPartition
 from raftkafka.model.errors import RaftKafkaError
 
 FIRST_S: Final = 1.0
-"""Between the first two measurements: a page that was just opened waits for them."""
+"""The interval between the first two samples, which a newly opened page waits for."""
 INTERVAL_S: Final = 5.0
 UNTIL_S: Final = 30.0
 _EFFORT: Final = 20
-"""A measurement that takes long is followed by a pause of so many times its duration."""
+"""A slow measurement is followed by a pause of this multiple of its duration."""
 
 
 class LogSize(NamedTuple):
-    """Offsets from `earliest` to below `latest`; None where the leader does not tell its bytes."""
+    """An offset range (`latest` is exclusive) and a size, which is None if the leader does not report it."""
 
     earliest: int
     latest: int
@@ -36,7 +36,7 @@ class Rate(NamedTuple):
 
 
 Ask = Callable[[], Awaitable[Mapping[TopicPartition, LogSize]]]
-"""Of all partitions whose leaders answer."""
+"""Returns the sizes of all partitions whose leaders respond."""
 
 
 class Throughput:
@@ -48,7 +48,7 @@ class Throughput:
 
     @property
     def total(self) -> Rate | None:
-        """Of the whole cluster; None before there are two measurements."""
+        """The cluster-wide rate; None until there are two samples."""
         rates = self.by_topic.values()
         return Rate(*map(sum, zip(*rates, strict=True))) if rates else None
 
@@ -84,7 +84,7 @@ class Throughput:
 def rates(
     before: Mapping[TopicPartition, LogSize], now: Mapping[TopicPartition, LogSize], seconds: float
 ) -> dict[str, Rate]:
-    """By topic, from the partitions that are in both."""
+    """The rates by topic, from the partitions present in both samples."""
     found: dict[str, Rate] = {}
     for partition, after in now.items():
         earlier = before.get(partition)
@@ -98,7 +98,7 @@ def rates(
 
 
 def _grown(before: LogSize, now: LogSize, records: int) -> float:
-    """Bytes that were written. A log that was cleaned meanwhile tells it only by the average size of its records."""
+    """The bytes written between two samples. If the log was cleaned, estimate them from the average record size."""
     if not records or now.bytes is None:
         return 0.0
     if before.bytes is not None and before.earliest == now.earliest and now.bytes > before.bytes:

@@ -71,7 +71,7 @@ async def test_offsets_are_reset_after_a_preview(visitor: Visitor) -> None:
     assert await committed(visitor, "rewinders", "rewound") == [7, 8]
     await visitor.screenshot("reset")
     await apply.click()
-    await visitor.says("Offsets of rewinders are reset")
+    await visitor.says("Offsets of rewinders were reset")
     assert await committed(visitor, "rewinders", "rewound") == [5, 6]
 
 

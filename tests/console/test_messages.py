@@ -40,7 +40,7 @@ async def offsets(visitor: Visitor) -> list[int]:
 
 async def read(visitor: Visitor) -> None:
     await visitor.button("Read").click()
-    await visitor.page.locator(".messages [role=status]", has_text="looked at").wait_for()
+    await visitor.page.locator(".messages [role=status]", has_text="scanned").wait_for()
 
 
 async def test_messages_are_found_by_offset_time_key_and_text(visitor: Visitor) -> None:
@@ -84,7 +84,7 @@ async def test_messages_are_found_by_offset_time_key_and_text(visitor: Visitor) 
     await visitor.row("Messages", "0-12").wait_for()
     await page.get_by_label("in headers").uncheck()
     await read(visitor)
-    await page.get_by_text("No message shown.").wait_for()
+    await page.get_by_text("No messages to show.").wait_for()
 
 
 async def test_a_message_is_shown_as_json_and_in_hex(visitor: Visitor) -> None:

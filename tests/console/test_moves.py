@@ -56,7 +56,7 @@ async def test_a_reassignment_is_generated_previewed_run_and_watched(visitor: Vi
     await visitor.screenshot("reassignment")
     wanted = await preview.locator("input.tight").evaluate_all("inputs => inputs.map(each => each.value)")
     await visitor.button("Run").click()
-    await visitor.says("2 partitions are on their way")
+    await visitor.says("2 partitions are being moved")
 
     async def lies_as_planned() -> bool:
         return await replicas_of(visitor, "moving") == [[int(each) for each in text.split(",")] for text in wanted]
@@ -72,7 +72,7 @@ async def test_a_plan_can_be_typed_over(visitor: Visitor) -> None:
     await visitor.open("/reassign?topics=typed")
     await visitor.page.locator(".pick").last.locator('[data-value="1"]').uncheck()
     await visitor.button("Generate").click()
-    await visitor.fill("Wanted replicas of typed-0", "3, 2, 1")
+    await visitor.fill("Target replicas of typed-0", "3, 2, 1")
     await visitor.button("Run").click()
 
     async def lies_as_typed() -> bool:
@@ -94,7 +94,7 @@ async def test_a_reassignment_is_cancelled(visitor: Visitor) -> None:
         await row.wait_for()
         await visitor.screenshot("in-progress")
         await row.get_by_role("button").click()
-        await visitor.says("1 move is cancelled")
+        await visitor.says("1 move was cancelled")
         await eventually(lambda: moved(visitor), "the move is cancelled")
         assert await replicas_of(visitor, "stuck") == [[1, 2]]
     finally:

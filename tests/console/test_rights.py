@@ -71,7 +71,7 @@ async def test_an_administrator_gives_a_user_rights(secured: Visitor) -> None:
     await secured.fill("User", "alice")
     await page.get_by_label("Operation", exact=True).select_option("READ")
     await secured.fill("Name", "ord")
-    await page.get_by_label("Name means", exact=True).select_option("PREFIXED")
+    await page.get_by_label("Name match", exact=True).select_option("PREFIXED")
     await secured.dialog_button("Add").click()
     right = page.get_by_role("grid", name="Rights", exact=True).locator(".grid-body > [data-key]")
     await right.get_by_text("User:alice").wait_for()

@@ -91,7 +91,7 @@ async def test_several_topics_grow_at_once(visitor: Visitor) -> None:
     await visitor.button("Add partitions").click()
     await visitor.fill("Partitions afterwards", "3")
     await visitor.dialog_button("Add partitions").click()
-    await visitor.says("Partitions are added to 2 topics")
+    await visitor.says("Partitions were added to 2 topics")
     for name in names:
         assert len((await visitor.cluster.has_leaders(name)).partitions) == 3
 

@@ -26,7 +26,7 @@ async def test_an_open_transaction_is_aborted_when_its_id_is_typed(visitor: Visi
     await row.get_by_role("button", name="Abort").click()
     await visitor.page.locator("#typed-name").fill("invoicing")
     await visitor.dialog_button("Abort").click()
-    await visitor.says("The transaction of invoicing is aborted")
+    await visitor.says("The transaction of invoicing was aborted")
     await row.wait_for(state="detached")
     assert await open_offset(visitor, "invoices") == -1
     await visitor.page.get_by_label("only open ones").uncheck()
@@ -46,6 +46,6 @@ async def test_a_hanging_transaction_is_found_and_aborted(visitor: Visitor) -> N
     await row.get_by_role("button", name="Abort").click()
     await visitor.page.locator("#typed-name").fill("stuck-0")
     await visitor.dialog_button("Abort").click()
-    await visitor.says("The transaction of stuck-0 is aborted")
-    await visitor.card("Hanging transactions").get_by_text("No transaction hangs.").wait_for()
+    await visitor.says("The transaction of stuck-0 was aborted")
+    await visitor.card("Hanging transactions").get_by_text("No hanging transactions.").wait_for()
     assert await open_offset(visitor, "stuck") == -1

@@ -1,4 +1,4 @@
-"""One broker: where it is, its directories, its configs. Layer 4."""
+"""One broker's address, log directories and configs. Layer 4."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ from raftkafka.model.ids import NodeId
 class LogDir:
     path: str
     size_bytes: int
-    free_bytes: Annotated[int | None, Says("of its file system")]
-    error: Annotated[str | None, Says("why nothing is served from it")]
+    free_bytes: Annotated[int | None, Says("refers to the directory's whole file system")]
+    error: Annotated[str | None, Says("why the directory is offline")]
 
 
 @frozen

@@ -38,8 +38,8 @@ class MessagesQuery:
         str,
         Size(1, 8_000),
         Says(
-            "earliest, latest, offset:N, timestamp:MS, or next:0:17,1:4 with what the last answer said. Backwards: from that "
-            "offset down, from before that time, below those offsets"
+            "earliest, latest, offset:N, timestamp:MS, or next:0:17,1:4 with the positions from the previous response. Reading "
+            "backwards starts at that offset, before that time, or below those positions"
         ),
     ] = "earliest"
     limit: Annotated[int, Range(1, MESSAGES_MAX)] = 50
@@ -52,15 +52,13 @@ class MessagesQuery:
 
 @frozen
 class Messages:
-    """Of all partitions in the order of their times; backwards the newest first. `end_reached`: there are no more, at the moment."""
+    """Messages of all partitions by timestamp, newest first if backwards. `end_reached`: there are no more for now."""
 
     messages: tuple[Message, ...]
-    next: Annotated[Mapping[str, int], Says("where each partition goes on: from=next:PARTITION:OFFSET,...")]
+    next: Annotated[Mapping[str, int], Says("the position to resume each partition at: from=next:PARTITION:OFFSET,...")]
     scanned: int
     end_reached: bool
-    reached_ms: Annotated[
-        int | None, Says("the time up to which everything was looked at; null where there was nothing to look at")
-    ]
+    reached_ms: Annotated[int | None, Says("the timestamp that the scan has reached; null if no message was scanned")]
     without_leader: Annotated[tuple[int, ...], Says("partitions that were asked for and cannot be read at the moment")]
 
 
@@ -95,7 +93,7 @@ async def browse_messages(call: Call[MessagesQuery, None]) -> Messages:
         )
         await reading.read()
     places = {each.partition: place for each, place in reading.places.items()}
-    # A partition that has lost its leader between two pages is read on when it has one again.
+    # A partition that loses its leader between two pages resumes when it has a leader again.
     missing = (
         {number: place for number, place in given.items() if number not in places} if isinstance(given, dict) else {}
     )
@@ -151,7 +149,7 @@ async def _starts(
     *,
     backward: bool,
 ) -> dict[TopicPartition, int]:
-    """The first offset to read, or backwards that below which to read."""
+    """The first offsets to read or, backwards, the exclusive upper bounds."""
     wanted: dict[TopicPartition, int]
     if given == "earliest":
         wanted = dict(earliest)
@@ -173,7 +171,7 @@ ROUTES: Final = (
     Route(
         method="GET",
         path="/topics/{topic}/messages",
-        summary="Read and search messages; at most 10,000 or 20 MB of them are looked at in one request",
+        summary="Read and search messages; one request scans at most 10,000 messages or 20 MB",
         handler=browse_messages,
         query=MessagesQuery,
         answer=Messages,

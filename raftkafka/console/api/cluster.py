@@ -1,4 +1,4 @@
-"""The cluster at one glance: brokers, Raft, counts. Layer 4."""
+"""The cluster overview: brokers, Raft, counts. Layer 4."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE, NodeId
 
 GLANCE_S: Final = 3.0
-"""What an overview waits for others; what is not known then is null."""
+"""How long an overview waits for other nodes. Values that are still missing are null."""
 
 
 @frozen
@@ -29,9 +29,7 @@ class RaftState:
     commit_index: int
     voters: tuple[int, ...]
     observers: tuple[int, ...]
-    lag: Annotated[
-        Mapping[str, int], Says("entries that a node lacks, by its id; without those of which nothing is known")
-    ]
+    lag: Annotated[Mapping[str, int], Says("missing Raft entries by node id; nodes with unknown progress are omitted")]
 
 
 @frozen
@@ -43,7 +41,7 @@ class BrokerState:
     state: Literal["online", "fenced", "offline"]
     leaders: int
     replicas: int
-    size_bytes: Annotated[int | None, Says("of its logs; null where it does not say")]
+    size_bytes: Annotated[int | None, Says("the size of its logs; null if the broker does not respond")]
 
 
 @frozen
@@ -53,12 +51,12 @@ class Counts:
     under_replicated: int
     under_min_isr: int
     offline: int
-    groups: Annotated[int | None, Says("null where not every broker says")]
+    groups: Annotated[int | None, Says("null unless every broker responds")]
 
 
 @frozen
 class ClusterThroughput:
-    """What producers write to all topics."""
+    """The write rate of all topics together."""
 
     records_in_per_s: float
     bytes_in_per_s: float
@@ -137,7 +135,7 @@ def counts_of(image: Image, groups: int | None) -> Counts:
         rules = Rules.of(topic.configs, image.defaults)
         for partition in topic.partitions:
             partitions += 1
-            # As in Kafka, replicas that a reassignment adds are missing to nobody before they are there.
+            # As in Kafka, replicas that a reassignment is still adding do not count as missing.
             under_replicated += len(partition.isr) < len(partition.replicas) - len(partition.adding)
             under_min_isr += len(partition.isr) < rules.least(partition.replicas)
             offline += partition.leader == NO_NODE
@@ -174,7 +172,7 @@ ROUTES: Final = (
     Route(
         method="GET",
         path="/cluster",
-        summary="Brokers, Raft and how many of everything there are",
+        summary="Brokers, Raft state and cluster-wide counts",
         handler=get_cluster,
         answer=Cluster,
     ),

@@ -15,8 +15,8 @@ _WITHOUT_BROKER_KEY: Final[Mapping[str, str]] = {
     "file.delete.delay.ms": "how long files of deleted segments stay",
     "flush.messages": "accepted for tools; `log.flush.policy` of the brokers decides",
     "flush.ms": "accepted for tools; `log.flush.policy` of the brokers decides",
-    "follower.replication.throttled.replicas": "replicas (partition:broker, or *) whose catching up is throttled",
-    "leader.replication.throttled.replicas": "replicas (partition:broker, or *) for whom leaders are throttled",
+    "follower.replication.throttled.replicas": "replicas (partition:broker, or *) that are throttled on the follower side",
+    "leader.replication.throttled.replicas": "replicas (partition:broker, or *) that are throttled on the leader side",
     "preallocate": "accepted for tools; segments grow as they are written",
 }
 
@@ -24,8 +24,8 @@ _WITHOUT_BROKER_KEY: Final[Mapping[str, str]] = {
 @frozen
 class ConfigValue:
     name: str
-    value: Annotated[str | None, Says("null where nothing is set, or where it is secret")]
-    default: Annotated[str | None, Says("what would hold if nobody had set anything")]
+    value: Annotated[str | None, Says("null if unset or sensitive")]
+    default: Annotated[str | None, Says("the value without any override")]
     source: Annotated[
         str, Says("DYNAMIC_TOPIC_CONFIG, DYNAMIC_BROKER_CONFIG, ..., DEFAULT_CONFIG, as Kafka names them")
     ]
@@ -34,7 +34,7 @@ class ConfigValue:
 
 
 def config_values(described: Iterable[DescribedConfig]) -> tuple[ConfigValue, ...]:
-    """`described` with its synonyms."""
+    """`described` must include synonyms."""
     return tuple([_value(each) for each in described])
 
 
@@ -51,7 +51,7 @@ def _value(config: DescribedConfig) -> ConfigValue:
 
 
 def documentation(name: str) -> str:
-    """What a config of a topic or broker means; "" for one that nobody has described."""
+    """The description of a topic or broker config; "" if it has none."""
     topic = TOPIC_CONFIGS.get(name)
     key = BY_NAME.get(topic.broker_keys[0] if topic is not None and topic.broker_keys else name)
     return _WITHOUT_BROKER_KEY.get(name, "") if key is None else key.meaning

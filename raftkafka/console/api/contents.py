@@ -1,4 +1,4 @@
-"""Messages as the API shows and takes them. Layer 4, pure."""
+"""Converts messages to and from the API's format. Layer 4, pure."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from raftkafka.model.frozen import frozen
 from raftkafka.record.iterate import Record
 
 SHOWN_BYTES_MAX: Final = 64 << 10
-"""Of one key, value or header in a list."""
+"""Per key, value or header in a list."""
 HEADERS_SHOWN_MAX: Final = 100
 _OVERHEAD_BYTES: Final = 200
 
@@ -23,16 +23,16 @@ class Text:
     """Bytes that are UTF-8."""
 
     text: str
-    size: Annotated[int, Says("bytes, with those that are not shown")]
+    size: Annotated[int, Says("the full size in bytes, including any truncated part")]
     truncated: bool
 
 
 @frozen
 class Binary:
-    """Bytes that are no UTF-8."""
+    """Bytes that are not valid UTF-8."""
 
     base64: str
-    size: Annotated[int, Says("bytes, with those that are not shown")]
+    size: Annotated[int, Says("the full size in bytes, including any truncated part")]
     truncated: bool
 
 
@@ -59,7 +59,7 @@ def message(partition: int, record: Record, most: int | None = SHOWN_BYTES_MAX) 
 
 
 def shown_bytes(record: Record) -> int:
-    """About how much of an answer a message is."""
+    """The approximate size of a message in a response."""
     parts = (record.key, record.value, *[value for _, value in record.headers[:HEADERS_SHOWN_MAX]])
     return _OVERHEAD_BYTES + sum([min(len(part), SHOWN_BYTES_MAX) for part in parts if part is not None])
 
@@ -70,7 +70,7 @@ def content(found: bytes | None, most: int | None) -> Text | Binary | None:
     cut = most is not None and len(found) > most
     part = found[:most] if cut else found
     try:
-        # A cut may lie within a character, which is left out then.
+        # Truncation may split a character, which is then dropped.
         text = codecs.getincrementaldecoder("utf-8")().decode(part, final=not cut)
     except UnicodeDecodeError:
         return Binary(base64=base64.b64encode(part).decode(), size=len(found), truncated=cut)
@@ -78,7 +78,7 @@ def content(found: bytes | None, most: int | None) -> Text | Binary | None:
 
 
 def taken(text: str | None, encoding: str, where: str) -> bytes | None:
-    """The bytes that somebody sends as text or in base64."""
+    """Decode text or base64 from a request."""
     if text is None:
         return None
     if encoding == "text":
@@ -86,4 +86,4 @@ def taken(text: str | None, encoding: str, where: str) -> bytes | None:
     try:
         return base64.b64decode(text, validate=True)
     except (binascii.Error, ValueError) as error:
-        raise bad_request(f"{where}: is no base64: {error}") from error
+        raise bad_request(f"{where}: is not valid base64: {error}") from error

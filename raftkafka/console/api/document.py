@@ -1,4 +1,4 @@
-"""The OpenAPI 3.1 document, made from the route table: it cannot say anything else than what is checked. Layer 4."""
+"""The OpenAPI 3.1 document, generated from the route table so that it always matches validation. Layer 4."""
 
 from __future__ import annotations
 
@@ -14,20 +14,20 @@ from raftkafka.console.api.routes import PATH_PARAMETERS, Call, EventStream, NoQ
 from raftkafka.console.api.schema import members, schema
 
 _ALWAYS: Final = {
-    HTTPStatus.BAD_REQUEST: "something in the request is wrong; the message says what",
+    HTTPStatus.BAD_REQUEST: "the request is invalid; the message says why",
     HTTPStatus.UNAUTHORIZED: "a login is required",
-    HTTPStatus.FORBIDDEN: "asked by a page of somebody else, without the session's CSRF token, or forbidden by a setting",
-    HTTPStatus.NOT_FOUND: "there is no such thing",
-    HTTPStatus.METHOD_NOT_ALLOWED: "this path has other methods",
-    HTTPStatus.MISDIRECTED_REQUEST: "the listener does not answer to the name in Host",
-    HTTPStatus.TOO_MANY_REQUESTS: "too many wrong tokens, streams, or a quota",
-    HTTPStatus.INTERNAL_SERVER_ERROR: "our own fault; the node's log says more",
-    HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE: "the head of the request is too large",
-    HTTPStatus.SERVICE_UNAVAILABLE: "a broker, a leader or a coordinator is not there at the moment",
-    HTTPStatus.GATEWAY_TIMEOUT: "no answer in time; the outcome of a change is unknown then",
+    HTTPStatus.FORBIDDEN: "the request is cross-origin, lacks the session's CSRF token, or is forbidden by a setting",
+    HTTPStatus.NOT_FOUND: "the resource does not exist",
+    HTTPStatus.METHOD_NOT_ALLOWED: "this path does not support the method",
+    HTTPStatus.MISDIRECTED_REQUEST: "the listener does not accept the name in the Host header",
+    HTTPStatus.TOO_MANY_REQUESTS: "too many wrong tokens, too many streams, or a quota is exceeded",
+    HTTPStatus.INTERNAL_SERVER_ERROR: "an internal error; see the node's log",
+    HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE: "the request line and headers are too large",
+    HTTPStatus.SERVICE_UNAVAILABLE: "a broker, leader or coordinator is unavailable",
+    HTTPStatus.GATEWAY_TIMEOUT: "the request timed out; the outcome of a change is unknown",
 }
 _OF_CHANGES: Final = {
-    HTTPStatus.CONFLICT: "not as things stand now",
+    HTTPStatus.CONFLICT: "the request conflicts with the current state",
     HTTPStatus.REQUEST_ENTITY_TOO_LARGE: "the body is too large",
     HTTPStatus.UNSUPPORTED_MEDIA_TYPE: "the content type has to be application/json",
 }

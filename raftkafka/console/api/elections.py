@@ -1,4 +1,4 @@
-"""Let preferred leaders lead again. Layer 4."""
+"""Preferred leader elections. Layer 4."""
 
 from __future__ import annotations
 
@@ -15,7 +15,9 @@ from raftkafka.model.frozen import frozen
 
 @frozen
 class Elect:
-    partitions: Annotated[tuple[NamedPartition, ...] | None, Size(1, MOVES_MAX), Says("null: all that need it")] = None
+    partitions: Annotated[
+        tuple[NamedPartition, ...] | None, Size(1, MOVES_MAX), Says("null selects all partitions that need an election")
+    ] = None
 
 
 @frozen
@@ -55,7 +57,7 @@ ROUTES: Final = (
     Route(
         method="POST",
         path="/elections/preferred",
-        summary="Let the first replica of partitions lead, where it is in sync",
+        summary="Elect the first replica of each partition as its leader, if it is in sync",
         handler=elect_preferred,
         body=Elect,
         answer=Elections,

@@ -1,7 +1,7 @@
-"""From a request to its handler and back: finds the route, checks everything that came, and says in one form what went wrong.
+"""Routes and validates a request, calls its handler, and returns errors in one format. Layer 4.
 
-Layer 4. Bounded: the body, the time, and what a handler answers with. Parts of a path are decoded one by one, so an escaped slash is
-part of a name and finds no other route.
+Body size, time and response size are bounded. Path segments are decoded separately, so an escaped slash is part of a
+name and cannot select another route.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class Api:
         self._routes = [(each, each.path.split("/")[1:]) for each in routes]
 
     async def answer(self, request: Request) -> ASGIApp:
-        """What to answer: an error too."""
+        """Return the response, which may be an error."""
         try:
             return await self._answer(request)
         except HttpError as error:
@@ -57,7 +57,7 @@ class Api:
         except TimeoutError:
             return error_answer(refused_by(ErrorCode.REQUEST_TIMED_OUT, f"not done within {TIME_MAX_S:g} s"))
         except ClientDisconnect:
-            return error_answer(bad_request("the connection was closed"))  # nobody reads it
+            return error_answer(bad_request("the connection was closed"))  # never delivered
         except Exception:  # noqa: BLE001 - one bad request must not look like a broken node; the log has it all
             _log.exception("%s %s failed", request.method, request.scope["path"])
             unexpected = HttpError(
@@ -105,7 +105,7 @@ class Api:
 
 
 def _check_right(context: Context, route: Route, path: Mapping[str, Any]) -> None:
-    """What is told from this node's own knowledge needs the right to describe it; everything else the brokers check."""
+    """Require Describe for data served from this node's own state. The brokers authorize everything else."""
     if route.checked_by_broker:
         return
     if "topic" in path:
@@ -162,11 +162,11 @@ def _json(body: bytes, kind: type) -> object:
     try:
         return json.loads(body, parse_constant=_no_constant)
     except (ValueError, RecursionError) as error:
-        raise bad_request(f"body: is no JSON: {error}") from error
+        raise bad_request(f"body: is not valid JSON: {error}") from error
 
 
 def _no_constant(name: str) -> object:
-    raise ValueError(f"{name} is no number in JSON")
+    raise ValueError(f"{name} is not a valid JSON number")
 
 
 def _too_large() -> HttpError:

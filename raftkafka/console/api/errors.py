@@ -38,7 +38,7 @@ def bad_request(message: str, code: str = "INVALID_REQUEST") -> HttpError:
 
 
 def refused_by(code: ErrorCode, message: str) -> HttpError:
-    """What a broker refused."""
+    """Convert a broker's error."""
     return HttpError(STATUS.get(code, HTTPStatus.INTERNAL_SERVER_ERROR), code.name, message)
 
 
@@ -112,4 +112,4 @@ STATUS: Final[Mapping[ErrorCode, HTTPStatus]] = {
     ErrorCode.FENCED_LEADER_EPOCH: _AWAY,
     ErrorCode.UNKNOWN_LEADER_EPOCH: _AWAY,
 }
-"""Of what a broker may answer; everything else is our own fault."""
+"""The HTTP status of each expected broker error. Any other is an internal error."""

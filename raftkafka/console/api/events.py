@@ -1,4 +1,4 @@
-"""What happens, as it happens: a stream of server-sent events. Layer 4."""
+"""Live updates as a stream of server-sent events. Layer 4."""
 
 from __future__ import annotations
 

@@ -23,14 +23,14 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.topics import OFFSETS_TOPIC
 
 GROUPS_MAX: Final = 500
-"""In one answer; of the first of them by name the lag is told as well."""
+"""Per response. Only the first groups by name include their lag."""
 WITH_LAG_MAX: Final = 100
 _LAG_S: Final = 5.0
 
 
 @frozen
 class GroupsQuery:
-    search: Annotated[str, Size(0, 249), Says("what an id has to contain, in any case of letters")] = ""
+    search: Annotated[str, Size(0, 249), Says("a case-insensitive substring of the id")] = ""
     offset: Natural = 0
     limit: Annotated[int, Range(1, GROUPS_MAX)] = GROUPS_MAX
 
@@ -96,7 +96,7 @@ class LagQuery:
 
 @frozen
 class Lag:
-    """Sampled every five seconds while somebody asks, and for two minutes after that."""
+    """Sampled every five seconds until two minutes after the last request."""
 
     samples: tuple[LagSample, ...]
 
@@ -109,7 +109,11 @@ class ResetTo:
     latest: bool | None = None
     offset: Annotated[int | None, Range()] = None
     timestamp_ms: Annotated[int | None, Range()] = None
-    shift: Annotated[int | None, Range(-INT64_MAX, INT64_MAX), Says("records on; back where it is negative")] = None
+    shift: Annotated[
+        int | None,
+        Range(-INT64_MAX, INT64_MAX),
+        Says("the number of records to move forward; a negative number moves back"),
+    ] = None
 
 
 @frozen
@@ -119,7 +123,7 @@ class Reset:
         tuple[Annotated[int, Range(0, INT32_MAX)], ...] | None, Size(1, 10_000), Says("null: all")
     ] = None
     to: ResetTo
-    dry_run: Annotated[bool, Says("only tell what would be done")] = False
+    dry_run: Annotated[bool, Says("preview the result without applying it")] = False
 
 
 @frozen
@@ -219,7 +223,7 @@ async def delete_group(call: Call[NoQuery, Confirm]) -> None:
 
 
 async def _check_known(context: Context, name: str) -> None:
-    """Raises ApiError: GROUP_ID_NOT_FOUND. Who asks for the coordinator of the first group makes the topic of groups: so not that."""
+    """Raises ApiError: GROUP_ID_NOT_FOUND. Avoids a coordinator lookup that would create the offsets topic."""
     if context.image.topic_by_name(OFFSETS_TOPIC) is None:
         raise ApiError(ErrorCode.GROUP_ID_NOT_FOUND, f"there is no group {name!r}")
     await groups_of(await context.admin(), [name])
@@ -238,7 +242,7 @@ def _reset(to: ResetTo) -> offset_resets.OffsetReset:
     if to.shift is not None:
         chosen.append(offset_resets.ShiftBy(count=to.shift))
     if len(chosen) != 1:
-        raise bad_request("body.to: say one of earliest, latest, offset, timestamp_ms and shift")
+        raise bad_request("body.to: give one of earliest, latest, offset, timestamp_ms and shift")
     return chosen[0]
 
 
@@ -285,14 +289,14 @@ ROUTES: Final = (
     Route(
         method="GET",
         path="/groups/{group}",
-        summary="One group with its members, what it has committed, and how far it is behind",
+        summary="One group with its members, committed offsets and lag",
         handler=get_group,
         answer=Group,
     ),
     Route(
         method="GET",
         path="/groups/{group}/lag",
-        summary="How far a group was behind, over time",
+        summary="A group's lag over time",
         handler=get_group_lag,
         query=LagQuery,
         answer=Lag,
@@ -300,7 +304,7 @@ ROUTES: Final = (
     Route(
         method="POST",
         path="/groups/{group}/reset",
-        summary="Move what a group without members has committed",
+        summary="Reset the offsets of an empty group",
         handler=reset_group,
         body=Reset,
         answer=ResetOffsets,
@@ -308,7 +312,7 @@ ROUTES: Final = (
     Route(
         method="DELETE",
         path="/groups/{group}",
-        summary="Delete a group with what it has committed",
+        summary="Delete a group and its committed offsets",
         handler=delete_group,
         body=Confirm,
         status=HTTPStatus.NO_CONTENT,

@@ -1,7 +1,7 @@
-"""Incidents: what happened to many partitions for one reason is told once. Layer 4, pure.
+"""Groups partition events with a common cause into incidents. Layer 4, pure.
 
-The history is kept by partition, so a broker that fails leaves an event in each partition that it had. Events with the same cause, about the
-same broker, belong together as long as they follow each other within `GAP_MS` and no partition comes twice.
+History is stored per partition, so a broker failure leaves an event in each of its partitions. Events with the same
+cause and broker form one incident while they are at most `GAP_MS` apart and no partition repeats.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ class TimelineEvent:
     time_ms: int
     topic: str
     partition: int
-    leader: Annotated[int | None, Says("leader, epoch and ISR are so from then on")]
+    leader: Annotated[int | None, Says("leader, epoch and ISR give the state after the event")]
     leader_epoch: int
     replicas: Annotated[tuple[int, ...], Says("those of today")]
     isr: tuple[int, ...]
@@ -37,15 +37,15 @@ class TimelineEvent:
 @frozen
 class Incident:
     time_ms: int
-    until_ms: Annotated[int, Says("of its last event")]
+    until_ms: Annotated[int, Says("the time of its last event")]
     cause: Annotated[str, Says("as in `rk why --json`")]
     node_id: Annotated[int | None, Says("the broker that the cause is about")]
     text: str
     topics: Annotated[tuple[str, ...], Says(f"the first {TOPICS_MAX} by name")]
     partitions: int
-    new_leaders: Annotated[int, Says("partitions that have another leader since")]
-    without_leader: Annotated[int, Says("partitions that have no leader since")]
-    event: Annotated[TimelineEvent | None, Says("where it concerns a single partition")]
+    new_leaders: Annotated[int, Says("partitions that got a new leader")]
+    without_leader: Annotated[int, Says("partitions that were left without a leader")]
+    event: Annotated[TimelineEvent | None, Says("set if the incident concerns a single partition")]
 
 
 class Past(NamedTuple):
@@ -65,7 +65,7 @@ class Past(NamedTuple):
 
 
 def incidents_of(past: Iterable[Past]) -> list[Incident]:
-    """The newest last; `past` is in the order of time."""
+    """Return incidents, oldest first. `past` must be sorted by time."""
     found: list[dict[tuple[str, int], Past]] = []
     latest: dict[tuple[int, int, str], dict[tuple[str, int], Past]] = {}
     for each in past:

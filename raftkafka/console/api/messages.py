@@ -32,10 +32,10 @@ from raftkafka.record.iterate import Record
 
 FOLLOW_FETCH_BYTES: Final = 256 << 10
 FOLLOW_ROUND: Final = 100
-"""So many messages, then a pause: a page reads no faster, and the node has other work."""
+"""Pause after this many messages: a page cannot show them faster, and the node has other work."""
 FOLLOW_PAUSE_S: Final = 0.25
 BEHIND_MAX: Final = 1_000
-"""A page that is further behind is taken to the end."""
+"""A page that lags by more messages skips ahead."""
 _CHECK_S: Final = 1.0
 
 
@@ -50,17 +50,23 @@ class FollowQuery:
 
 @frozen
 class NewMessage:
-    partition: Annotated[int | None, Range(0, INT32_MAX), Says("null: by the key, else any")] = None
+    partition: Annotated[
+        int | None, Range(0, INT32_MAX), Says("null chooses by key, or any partition if there is no key")
+    ] = None
     key: str | None = None
     value: Annotated[str | None, Says("null is a tombstone")] = None
     headers: Annotated[tuple[tuple[str, str | None], ...], Size(0, 1_000)] = ()
-    encoding: Annotated[Literal["text", "base64"], Says("of key, value and the values of headers")] = "text"
+    encoding: Annotated[Literal["text", "base64"], Says("the encoding of the key, the value and header values")] = (
+        "text"
+    )
 
 
 @frozen
 class Copy:
-    topic: Annotated[str, Size(1, 249), Says("where the message is written, with the same bytes and the time of today")]
-    partition: Annotated[int | None, Range(0, INT32_MAX), Says("null: by the key, else any")] = None
+    topic: Annotated[str, Size(1, 249), Says("the target topic; the copy has the same bytes and a new timestamp")]
+    partition: Annotated[
+        int | None, Range(0, INT32_MAX), Says("null chooses by key, or any partition if there is no key")
+    ] = None
 
 
 @frozen
@@ -75,7 +81,7 @@ async def get_message(call: Call[NoQuery, None]) -> Message:
 
 
 async def resend_message(call: Call[NoQuery, Copy]) -> Written:
-    """Through the node, because a browser does not have all bytes of a large message."""
+    """The node makes the copy, because the browser has only the start of a large message."""
     context, to = call.context, call.body
     context.topic(to.topic)
     if to.partition is not None:
@@ -161,7 +167,7 @@ async def produce_message(call: Call[NoQuery, NewMessage]) -> Written:
 
 
 async def _skip(consumer: Consumer, partitions: list[TopicPartition]) -> int:
-    """Go to near the end where the page is too far behind; how many messages it does not see."""
+    """Seek close to the end if the page lags too far. Return the number of skipped messages."""
     places = {each: await consumer.position(each) for each in partitions}
     ends = await consumer.end_offsets(partitions)
     if sum(ends[each] - places[each] for each in partitions) <= BEHIND_MAX:

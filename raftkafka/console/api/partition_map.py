@@ -1,4 +1,4 @@
-"""The partition map: which broker leads and holds what, and how evenly. Layer 4."""
+"""The partition map: leaders and replicas by broker, and their balance. Layer 4."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ PAGE_MAX: Final = 1_000
 
 @frozen
 class MapQuery:
-    topic: Annotated[str, Size(0, 249), Says("what the name of a topic has to contain, in any case of letters")] = ""
+    topic: Annotated[str, Size(0, 249), Says("a case-insensitive substring of the topic name")] = ""
     offset: Natural = 0
     limit: Annotated[int, Range(1, PAGE_MAX)] = 500
 
@@ -26,7 +26,7 @@ class MapQuery:
 class BrokerShare:
     id: int
     leaders: int
-    preferred_leaders: Annotated[int, Says("how many it would lead if every preferred leader did")]
+    preferred_leaders: Annotated[int, Says("the number of partitions for which it is the preferred leader")]
     replicas: int
 
 
@@ -48,8 +48,8 @@ class PlacedPartition:
 @frozen
 class PartitionMap:
     total: int
-    brokers: Annotated[tuple[BrokerShare, ...], Says("of all partitions that were asked for, not of this page alone")]
-    skew: Annotated[Skew, Says("what the broker with the most has beyond the even share, in parts of that share")]
+    brokers: Annotated[tuple[BrokerShare, ...], Says("covers all matching partitions, not only this page")]
+    skew: Annotated[Skew, Says("the busiest broker's excess over the even share, as a fraction of that share")]
     partitions: tuple[PlacedPartition, ...]
 
 
@@ -89,7 +89,7 @@ def shares(brokers: Iterable[int], partitions: Iterable[PartitionState]) -> tupl
 
 
 def beyond_even(counts: list[int]) -> float:
-    """0 where all have the same, 1 where somebody has twice the even share."""
+    """0 if all counts are equal, 1 if the largest is twice the mean."""
     total = sum(counts)
     return max(counts) * len(counts) / total - 1 if total else 0.0
 
@@ -108,7 +108,7 @@ ROUTES: Final = (
     Route(
         method="GET",
         path="/partition-map",
-        summary="Who leads and holds which partition, and how evenly",
+        summary="Leaders and replicas by broker, and their balance",
         handler=get_partition_map,
         query=MapQuery,
         answer=PartitionMap,

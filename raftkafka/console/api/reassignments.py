@@ -1,4 +1,4 @@
-"""Moving partitions: a plan with the bytes it moves, its start, progress, and taking it back. Layer 4."""
+"""Reassignments: plan with size estimate, start, progress, cancel. Layer 4."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ MOVES_MAX: Final = 10_000
 @frozen
 class PlanRequest:
     topics: Annotated[tuple[NAME, ...], Size(1, 1_000)]
-    brokers: Annotated[tuple[Id, ...], Size(1, 1_000), Says("over which the replicas shall be spread")]
+    brokers: Annotated[tuple[Id, ...], Size(1, 1_000), Says("the target brokers for the replicas")]
 
 
 @frozen
@@ -36,13 +36,13 @@ class PlannedMove:
     partition: int
     before: tuple[int, ...]
     after: tuple[int, ...]
-    bytes_to_move: Annotated[int | None, Says("null where nobody tells how large the partition is")]
+    bytes_to_move: Annotated[int | None, Says("null if no broker reports the partition's size")]
 
 
 @frozen
 class Plan:
     assignments: tuple[PlannedMove, ...]
-    bytes_to_move: Annotated[int, Says("as far as it is known")]
+    bytes_to_move: Annotated[int, Says("counts only known sizes")]
 
 
 @frozen
@@ -52,7 +52,7 @@ class MovingPartition:
     replicas: tuple[int, ...]
     adding: tuple[int, ...]
     removing: tuple[int, ...]
-    bytes_done: Annotated[int | None, Says("on the brokers that are added; null where they do not say")]
+    bytes_done: Annotated[int | None, Says("bytes already on the added brokers; null if they do not respond")]
     bytes_total: int | None
 
 
@@ -78,7 +78,7 @@ class Start:
     throttle_bytes_per_s: Annotated[
         int | None,
         Range(1, INT64_MAX),
-        Says("for each broker, until nothing moves any more"),
+        Says("per broker, until all moves have finished"),
     ] = None
 
 
@@ -95,7 +95,9 @@ class NamedPartition:
 
 @frozen
 class Cancel:
-    partitions: Annotated[tuple[NamedPartition, ...] | None, Size(1, MOVES_MAX), Says("null: all that move")] = None
+    partitions: Annotated[
+        tuple[NamedPartition, ...] | None, Size(1, MOVES_MAX), Says("null selects all moving partitions")
+    ] = None
 
 
 @frozen
@@ -154,7 +156,7 @@ async def start_reassignment(call: Call[NoQuery, Start]) -> Started:
             await set_throttles(admin, moves, wanted.throttle_bytes_per_s)
             await admin.alter_partition_reassignments(targets)
         finally:
-            # Also after a refusal: what was set for moves that never began goes as well.
+            # Also after a refusal, to clear the throttles of moves that never started.
             limited = {node for each in moves.values() for nodes in each for node in nodes}
             context.throttle.ends_with_the_moves({key.topic for key in moves}, limited)
 
@@ -201,7 +203,7 @@ def _planned(topic: str, partition: PartitionState, after: tuple[int, ...], size
 def _moving(topic: str, partition: PartitionState, sizes: Sizes) -> MovingPartition:
     known = sizes.get(TopicPartition(topic, partition.index), {})
     size = _size(topic, partition, sizes)
-    # A replica that has not begun has no log yet; one whose broker does not answer is not known.
+    # A replica that has not started has no log yet. Progress is unknown if its broker does not respond.
     done = sum(min(known.get(node, 0), size or 0) for node in partition.adding)
     return MovingPartition(
         topic=topic,
@@ -215,7 +217,7 @@ def _moving(topic: str, partition: PartitionState, sizes: Sizes) -> MovingPartit
 
 
 def _size(topic: str, partition: PartitionState, sizes: Sizes) -> int | None:
-    """As the leader has it; else as the largest of those in sync."""
+    """The size on the leader, otherwise on the largest in-sync replica."""
     known = sizes.get(TopicPartition(topic, partition.index), {})
     if partition.leader in known:
         return known[partition.leader]
@@ -232,7 +234,7 @@ ROUTES: Final = (
     Route(
         method="POST",
         path="/reassignments/plan",
-        summary="Propose how partitions could lie on other brokers; nothing is moved",
+        summary="Propose a placement of partitions on the given brokers; nothing is moved",
         handler=plan_reassignment,
         body=PlanRequest,
         answer=Plan,
@@ -256,7 +258,7 @@ ROUTES: Final = (
     Route(
         method="DELETE",
         path="/reassignments",
-        summary="Take back moves that are under way",
+        summary="Cancel running moves",
         handler=cancel_reassignments,
         body=Cancel,
         answer=Cancelled,
@@ -264,7 +266,7 @@ ROUTES: Final = (
     Route(
         method="DELETE",
         path="/reassignments/throttle",
-        summary="Take every limit of replication away, of brokers and of topics",
+        summary="Remove all replication throttles from brokers and topics",
         handler=remove_throttle,
         body=Nothing,
         status=HTTPStatus.NO_CONTENT,

@@ -29,15 +29,15 @@ NAME: Final = Size(1, 1_000)
 
 @frozen
 class Right:
-    """An access control list has such lines."""
+    """One entry of an access control list."""
 
-    principal: Annotated[str, NAME, Says("User:NAME; User:* is everybody")]
+    principal: Annotated[str, NAME, Says("User:NAME; User:* is every user")]
     permission: Literal["ALLOW", "DENY"] = "ALLOW"
     operation: Annotated[str, NAME, Says("READ, WRITE, CREATE, DELETE, ALTER, DESCRIBE, ..., ALL")]
     resource_type: Literal["TOPIC", "GROUP", "TRANSACTIONAL_ID", "CLUSTER"]
-    resource_name: Annotated[str, NAME, Says("* is every one; that of the cluster is kafka-cluster")]
+    resource_name: Annotated[str, NAME, Says("* is every name; the cluster's name is kafka-cluster")]
     pattern_type: Literal["LITERAL", "PREFIXED"] = "LITERAL"
-    host: Annotated[str, NAME, Says("an address; * is everywhere")] = "*"
+    host: Annotated[str, NAME, Says("a client address; * is every address")] = "*"
 
 
 @frozen
@@ -140,7 +140,7 @@ ROUTES: Final = (
     Route(
         method="GET",
         path="/rights",
-        summary="Who may do what",
+        summary="List access control entries",
         handler=list_rights,
         answer=Rights,
         checked_by_broker=True,
@@ -148,7 +148,7 @@ ROUTES: Final = (
     Route(
         method="POST",
         path="/rights",
-        summary="Allow or deny something",
+        summary="Add an entry that allows or denies an operation",
         handler=add_right,
         body=Right,
         status=HTTPStatus.NO_CONTENT,
@@ -157,7 +157,7 @@ ROUTES: Final = (
     Route(
         method="DELETE",
         path="/rights",
-        summary="Take exactly this line back",
+        summary="Delete exactly this entry",
         handler=remove_right,
         body=Right,
         status=HTTPStatus.NO_CONTENT,
@@ -166,7 +166,7 @@ ROUTES: Final = (
     Route(
         method="GET",
         path="/users",
-        summary="Who can log in with a password",
+        summary="List users that have a password",
         handler=list_users,
         answer=Users,
         checked_by_broker=True,
@@ -174,7 +174,7 @@ ROUTES: Final = (
     Route(
         method="POST",
         path="/users",
-        summary="Create a user, or change the password of one",
+        summary="Create a user or change a user's password",
         handler=set_password,
         body=Password,
         status=HTTPStatus.NO_CONTENT,
@@ -183,7 +183,7 @@ ROUTES: Final = (
     Route(
         method="DELETE",
         path="/users/{user}",
-        summary="Let a user log in no more",
+        summary="Delete a user's password",
         handler=delete_user,
         body=Nothing,
         status=HTTPStatus.NO_CONTENT,

@@ -1,4 +1,4 @@
-"""One row of the route table: what a request may carry, what is answered, and who does it. Layer 4."""
+"""One row of the route table: request types, response type and handler. Layer 4."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ INT32_MAX: Final = (1 << 31) - 1
 
 @frozen
 class NoQuery:
-    """Nothing may be asked for in the query."""
+    """The route takes no query parameters."""
 
 
 @frozen
@@ -30,7 +30,7 @@ class Nothing:
 
 
 class EventStream:
-    """The kind of an answer that is a stream of server-sent events."""
+    """The response type for server-sent events."""
 
 
 PATH_PARAMETERS: Final[Mapping[str, Any]] = {
@@ -46,7 +46,7 @@ PATH_PARAMETERS: Final[Mapping[str, Any]] = {
 
 @frozen
 class Call(Generic[Q, B]):
-    """A request that is well-formed. `path` holds what stands at the names of the route's path, by `PATH_PARAMETERS`."""
+    """A validated request. `path` holds the path parameters, parsed according to `PATH_PARAMETERS`."""
 
     context: Context
     caller: Caller
@@ -57,7 +57,10 @@ class Call(Generic[Q, B]):
 
 @frozen
 class Route:
-    """`path` is below /api/v1, with `{names}`. `answer` None: there is no body. `refusals` are what it answers beside what every route may."""
+    """`path` is relative to /api/v1 and may contain `{names}`.
+
+    `answer` is None for an empty response. `refusals` lists error statuses beyond those common to all routes.
+    """
 
     method: Method
     path: str
@@ -69,7 +72,7 @@ class Route:
     status: HTTPStatus = HTTPStatus.OK
     refusals: tuple[HTTPStatus, ...] = ()
     checked_by_broker: bool = False
-    """Whoever asks gets no more than the brokers give him, or than is everybody's."""
+    """The route returns only data that is public or that the brokers authorize for the caller."""
 
     @property
     def names(self) -> tuple[str, ...]:

@@ -1,7 +1,8 @@
-"""Values of the API from their types: what is taken from JSON or a query, what is written, and the JSON schema of it. Layer 4, pure.
+"""Derives parsing, serialization and JSON schemas from the API's types. Layer 4, pure.
 
-A value is a frozen dataclass of `str`, `int`, `float`, `bool`, `None`, literals, tuples, mappings by name, and other such classes. Whatever
-comes from outside is taken strictly: no unknown names, no numbers for texts, no texts that are no UTF-8.
+A value is a frozen dataclass of `str`, `int`, `float`, `bool`, `None`, literals, tuples, string-keyed mappings and
+other such classes. Parsing is strict: it rejects unknown fields, numbers in place of strings, and strings that UTF-8
+cannot encode.
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ class Size(NamedTuple):
 
 
 class Says(NamedTuple):
-    """What a field means, for readers of the document."""
+    """A field's description in the OpenAPI document."""
 
     text: str
 
@@ -52,18 +53,18 @@ Natural = Annotated[int, Range()]
 
 
 class InvalidValueError(Exception):
-    """The message says where and what, in one line."""
+    """The one-line message names the field and the problem."""
 
 
 class Member(NamedTuple):
-    """A field of a value. `name` is the one outside: `from_` is `from`."""
+    """A field of a value. `name` is its external name: `from_` becomes `from`."""
 
     name: str
     field: str
     kind: Any
     required: bool
     default: Any
-    """None too where there is no simple one."""
+    """Also None if the field has no simple default."""
 
 
 def members(kind: Any) -> tuple[Member, ...]:
@@ -96,19 +97,19 @@ def _is_required(field: Field[Any]) -> bool:
 
 
 def parse(kind: type[_T], value: object, where: str = "body") -> _T:
-    """The value that this JSON stands for.
+    """Convert decoded JSON to `kind`.
 
     Raises:
-        InvalidValueError: it is none of that kind.
+        InvalidValueError: the value does not match the type.
     """
     return cast(_T, _parse(kind, value, where))
 
 
 def parse_query(kind: type[_T], pairs: Iterable[tuple[str, str]]) -> _T:
-    """The value that a query stands for; each name at most once.
+    """Convert query parameters to `kind`.
 
     Raises:
-        InvalidValueError: there is no such name, or its text is not of its kind.
+        InvalidValueError: a parameter is unknown, repeated, or of the wrong type.
     """
     known = {member.name: member for member in members(kind)}
     found: dict[str, object] = {}
@@ -116,7 +117,7 @@ def parse_query(kind: type[_T], pairs: Iterable[tuple[str, str]]) -> _T:
         if name not in known:
             raise InvalidValueError(f"query: there is no {_short(name)}; known are {', '.join(known) or 'no names'}")
         if name in found:
-            raise InvalidValueError(f"query: {name} is there twice")
+            raise InvalidValueError(f"query: {name} is given twice")
         found[name] = from_text(known[name].kind, text)
     return parse(kind, found, "query")
 
@@ -185,14 +186,14 @@ def _parse_simple(kind: Any, value: object, where: str) -> object:
             raise InvalidValueError(f"{where}: is beyond 64 bits")
     elif kind is str:
         if not isinstance(value, str):
-            raise InvalidValueError(f"{where}: has to be a text")
+            raise InvalidValueError(f"{where}: has to be a string")
         if not value.isascii():
             try:
                 value.encode()
             except UnicodeEncodeError as error:
-                raise InvalidValueError(f"{where}: is no text that UTF-8 can express") from error
+                raise InvalidValueError(f"{where}: cannot be encoded as UTF-8") from error
     else:
-        raise AssertionError(f"values of {kind} do not come from outside")
+        raise AssertionError(f"values of {kind} cannot be parsed from a request")
     return value
 
 
@@ -243,7 +244,7 @@ def _short(name: str) -> str:
 
 
 def as_json(value: object) -> object:
-    """What `json.dumps` takes, of a value of the API."""
+    """Convert an API value to input for `json.dumps`."""
     if value is None or isinstance(value, str | int | float):
         return value
     if isinstance(value, tuple | list):
@@ -257,7 +258,7 @@ def as_json(value: object) -> object:
 
 
 def schema(kind: Any, components: dict[str, Any]) -> dict[str, Any]:
-    """The JSON schema (2020-12) of a kind; those of classes are put into `components` and referred to."""
+    """The JSON schema (2020-12) of a type. Class schemas are added to `components` and referenced."""
     if get_origin(kind) is Annotated:
         plain, *notes = get_args(kind)
         found = schema(plain, components)
@@ -313,7 +314,7 @@ def _union_schema(kind: Any, components: dict[str, Any]) -> dict[str, Any]:
 def _with_note(found: dict[str, Any], note: object) -> dict[str, Any]:
     match note:
         case Range(least, most):
-            # Beyond 2^53 a reader in JavaScript would not see the number that stands here.
+            # JavaScript cannot represent a bound above 2^53 exactly.
             return {**found, "minimum": least, **({} if most == INT64_MAX else {"maximum": most})}
         case Size(least, most):
             return _sized(found, least, most)

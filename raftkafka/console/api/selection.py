@@ -1,4 +1,4 @@
-"""Which messages of a topic a request is about: its partitions, and what a search wants. Layer 4."""
+"""Parses the partitions and search conditions of a message request. Layer 4."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from raftkafka.model.ids import NO_NODE
 _PARTS: Final = frozenset({"key", "value", "headers"})
 
 WhichPartition = Annotated[str, Size(1, 10), Says("a number, or all")]
-SearchText = Annotated[str, Size(0, 1_000), Says("found in any case of ASCII letters")]
+SearchText = Annotated[str, Size(0, 1_000), Says("a substring to find, ignoring ASCII case")]
 SearchPlaces = Annotated[str, Size(1, 30), Says("where to search: key,value,headers or some of them")]
 WholeKey = Annotated[str | None, Size(0, 1_000), Says("the whole key")]
 FieldCondition = Annotated[

@@ -1,4 +1,4 @@
-"""Who asks, logging in and out. Layer 4."""
+"""Sessions, login and logout. Layer 4."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from raftkafka.ports.access import TooManyFailuresError
 @frozen
 class Session:
     csrf_token: Annotated[
-        str, Says("for X-CSRF-Token of every changing request of this session; a login begins a new one")
+        str, Says("send as X-CSRF-Token with every modifying request of this session; a login starts a new session")
     ]
     login_required: bool
     has_users: Annotated[bool, Says("users log in with their passwords")]
@@ -91,7 +91,7 @@ async def log_out(call: Call[NoQuery, Nothing]) -> Response:
 
 
 def _set_cookie(answer: Response, name: str, value: str) -> None:
-    # Without an age: it goes with the browser, and ends on this side in any case.
+    # No max-age: the cookie ends with the browser session, and the node expires it independently.
     answer.set_cookie(name, value, path="/", httponly=True, samesite="strict")
 
 
@@ -99,7 +99,7 @@ ROUTES: Final = (
     Route(
         method="GET",
         path="/session",
-        summary="This session, and the token that its changes have to show",
+        summary="The current session and its CSRF token",
         checked_by_broker=True,
         handler=get_session,
         answer=Session,
@@ -107,7 +107,7 @@ ROUTES: Final = (
     Route(
         method="POST",
         path="/login",
-        summary="Show the token of http.auth.token.file, or a user's name and password",
+        summary="Log in with the token of http.auth.token.file, or with a user name and password",
         checked_by_broker=True,
         handler=log_in,
         body=Login,

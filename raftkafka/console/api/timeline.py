@@ -1,7 +1,7 @@
-"""The timeline: what is remembered of all partitions, in the order of time, and how things stood at a moment. Layer 4.
+"""The timeline: the events of all partitions in time order, and their state at a given moment. Layer 4.
 
-Read from the histories in the metadata (see `metadata.history`): bounded per partition, the same on every node, and gone with a topic that
-is deleted. Looking at all of a large cluster is done in pieces, so that no request waits for it.
+It reads the histories in the metadata (see `metadata.history`), which are bounded per partition, identical on every
+node, and deleted with their topic. A scan runs in pieces, so that a large cluster does not delay other requests.
 """
 
 from __future__ import annotations
@@ -26,9 +26,9 @@ PARTITIONS_MAX: Final = 1_000
 GATHERED_MAX: Final = 20_000
 """Events from which incidents are made: two for each partition of a large cluster."""
 PIECE: Final = 500
-"""Partitions that are looked at before others have their turn."""
+"""The number of partitions scanned before yielding to the event loop."""
 
-_Name = Annotated[str, Size(0, 249), Says("what the name of a topic has to contain, in any case of letters")]
+_Name = Annotated[str, Size(0, 249), Says("a case-insensitive substring of the topic name")]
 
 
 @frozen
@@ -36,17 +36,19 @@ class TimelineQuery:
     from_ms: Natural = 0
     to_ms: Natural = INT64_MAX
     topic: _Name = ""
-    limit: Annotated[int, Range(1, EVENTS_MAX), Says("the newest so many events, and incidents")] = 500
+    limit: Annotated[
+        int, Range(1, EVENTS_MAX), Says("the maximum number of events and of incidents; the newest are returned")
+    ] = 500
 
 
 @frozen
 class Timeline:
-    first_ms: Annotated[int, Says("of the oldest event that is remembered")]
+    first_ms: Annotated[int, Says("the time of the oldest retained event")]
     last_ms: Annotated[int, Says("now, by this node's clock")]
-    events: Annotated[tuple[TimelineEvent, ...], Says("of single partitions, the newest last")]
+    events: Annotated[tuple[TimelineEvent, ...], Says("events of single partitions, oldest first")]
     incidents: Annotated[
         tuple[Incident, ...],
-        Says("events with one cause together, such as all those of a broker that failed; the newest last"),
+        Says("events grouped by cause, such as one broker failure; oldest first"),
     ]
 
 
@@ -64,8 +66,8 @@ class PartitionThen:
     leader: int | None
     leader_epoch: int
     isr: tuple[int, ...]
-    since_ms: Annotated[int | None, Says("when this leadership began; null where that is forgotten")]
-    cause: Annotated[str, Says("of the leadership, as in `rk why --json`")]
+    since_ms: Annotated[int | None, Says("when this leadership began; null if that event is no longer retained")]
+    cause: Annotated[str, Says("the cause of this leadership, as in `rk why --json`")]
     node_id: int | None
     text: str
 
@@ -74,7 +76,8 @@ class PartitionThen:
 class Moment:
     at_ms: int
     partitions: Annotated[
-        tuple[PartitionThen, ...], Says("without those that were not there yet, or whose state then is forgotten")
+        tuple[PartitionThen, ...],
+        Says("omits partitions that did not exist yet or whose history does not reach back that far"),
     ]
 
 
@@ -90,7 +93,7 @@ class PastState:
 
 @frozen
 class History:
-    """As `rk why partition --json` tells it, also in its words; -1 is no leader."""
+    """The output of `rk why partition`, as JSON and as text. Leader -1 means none."""
 
     leader: int
     leader_epoch: int
@@ -101,7 +104,7 @@ class History:
     removing: tuple[int, ...]
     fenced: tuple[int, ...]
     events: tuple[PastState, ...]
-    sentences: Annotated[tuple[str, ...], Says("what `rk why partition` says")]
+    sentences: Annotated[tuple[str, ...], Says("the output of `rk why partition`")]
 
 
 async def get_timeline(call: Call[TimelineQuery, None]) -> Timeline:
@@ -159,7 +162,7 @@ async def get_history(call: Call[NoQuery, None]) -> History:
 
 
 async def _partitions(context: Context, wanted: str) -> AsyncIterator[tuple[str, PartitionState]]:
-    """By name and number, internal topics last. The image does not change: a change makes a new one."""
+    """Yield partitions by name and number, internal topics last. The image is immutable, so pausing is safe."""
     image, seen = context.image, 0
     for name in context.names(wanted):
         for partition in image.topics[image.topic_ids[name]].partitions:
@@ -178,7 +181,7 @@ def _then(name: str, partition: PartitionState, at_ms: int) -> PartitionThen | N
     if not until:
         return None
     last = until[-1]
-    # The first of this leadership; when older events are forgotten, the first that is known may not be where it began.
+    # The first retained event of this leadership. If older events were dropped, it may not be the real start.
     began = next(event for event in until if event.leader_epoch == last.leader_epoch)
     is_known = began is not partition.history[0] or began.cause == PartitionCause.CREATED
     return PartitionThen(
@@ -198,7 +201,7 @@ ROUTES: Final = (
     Route(
         method="GET",
         path="/timeline",
-        summary="What happened to leaders and in-sync replicas",
+        summary="The history of leaders and in-sync replicas",
         handler=get_timeline,
         query=TimelineQuery,
         answer=Timeline,
@@ -206,7 +209,7 @@ ROUTES: Final = (
     Route(
         method="GET",
         path="/timeline/state",
-        summary="Who led what at a moment, since when and why",
+        summary="Each partition's leader at a given moment, with start time and cause",
         handler=get_moment,
         query=MomentQuery,
         answer=Moment,
@@ -214,7 +217,7 @@ ROUTES: Final = (
     Route(
         method="GET",
         path="/topics/{topic}/partitions/{partition}/history",
-        summary="Why a partition is led as it is",
+        summary="Why a partition has its current leader",
         handler=get_history,
         answer=History,
     ),

@@ -39,7 +39,7 @@ class CreatedTopic:
 
 @frozen
 class AlterConfigs:
-    """All of it, or nothing."""
+    """The changes are applied atomically."""
 
     set: Configs = field(default_factory=dict)
     delete: Annotated[tuple[str, ...], Size(0, 100), Says("names that go back to the default")] = ()
@@ -52,7 +52,7 @@ class Grow:
 
 @frozen
 class Confirm:
-    confirm: Annotated[str, Size(0, 4_000), Says("the name of what goes, once more")]
+    confirm: Annotated[str, Size(0, 4_000), Says("the name of the resource to delete, as confirmation")]
 
 
 async def create_topic(call: Call[NoQuery, CreateTopic]) -> CreatedTopic:
@@ -77,7 +77,7 @@ async def alter_topic_configs(call: Call[NoQuery, AlterConfigs]) -> None:
     topic = context.topic(call.path["topic"])
     both = wanted.set.keys() & set(wanted.delete)
     if both or len(set(wanted.delete)) < len(wanted.delete):
-        raise bad_request("each config once, please: set it or delete it")
+        raise bad_request("name each config once: set it or delete it")
     changes = [AlterableConfig(name=name, value=value) for name, value in wanted.set.items()]
     changes += [AlterableConfig(name=name, operation=AlterOperation.DELETE) for name in wanted.delete]
     if not changes:
@@ -113,7 +113,7 @@ async def delete_topic(call: Call[NoQuery, Confirm]) -> None:
 
 
 def check_confirmed(name: str, body: Confirm) -> None:
-    """Raises HttpError: another name was typed."""
+    """Raises HttpError if the confirmation does not match the name."""
     if body.confirm != name:
         raise bad_request(f"confirm has to be {name!r}: nothing was deleted")
 

@@ -1,4 +1,4 @@
-"""Topics: the list, and one of them. Layer 4."""
+"""The topic list and topic details. Layer 4."""
 
 from __future__ import annotations
 
@@ -25,10 +25,10 @@ PAGE_MAX: Final = 1_000
 
 @frozen
 class TopicsQuery:
-    search: Annotated[str, Size(0, 249), Says("what a name has to contain, in any case of letters")] = ""
+    search: Annotated[str, Size(0, 249), Says("a case-insensitive substring of the name")] = ""
     offset: Natural = 0
     limit: Annotated[int, Range(1, PAGE_MAX)] = 100
-    internal: Annotated[bool, Says("with the topics that the brokers keep for themselves")] = False
+    internal: Annotated[bool, Says("include internal topics")] = False
 
 
 @frozen
@@ -40,10 +40,10 @@ class TopicSummary:
     replication_factor: int
     under_replicated: int
     offline: int
-    records: Annotated[int | None, Says("offsets in use; null where not every leader says")]
-    size_bytes: Annotated[int | None, Says("of the leaders' logs; null where not every leader says")]
+    records: Annotated[int | None, Says("the number of offsets in use; null unless every leader responds")]
+    size_bytes: Annotated[int | None, Says("the size of the leaders' logs; null unless every leader responds")]
     records_in_per_s: Annotated[float | None, Says("null until it has been measured, a second after the first request")]
-    bytes_in_per_s: Annotated[float | None, Says("null as well until then")]
+    bytes_in_per_s: Annotated[float | None, Says("null until it has been measured")]
 
 
 @frozen
@@ -55,7 +55,7 @@ class Topics:
 @frozen
 class PartitionState:
     partition: int
-    leader: Annotated[int | None, Says("null while nobody may lead")]
+    leader: Annotated[int | None, Says("null while there is no leader")]
     leader_epoch: int
     replicas: tuple[int, ...]
     isr: tuple[int, ...]
@@ -64,7 +64,7 @@ class PartitionState:
     removing: tuple[int, ...]
     earliest: int | None
     latest: int | None
-    size_bytes: Annotated[int | None, Says("of the leader's log")]
+    size_bytes: Annotated[int | None, Says("the size of the leader's log")]
 
 
 @frozen

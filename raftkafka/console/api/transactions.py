@@ -24,14 +24,14 @@ from raftkafka.model.topics import TRANSACTIONS_TOPIC
 TRANSACTIONS_MAX: Final = 500
 """In one answer."""
 DESCRIBED_MAX: Final = 100
-"""Open ones whose partitions and times are told: each takes a question to its coordinator."""
+"""How many open transactions are described in detail; each costs a request to its coordinator."""
 OPEN_STATES: Final = frozenset({"Ongoing", "PrepareCommit", "PrepareAbort"})
 HANGING_AFTER_MS: Final = 900_000
 
 
 @frozen
 class TransactionsQuery:
-    search: Annotated[str, Size(0, 249), Says("what an id has to contain, in any case of letters")] = ""
+    search: Annotated[str, Size(0, 249), Says("a case-insensitive substring of the id")] = ""
     open: Annotated[bool, Says("only ids with an open transaction")] = False
     offset: Natural = 0
     limit: Annotated[int, Range(1, TRANSACTIONS_MAX)] = TRANSACTIONS_MAX
@@ -45,7 +45,7 @@ class TransactionPlace:
 
 @frozen
 class TransactionSummary:
-    """The last three are null where no transaction is open, and beyond the first hundred open ones."""
+    """The last three fields are set only for the first hundred open transactions."""
 
     id: str
     state: str
@@ -65,7 +65,9 @@ class Transactions:
 @frozen
 class HangingQuery:
     written_before_ms: Annotated[
-        int | None, Range(), Says("only transactions without a record since then; null: for a quarter of an hour")
+        int | None,
+        Range(),
+        Says("only transactions that have written nothing since this time; null means 15 minutes ago"),
     ] = None
 
 
@@ -80,7 +82,7 @@ class HangingTransaction:
 
 @frozen
 class HangingTransactions:
-    """In partitions that have a leader, of topics that the caller may read."""
+    """Covers partitions that have a leader and that the caller may read."""
 
     hanging: tuple[HangingTransaction, ...]
 
@@ -129,7 +131,7 @@ async def find_hanging(call: Call[HangingQuery, None]) -> HangingTransactions:
 
 async def abort_transaction(call: Call[NoQuery, Nothing]) -> None:
     name = call.path["transaction"]
-    # The first question for a coordinator creates the topic of transactions.
+    # A coordinator lookup would create the transaction state topic.
     if call.context.image.topic_by_name(TRANSACTIONS_TOPIC) is None:
         raise ApiError(ErrorCode.TRANSACTIONAL_ID_NOT_FOUND, f"there is no transactional id {name!r}")
     await abort(await call.context.admin(), name)
@@ -142,7 +144,7 @@ async def abort_in_partition(call: Call[NoQuery, Nothing]) -> None:
 
 
 def _readable(context: Context) -> list[TopicPartition]:
-    """Partitions whose producers the caller may see, and a leader can tell of."""
+    """Partitions that have a leader and whose producers the caller may see."""
     return [
         TopicPartition(name, number)
         for name in context.names("")
@@ -153,7 +155,7 @@ def _readable(context: Context) -> list[TopicPartition]:
 
 
 def _summary(listed: TransactionListing, found: TransactionDescription | None) -> TransactionSummary:
-    """The later answer counts."""
+    """The description is newer than the listing and takes precedence."""
     is_open = found is not None and found.transaction_start_time_ms is not None
     return TransactionSummary(
         id=listed.transactional_id,
@@ -174,7 +176,7 @@ ROUTES: Final = (
     Route(
         method="GET",
         path="/transactions",
-        summary="Transactional ids, and since when and where their transactions are open",
+        summary="Transactional ids, with the start time and partitions of open transactions",
         handler=list_transactions,
         query=TransactionsQuery,
         answer=Transactions,

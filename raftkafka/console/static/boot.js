@@ -1,4 +1,4 @@
-// Runs before the first paint, so that nobody sees the wrong theme or language flash by.
+// Runs before the first paint, to avoid a flash of the wrong theme or language.
 (() => {
   "use strict";
   const root = document.documentElement;
@@ -8,7 +8,7 @@
     theme = localStorage.getItem("raftkafka.theme");
     language = localStorage.getItem("raftkafka.language");
   } catch {
-    // Storage may be forbidden: the browser's own preferences count then.
+    // Storage may be blocked: fall back to the browser's preferences.
   }
   if (theme === "light" || theme === "dark") root.dataset.theme = theme;
   const spoken = (navigator.languages || []).map((each) => each.slice(0, 2).toLowerCase());

@@ -53,7 +53,7 @@ def test_what_is_shown_can_be_sent_again(found: bytes) -> None:
 
 @pytest.mark.parametrize("text", ["x", "====", "a b=", "/w=", "한국"])
 def test_what_is_no_base64_is_refused(text: str) -> None:
-    with pytest.raises(HttpError, match=r"body\.value: is no base64"):
+    with pytest.raises(HttpError, match=r"body\.value: is not valid base64"):
         taken(text, "base64", "body.value")
 
 

@@ -68,9 +68,9 @@ def test_a_whole_value() -> None:
 @pytest.mark.parametrize(
     ("changes", "message"),
     [
-        ({"from": None}, "body.from: has to be a text"),
-        ({"from": 5}, "body.from: has to be a text"),
-        ({"from": "\ud800"}, "body.from: is no text that UTF-8 can express"),
+        ({"from": None}, "body.from: has to be a string"),
+        ({"from": 5}, "body.from: has to be a string"),
+        ({"from": "\ud800"}, "body.from: cannot be encoded as UTF-8"),
         ({"count": "7"}, "body.count: has to be a whole number"),
         ({"count": True}, "body.count: has to be a whole number"),
         ({"count": 7.5}, "body.count: has to be a whole number"),
@@ -87,9 +87,9 @@ def test_a_whole_value() -> None:
         ({"many": [1]}, "body.many[0]: has to be an object"),
         ({"many": [{"topic": "t"}] * 4}, "body.many: its length has to be from 0 to 3"),
         ({"many": [{"topic": "t", "partition": -1}]}, "body.many[0].partition: has to be from 0 to"),
-        ({"names": {"k": 1}}, "body.names.'k': has to be a text"),
+        ({"names": {"k": 1}}, "body.names.'k': has to be a string"),
         ({"names": []}, "body.names: has to be an object"),
-        ({"either": []}, "body.either: has to be a text"),
+        ({"either": []}, "body.either: has to be a string"),
         ({"from_": "x"}, "body: there is no 'from_'"),
         ({"z" * 1_000: 1}, "body: there is no 'zzzz"),
     ],
@@ -132,7 +132,7 @@ def test_a_query() -> None:
         ([("limit", "101")], "query.limit: has to be from 1 to 100"),
         ([("internal", "yes")], "query.internal: has to be true or false"),
         ([("at", "now")], "query.at: has to be a whole number"),
-        ([("limit", "1"), ("limit", "2")], "query: limit is there twice"),
+        ([("limit", "1"), ("limit", "2")], "query: limit is given twice"),
         ([("other", "1")], "query: there is no 'other'; known are in, limit, internal, at"),
     ],
 )

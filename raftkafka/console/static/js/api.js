@@ -1,4 +1,4 @@
-// The JSON interface of this node: one call per request, the CSRF token added, every failure one ApiError with one line.
+// The client for this node's JSON API. It adds the CSRF token and turns every failure into a one-line ApiError.
 
 const BASE = "api/v1";
 const READING = new Set(["GET", "HEAD"]);
@@ -17,7 +17,7 @@ export class ApiError extends Error {
 
 const listeners = { unauthorized: () => {} };
 
-/** What to do when the node wants a login. */
+/** Sets the callback for when the node requires a login. */
 export function onUnauthorized(act) {
   listeners.unauthorized = act;
 }
@@ -39,7 +39,7 @@ function queryString(query) {
   return given.length ? `?${new URLSearchParams(given)}` : "";
 }
 
-/** A node that was started again has another secret: its refusal of the old token is answered with a new one, once. */
+/** A restarted node has a new secret: if it rejects the CSRF token, fetch a new one and retry once. */
 async function changing(method, path, body) {
   try {
     return await call(method, path, body);
@@ -73,7 +73,7 @@ async function refusal(response) {
   try {
     ({ code, message } = (await response.json()).error);
   } catch {
-    // Not from the interface itself (a proxy between, say): status and its words are all there is.
+    // The response is not from the API (a proxy, for example), so only the status line is available.
   }
   const error = new ApiError(response.status, code, message);
   if (response.status === 401) listeners.unauthorized(error);

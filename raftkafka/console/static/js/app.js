@@ -1,4 +1,4 @@
-// The start: who am I talking to, then the frame, the pages, and the stream of events.
+// Start-up: load the session, then the frame, the pages and the event stream.
 
 import { onUnauthorized, openSession, session } from "./api.js";
 import { drawShell, markEntry, watchLink } from "./shell.js";

@@ -1,4 +1,4 @@
-// Elements from data. Text becomes text nodes, never markup: nothing that the cluster says can turn into HTML.
+// Builds DOM elements. Strings become text nodes, never markup, so cluster data cannot inject HTML.
 
 const PROPERTIES = new Set(["value", "checked", "disabled", "hidden", "indeterminate", "readOnly", "required", "selected"]);
 const SVG = "http://www.w3.org/2000/svg";

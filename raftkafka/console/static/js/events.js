@@ -1,6 +1,6 @@
-// Server-sent events of this node: one stream for all pages, opened again by itself, closed while nobody looks.
+// This node's server-sent events: one stream for all pages. It reconnects automatically and closes in a hidden tab.
 //
-// Events: those of the node ("stats", "metadata", "lag"), and "link" with true or false when the stream comes or goes.
+// Events: the node's "stats", "metadata" and "lag", and "link" (true or false) on connect and disconnect.
 
 import { url } from "./api.js";
 
@@ -37,7 +37,7 @@ function connect() {
     wait = FIRST_WAIT_MS;
     setLive(true);
   });
-  // The browser's own retry gives up on some answers (a node that starts answers 503): this one does not.
+  // Retry here: the browser gives up on some responses, such as the 503 of a starting node.
   source.addEventListener("error", () => {
     stop();
     setLive(false);

@@ -21,7 +21,7 @@ export const short = (value) => {
   return formatter(Intl.NumberFormat, { notation: "compact", maximumSignificantDigits: 3 }).format(value);
 };
 
-/** Of a share between 0 and 1, never rounded up to a whole that is not there. */
+/** Formats a fraction from 0 to 1, never rounding up to 100%. */
 export const percent = (share) => formatter(Intl.NumberFormat, { style: "percent" }).format(Math.floor(Math.min(1, share) * 100) / 100);
 
 const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
@@ -56,7 +56,7 @@ export function time(ms) {
 
 export const clock = (ms) => formatter(Intl.DateTimeFormat, CLOCK).format(ms);
 
-/** How long ago or how long: the two largest units are enough. */
+/** Formats a duration in its two largest units. */
 export function duration(ms) {
   const s = Math.max(0, Math.round(ms / 1000));
   const parts = { d: Math.floor(s / 86_400), h: Math.floor(s / 3_600) % 24, min: Math.floor(s / 60) % 60, s: s % 60 };

@@ -1,15 +1,15 @@
-// Keeps what a page shows up to date: when the metadata changes, when the connection is back, and now and then.
+// Refreshes a page on metadata changes, after a reconnect, and periodically.
 
 import { on } from "./events.js";
 import { problem } from "./components/notice.js";
 import { put } from "./dom.js";
 
-const LEAST_GAP_MS = 400; // a reassignment of 1,000 partitions is 1,000 changes: one look at them all is enough
+const LEAST_GAP_MS = 400; // coalesces bursts, such as the 1,000 changes of a 1,000-partition reassignment
 const EVERY_MS = 5_000;
 
 /**
- * Awaits `load()` once, so that its failure is the page's; later failures show as one line in the element that it returns.
- * `touches(changedTopics)` says whether a change of these topics (null: of anything) concerns the page.
+ * Awaits `load()` once and propagates its failure. Later failures appear as one line in the returned element.
+ * `touches(changedTopics)` tells whether a change of these topics (null: any topic) affects the page.
  */
 export async function keepFresh(signal, load, { every_ms = EVERY_MS, touches = () => true } = {}) {
   const line = document.createElement("div");

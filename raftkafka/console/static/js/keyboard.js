@@ -5,7 +5,7 @@ import { h } from "./dom.js";
 import { openDialog } from "./components/dialog.js";
 import { t } from "./i18n/texts.js";
 
-/** After `g`. The letters are the same in every language: they are learned by the fingers. */
+/** The keys that follow `g`. They are the same in every language, for muscle memory. */
 const PLACES = {
   o: ["/", "nav.overview"],
   b: ["/brokers", "nav.brokers"],

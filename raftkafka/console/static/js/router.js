@@ -32,7 +32,7 @@ export function startRouter(main, onShow) {
   return show();
 }
 
-/** The page again, with other texts or after a login. */
+/** Reopens the page after a language change or a login. */
 export const reopen = () => show();
 
 export function go(path, query = {}) {
@@ -43,7 +43,7 @@ export function go(path, query = {}) {
   return undefined;
 }
 
-/** Changes what follows the `?` without opening the page anew: a reload or a link shows the same. */
+/** Updates the URL's query without reopening the page, so that a reload or link shows the same view. */
 export function remember(query) {
   const { path } = parse(location.hash);
   const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== null && value !== "");
@@ -77,7 +77,7 @@ function decoded(part) {
   try {
     return decodeURIComponent(part);
   } catch {
-    return part; // a stray % in a typed address: the node will say that there is no such thing
+    return part; // a stray % in a typed URL: the node will report the name as not found
   }
 }
 
@@ -85,13 +85,13 @@ async function show() {
   leaving.abort();
   leaving = new AbortController();
   const { signal } = leaving;
-  for (const dialog of document.querySelectorAll("dialog[open]")) dialog.close(); // it belongs to the page that is left
+  for (const dialog of document.querySelectorAll("dialog[open]")) dialog.close(); // it belongs to the previous page
   const { path, query } = parse(location.hash);
   const found = match(path);
   shown.onShow(found?.entry ?? null);
   const root = h("div.page");
   const view = { root, query, params: found?.params ?? {}, signal, title: (text) => !signal.aborted && (document.title = `${text} · raftkafka`) };
-  // The old page stays until the new one has its answers: no flash of emptiness between two pages.
+  // Keep the old page until the new one has loaded, to avoid a blank flash.
   const patience = setTimeout(() => put(shown.main, h("div.loading", {}, t("loading"))), 300);
   try {
     if (found === null) throw new Error(t("router.nothing", { path }));

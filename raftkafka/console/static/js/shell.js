@@ -94,7 +94,7 @@ function showLink(element, live) {
   put(element, h("span.words", {}, t(live === null ? "link.opening" : live ? "link.live" : "link.lost")));
 }
 
-/** Says that the node is gone, until it is back. */
+/** Shows a notice while the node is unreachable. */
 export function watchLink() {
   let lost = false;
   on("link", (live) => {

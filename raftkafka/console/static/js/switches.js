@@ -1,4 +1,4 @@
-// Theme and language: the browser's preference, unless a switch was used; that is remembered.
+// Theme and language: the user's saved choice, or else the browser's preference.
 
 const THEMES = ["auto", "light", "dark"];
 

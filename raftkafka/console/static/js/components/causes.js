@@ -2,7 +2,7 @@
 
 import { LANGUAGES, language, t } from "../i18n/texts.js";
 
-/** `text` is the node's own sentence: for causes that a newer node knows and this page does not. */
+/** `text` is the node's own description, the fallback for causes that this page does not know. */
 export function causeText({ cause, node_id: node, text = t("cause.unknown") }) {
   return `cause.${cause}` in LANGUAGES[language()] ? t(`cause.${cause}`, { node }) : text;
 }

@@ -1,4 +1,4 @@
-// Lines over time on a canvas. The legend carries the numbers, so the picture needs no eyes; the pointer picks a moment.
+// A time series chart on a canvas. The legend gives the values as text, for accessibility; the pointer selects a time.
 
 import { h, put } from "../dom.js";
 import { clock } from "../format.js";
@@ -7,7 +7,7 @@ const LEFT_PX = 62;
 const BOTTOM_PX = 18;
 const TOP_PX = 6;
 const GAPS = 3; // between horizontal lines
-const SHARE_MIN = 0.2; // of the window: what there is fills the width soon, and does not jump while it is little
+const SHARE_MIN = 0.2; // smallest part of the time window shown: early samples soon fill the width, without jumps
 
 /** series: [{name, color: 1..4}], show(value) -> text, window_ms: how much of the past is drawn at most; base 1024 for bytes. */
 export class Chart {
@@ -132,7 +132,7 @@ export class Chart {
   }
 }
 
-/** The top of the scale: thirds of it are short numbers in units of `base`. Never 0. */
+/** The top of the scale, chosen so that its thirds are round numbers in units of `base`. Never 0. */
 function nice(value, base) {
   if (!(value > 0)) return 3;
   const unit = base ** Math.max(-1, Math.floor(Math.log(value) / Math.log(base)));

@@ -17,7 +17,7 @@ export function configColumns(edit = null) {
 
 const LONG_MAX = "9223372036854775807";
 
-/** The value as it is written, and beside it what a person reads: 604800000 is seven days. */
+/** The raw value with a readable form next to it: 604800000 is seven days. */
 function shown({ name, value }) {
   if (value === null || value === undefined) return "–";
   const words = meaning(name, value);
@@ -32,13 +32,13 @@ function meaning(name, value) {
   return /[.]ms$/.test(name) ? duration(amount) : null;
 }
 
-/** Kafka's names of sources are the API's; what an operator asks is: was this set here, or is it inherited? */
+/** Translates Kafka's source names, to show whether a value is set here or inherited. */
 function sourceName({ source }) {
   const text = { DYNAMIC_TOPIC_CONFIG: "source.topic", DEFAULT_CONFIG: "source.default", STATIC_BROKER_CONFIG: "source.file" }[source];
   return text ? t(text) : String(source ?? "–").toLowerCase().replaceAll("_", " ");
 }
 
-/** `save({set, delete})` is called with Kafka's key and its new value, or with what goes back to its default. */
+/** Calls `save({set, delete})` with the key and its new value, or with the key to reset. */
 export function editConfig(row, save) {
   const value = field(t("value"), { value: row.value ?? "", mono: true });
   const isOwn = row.source === "DYNAMIC_TOPIC_CONFIG" || /topic/i.test(row.source ?? "");

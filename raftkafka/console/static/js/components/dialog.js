@@ -5,8 +5,8 @@ import { problem } from "./notice.js";
 import { t } from "../i18n/texts.js";
 
 /**
- * `actions`: [{label, kind, run}]; `run` may be async, and the dialog closes when it did not throw and did not return false.
- * The first action is what Enter does. Failures stay in the dialog as one line.
+ * `actions`: [{label, kind, run}]. `run` may be async; the dialog closes unless it throws or returns false.
+ * Enter triggers the first action. Errors appear in the dialog as one line.
  */
 export function openDialog({ title, body, actions = [], wide = false, onClose = () => {} }) {
   const line = h("div");
@@ -42,12 +42,12 @@ export function openDialog({ title, body, actions = [], wide = false, onClose = 
 
   document.body.append(dialog);
   dialog.showModal();
-  // Not the close button, which stands first.
+  // Skip the close button, which comes first.
   (dialog.querySelector(".inside :is(input, select, textarea):not([type=hidden])") ?? submitters[0] ?? dialog.querySelector("button")).focus();
   return { dialog, close: () => dialog.close() };
 }
 
-/** Asks for the name of what is about to go: the button works only when it is typed. */
+/** Confirms a deletion: the button is enabled only after the user types the name. */
 export function confirmByName({ title, text, name, label, action, run }) {
   const input = h("input.input.mono", { id: "typed-name", autocomplete: "off", spellcheck: "false", oninput: () => {
     button.disabled = input.value !== name;

@@ -31,7 +31,7 @@ export function toCsv(messages) {
   return BYTE_ORDER_MARK + [["partition", "offset", "time", "key", "value", "headers", "base64"], ...rows].map((row) => `${row.map(cell).join(",")}\r\n`).join("");
 }
 
-/** `encoding` is that of key, value and headers, as in the API: base64 for all of them as soon as one is not text. */
+/** As in the API, `encoding` covers key, value and headers: all use base64 if any of them is binary. */
 export function toJsonLine(message) {
   const encoding = parts(message).every(isText) ? "text" : "base64";
   const written = (part) => (part === null ? null : encoding === "text" ? part.text : part.base64 ?? base64(part.text));
@@ -52,7 +52,10 @@ export async function whole(topic, message) {
   return get(`/topics/${segment(topic)}/partitions/${message.partition}/messages/${message.offset}`);
 }
 
-/** `shown`: messages of the page; `readOn`: reads on and gives all that are found, null where there are no more; `cancel` stops it. */
+/**
+ * `shown`: the page's messages. `readOn` continues reading and returns all matches; it is null if there are no more.
+ * `cancel` stops it.
+ */
 export function exportMessages(topic, shown, { readOn, cancel }) {
   const format = field(t("export.format"), { options: [["csv", t("export.csv")], ["jsonl", t("export.jsonl")]] });
   const which = field(t("export.which"), { options: [["shown", t("export.shown", { count: shown.length, shown: number(shown.length) })], ...(readOn === null ? [] : [["all", t("export.all")]])] });

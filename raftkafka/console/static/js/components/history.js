@@ -1,4 +1,4 @@
-// Why a partition is led by who leads it: the words of `rk why`, or in Korean the remembered events.
+// Explains a partition's leader with the text of `rk why` or, in Korean, with the recorded events.
 
 import { causeText, thenText } from "./causes.js";
 import { get, segment } from "../api.js";

@@ -18,7 +18,7 @@ export function preview(part) {
   return part.text.slice(0, PREVIEW_CHARACTERS);
 }
 
-/** `onResent()` after it was written again. */
+/** Calls `onResent()` after the message is resent. */
 export function showMessage(topic, message, onResent = () => {}) {
   const value = h("div");
   const show = (part) => put(value, payload(part), part?.truncated ? h("div.bar", {}, h("span.small.muted", {}, t("message.truncated", { size: bytes(part.size) })), button(t("message.whole"), () => attempt(async () => show((await whole(topic, message)).value)), { kind: "small" })) : null);
@@ -55,7 +55,7 @@ export function showMessage(topic, message, onResent = () => {}) {
   });
 }
 
-/** All ways in which the bytes can be read; `small`: only the best one. */
+/** Shows every applicable view of the bytes, or only the best one if `small`. */
 function payload(part, small = false) {
   if (part === null) return h("span.muted", {}, t("message.null"));
   if (part.text === "" || part.size === 0) return h("span.muted", {}, t("message.empty"));

@@ -1,4 +1,4 @@
-// One clear line: inside a page or a dialog (`problem`), or in the corner for a while (`say`, `sayProblem`).
+// One-line notices: inline in a page or dialog (`problem`), or as a toast (`say`, `sayProblem`).
 
 import { h, icon } from "../dom.js";
 import { t } from "../i18n/texts.js";
@@ -7,7 +7,7 @@ const SHOWN_MS = 5_000;
 const PROBLEM_SHOWN_MS = 12_000;
 const MOST = 4;
 
-/** What went wrong, in one line: the node's own words behind its error code. */
+/** Formats an error as its code followed by the node's message. */
 export function words(error) {
   if (typeof error === "string") return { code: null, text: error };
   if (error.status === 0) return { code: null, text: t("unreachable") };
@@ -27,7 +27,7 @@ export function sayProblem(error, options = {}) {
   notice(".bad", [code === null ? null : [h("code", {}, code), " "], text], PROBLEM_SHOWN_MS, options);
 }
 
-/** A notice with a `key` takes the place of the one before it with that key; one that `stays` waits for its successor. */
+/** A notice replaces the previous one with the same `key`. With `stays`, it remains until replaced. */
 function notice(kind, content, shown_ms, { key = null, stays = false }) {
   const box = document.querySelector(".notices") ?? document.body.appendChild(h("div.notices"));
   for (const each of [...box.children]) if (key !== null && each.dataset.key === key) each.remove();

@@ -1,4 +1,4 @@
-// Small things that many pages show: headings, tiles, replicas, meters, fields.
+// Small shared components: headings, tiles, replicas, meters, fields.
 
 import { h } from "../dom.js";
 import { bytes, number } from "../format.js";
@@ -34,7 +34,7 @@ export const pill = (text, kind = "") => h("span.pill", { class: kind }, text);
 const STATES = { online: "good", fenced: "warn", offline: "bad" };
 export const brokerState = (state) => pill(t(`broker.${state}`), STATES[state]);
 
-/** The replicas of a partition in their order: filled leads, outlined is in sync, dashed is not. */
+/** A partition's replicas in order: the leader filled, in-sync followers outlined, the others dashed. */
 export function replicas({ replicas: ids, leader, isr, adding = [] }) {
   return h("span.replicas", {}, ids.map((id) => {
     const state = id === leader ? "leads" : adding.includes(id) && !isr.includes(id) ? "arriving" : isr.includes(id) ? "in-sync" : "behind";
@@ -44,7 +44,7 @@ export function replicas({ replicas: ids, leader, isr, adding = [] }) {
 
 export const brokerIds = (ids) => h("span.replicas", {}, ids.map((id) => h("span.replica", {}, String(id))));
 
-/** `part` of `whole` as a bar with its words for those who do not see it. */
+/** `part` of `whole` as a bar, with a label for screen readers. */
 export function meter(part, whole, { label, over = false }) {
   const share = whole > 0 ? Math.min(1, part / whole) : 0;
   return h("span.meter", { role: "img", "aria-label": label, title: label }, h("i", { class: over ? "over" : "", style: { width: `${(share * 100).toFixed(1)}%` } }));
@@ -77,7 +77,7 @@ export function check(label, { checked = false, onchange = undefined, ...more } 
   return element;
 }
 
-/** A search field that the key `/` finds; `act` runs when typing rests for a moment. */
+/** A search field that the `/` key focuses. `act` runs after a pause in typing. */
 export function searchField(label, act, { value = "", rest_ms = 150 } = {}) {
   let timer = 0;
   return h("input.input", {

@@ -1,11 +1,14 @@
-// Bytes and JSON for eyes. Both keep what is there: JSON is laid out anew from its own letters, since a parsed number of
-// 20 digits would come back as another number. Only escaped letters in strings are shown as the letters that they are.
+// Lossless display of bytes and JSON. JSON is reformatted from its source text, because parsing would round a 20-digit
+// number. The only change is that escaped letters in strings are decoded.
 
 const INDENT = "  ";
 const MOST_HEX_BYTES = 16_384;
 const TOKEN = /"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null|[{}[\],:]/g;
 
-/** [[kind, text], ...] of an object or array, indented; kinds: k (key), s (string), n (number), w (word), "" (the rest). Null when it is no JSON. */
+/**
+ * Returns an indented object or array as [[kind, text], ...], or null if the text is not JSON.
+ * Kinds: k (key), s (string), n (number), w (word), "" (the rest).
+ */
 export function jsonParts(text) {
   if (!/^\s*[[{]/.test(text)) return null;
   try {
@@ -39,7 +42,7 @@ function kindOf(token, after) {
   return /^[tfn]/.test(token) ? "w" : "n";
 }
 
-/** As `hexdump -C`: address, 16 bytes, and the letters among them. */
+/** Like `hexdump -C`: address, 16 bytes, and their printable characters. */
 export function hexDump(octets) {
   const lines = [];
   for (let at = 0; at < Math.min(octets.length, MOST_HEX_BYTES); at += 16) {

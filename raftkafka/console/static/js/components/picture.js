@@ -1,5 +1,5 @@
-// Brokers x partitions as a picture: one column per partition, one line per broker, wrapped to the width of the page.
-// Arrow keys walk through it, Enter opens; what is under the pointer or the cursor is told to `onPoint`.
+// A grid with one column per partition and one row per broker, wrapped to the page width.
+// Arrow keys move and Enter opens. `onPoint` receives the cell under the pointer or cursor.
 
 import { colour } from "./chart.js";
 import { h } from "../dom.js";
@@ -8,7 +8,7 @@ const LEFT_PX = 34;
 const LABEL_PX = 15; // the name of a topic over its columns; left out where cells are tiny
 const NAMED_PX = 8;
 const BETWEEN_PX = 10;
-const SIZES_PX = [18, 14, 11, 8, 6]; // of a cell: the largest with which all fits into a page
+const SIZES_PX = [18, 14, 11, 8, 6]; // cell sizes: the largest that fits the page is used
 const TALLEST_PX = 520;
 
 export class Picture {
@@ -87,7 +87,7 @@ export class Picture {
     this.#cursor(pen, colours);
   }
 
-  /** The name of a topic stands over its first column, when there is room before the next one's. */
+  /** Draws each topic's name above its first column if it fits before the next topic. */
   #names(pen, colours) {
     const { size, across, band, label } = this.layout;
     pen.textAlign = "left";

@@ -7,7 +7,7 @@ import { post, segment } from "../api.js";
 import { say } from "./notice.js";
 import { t } from "../i18n/texts.js";
 
-/** `dialog` is the one that is open: what lies outside of it cannot be selected. */
+/** `dialog` is the open modal: text outside it cannot be selected. */
 export async function copy(text, dialog) {
   try {
     await navigator.clipboard.writeText(text);

@@ -1,4 +1,4 @@
-// The dialog that moves the offsets of a group: always a preview first, then the same request in earnest.
+// The offset reset dialog: it always previews a request before applying it.
 
 import { field } from "./parts.js";
 import { h, put } from "../dom.js";
@@ -19,7 +19,7 @@ export function resetOffsets(group, onDone) {
   const amount = field(t("reset.offset"), { type: "number", value: "0", oninput: forget });
   const moment = field(t("reset.moment"), { type: "datetime-local", step: "1", value: localMoment(Date.now() - 3_600_000), oninput: forget });
   const preview = h("div.stack");
-  let seen = null; // what was previewed: only that may be run
+  let seen = null; // the previewed request, the only one that may be applied
   const { dialog } = openDialog({
     title: t("reset.title", { group: group.id }),
     wide: true,

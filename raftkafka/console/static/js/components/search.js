@@ -1,4 +1,4 @@
-// The form that says which messages to read.
+// The message search form.
 
 import { check, field } from "./parts.js";
 import { h, put } from "../dom.js";
@@ -10,7 +10,7 @@ const FROM = ["newest", "earliest", "offset", "timestamp"];
 const PLACES = ["key", "value", "headers"];
 const MOST_OFFERED = 1_000;
 
-/** `query` is that of the page's address; `onSubmit` reads. */
+/** `query` comes from the page's URL; `onSubmit` starts the search. */
 export function searchForm(query, onSubmit) {
   const topic = field(t("topic"), { value: query.topic ?? "", mono: true, required: true, list: "message-topics" });
   topic.input.dataset.search = "true";

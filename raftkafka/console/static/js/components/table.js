@@ -1,8 +1,8 @@
-// A table that makes elements only for the rows in sight, so that 10,000 rows scroll as smoothly as ten.
+// A table that renders only the visible rows, so that 10,000 rows scroll smoothly.
 //
-// Columns are as wide as what is in them, up to a bound; where that is wider than the page, the table scrolls sideways and the page does not.
-// Rows have one height. A row that did not change keeps its element (and with it the focus, and what was typed in it).
-// Arrow keys, Home, End, Page Up and Page Down move, Enter opens, Space selects: the pattern "grid" of WAI-ARIA.
+// Columns fit their content up to a limit. A table wider than the page scrolls horizontally on its own.
+// All rows have the same height. An unchanged row keeps its element, and so its focus and typed input.
+// Keys follow the WAI-ARIA grid pattern: arrows, Home, End, Page Up and Page Down move, Enter opens, Space selects.
 
 import { h, put } from "../dom.js";
 import { t } from "../i18n/texts.js";
@@ -18,11 +18,12 @@ const NARROW = matchMedia("(max-width: 640px)");
 const WIDTH = /^(?:minmax\()?(\d+)px(?:, (.+)\))?$/;
 
 /**
- * columns: [{name, title, show(row) -> Node or text, width, right, mono, sort(row), cut, late}]; width: "80px" or "minmax(80px, 2fr)", the least
- * that it gets. `cut`: long texts end in an ellipsis instead of making the column wider; on phones, where the table scrolls anyway, it does get wider.
- * `late`: such columns come after the others on phones.
- * key(row): what stays the same when a row changes. onOpen(row): Enter or a click. `selects`: rows have a check box.
- * last(row): such rows stay at the end, however the table is sorted.
+ * columns: [{name, title, show(row) -> Node or text, width, right, mono, sort(row), cut, late}].
+ * `width`: the minimum width, "80px" or "minmax(80px, 2fr)".
+ * `cut`: truncate long text with an ellipsis, except on phones, where the table scrolls anyway.
+ * `late`: on phones, the column comes after the others.
+ * key(row): a stable row id. onOpen(row): called on Enter or a click. `selects`: rows have a check box.
+ * last(row): whether the row stays at the end in every sort order.
  */
 export class Table {
   constructor({ label, columns, key, onOpen = null, selects = false, onSelect = () => {}, empty = t("table.empty"), sorted = null, short = false, last = () => false }) {
@@ -67,7 +68,7 @@ export class Table {
     this.#tellSelected();
   }
 
-  /** Makes columns wider in which something is cut off; they never get narrower, so that scrolling does not move them. */
+  /** Widens columns with clipped content. They never shrink, so that scrolling does not shift them. */
   #fit() {
     if (!this.element.clientWidth) return;
     const rows = [this.head, ...this.body.children];
@@ -139,7 +140,7 @@ export class Table {
     Object.assign(this, { first, end });
     const wanted = new Map();
     for (let index = first; index < end; index += 1) this.#row(index, wanted);
-    // The row with the focus stays, also out of sight: else the focus would fall back to the page.
+    // Keep the focused row even when it is not visible, or the focus would return to the page.
     const focused = document.activeElement?.closest?.(".grid-body > .grid-row");
     if (focused && this.body.contains(focused) && !wanted.has(focused.dataset.key)) {
       const index = this.rows.findIndex((row) => this.key(row) === focused.dataset.key);

@@ -1,4 +1,4 @@
-// The texts of the console. The language is the switch's, else the browser's; boot.js has put it on <html lang>.
+// Localized texts. boot.js sets <html lang> from the language switch, or else from the browser.
 
 import en from "./en.js";
 import ko from "./ko.js";
@@ -7,7 +7,7 @@ export const LANGUAGES = { en, ko };
 
 export const language = () => document.documentElement.lang;
 
-/** `{name}` in a text is replaced by `values.name`; a text with forms is chosen by `values.count`. */
+/** Replaces `{name}` with `values.name`; `values.count` selects the plural form. */
 export function t(key, values = {}) {
   const text = LANGUAGES[language()][key];
   if (text === undefined) throw new Error(`no text for ${key}`);

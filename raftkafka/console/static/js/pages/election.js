@@ -1,4 +1,4 @@
-// Preferred election: partitions that another than their first replica leads, and the button that changes it.
+// Preferred election: lists partitions not led by their first replica, with a button to elect it.
 
 import { button, card, head, pill, replicas, topicLink } from "../components/parts.js";
 import { h, put } from "../dom.js";
@@ -40,7 +40,7 @@ export async function open({ root, query, signal, title }) {
     elect.disabled = true;
     put(line2);
     try {
-      // All of them means all that are shown: with a filter on topics that is not every partition of the cluster.
+      // "All" means the listed partitions, which a topic filter may restrict.
       const wanted = (chosen.length ? chosen : table.given).map(({ topic, partition }) => ({ topic, partition }));
       const { results } = await post("/elections/preferred", { partitions: wanted });
       refused.clear();

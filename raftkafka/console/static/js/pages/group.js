@@ -1,4 +1,4 @@
-// One consumer group: its lag over time, who owns what, its offsets and how to move them.
+// One consumer group: lag over time, assignments, offsets and offset reset.
 
 import { button, card, countTile, head, tile, topicLink } from "../components/parts.js";
 import { del, get, segment } from "../api.js";

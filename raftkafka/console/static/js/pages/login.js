@@ -1,4 +1,4 @@
-// Login: a user with his password, or the token, kept by the browser only as the cookie that the node sets.
+// Login by password or token. The browser stores only the cookie that the node sets.
 
 import { field } from "../components/parts.js";
 import { post, session } from "../api.js";

@@ -1,4 +1,4 @@
-// The partition map: brokers down, partitions across; leaders, followers, stragglers, and how evenly they lie.
+// The partition map: leaders, followers and lagging replicas by broker, and their balance.
 
 import { card, head, replicas, searchField, topicLink } from "../components/parts.js";
 import { get, segment } from "../api.js";

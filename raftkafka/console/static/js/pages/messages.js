@@ -1,4 +1,4 @@
-// The message browser: by offset, time or key, with a search, page after page or live; and the way to write one.
+// The message browser: read by offset, time or key, search, page, follow live, and produce.
 
 import { button, card, head } from "../components/parts.js";
 import { bytes, number, time } from "../format.js";
@@ -68,7 +68,7 @@ export async function open({ root, query, signal, title }) {
     }
   }
 
-  /** Adds so many messages. One answer looks at a bounded number of them: where few match, this goes on from there. */
+  /** Adds `wanted` messages. Each request scans a bounded number, so rare matches take several requests. */
   async function readOn(wanted) {
     running.abort();
     running = new AbortController();
@@ -113,7 +113,7 @@ export async function open({ root, query, signal, title }) {
     });
   }
 
-  /** Once per frame, however many come. */
+  /** Renders at most once per frame. */
   function arrived(message) {
     if (follow.pending.push(message) > 1) return;
     requestAnimationFrame(() => {

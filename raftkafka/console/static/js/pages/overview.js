@@ -1,4 +1,4 @@
-// The cluster at a glance: is it well, who leads, what goes through this node.
+// The cluster overview: health, leaders and this node's traffic.
 
 import { countTile, brokerState, card, head, pill, tile } from "../components/parts.js";
 import { bytes, bytesRate, milliseconds, number, short } from "../format.js";
@@ -43,7 +43,7 @@ function judge({ counts, brokers, raft }) {
   return h("div.verdict", { class: kind }, [away.length ? t("verdict.away", { count: away.length, names }) : null, text].filter(Boolean).join(" "));
 }
 
-/** The worst of what is wrong with Raft or the partitions: [kind, text]. */
+/** The most severe Raft or partition problem: [kind, text]. */
 function worst(counts, raft) {
   if (!(raft.leader_id > 0)) return ["bad", t("verdict.raft")];
   if (counts.offline) return ["bad", t("verdict.offline", { count: counts.offline })];

@@ -84,7 +84,7 @@ function picker(entries, chosen) {
   return { element: h("div.stack", {}, entries.length > 8 ? filter : null, list), chosen: () => entries.map(([value]) => value).filter((value) => picked.has(value)) };
 }
 
-/** What the plan would do; the wanted replicas can be typed over. */
+/** Previews the plan, with editable target replicas. */
 function preview(plan, onRun, onDone) {
   const moving = plan.assignments.filter(({ before, after }) => before.join() !== after.join());
   if (!moving.length) return h("p.verdict", {}, t("reassign.nothing"));

@@ -1,4 +1,4 @@
-// Who can log in, and who may do what.
+// Users and access control lists.
 
 import { button, card, field, head, pill } from "../components/parts.js";
 import { del, get, post, segment } from "../api.js";

@@ -1,4 +1,4 @@
-// The timeline: a slider over the metadata log. Who led what at that moment, since when, and why.
+// The timeline: a slider over the metadata log that shows each partition's leader, start time and cause.
 
 import { button, card, head, searchField, topicLink } from "../components/parts.js";
 import { duration, number, time } from "../format.js";
@@ -14,7 +14,7 @@ import { t } from "../i18n/texts.js";
 
 const LIMIT = 500;
 const PLAY_MS = 700; // per event
-const NEAR = 6; // incidents told before and after the moment
+const NEAR = 6; // incidents shown before and after the moment
 const STEPS = 10_000; // of the slider
 const TOPICS_SHOWN = 4;
 
@@ -22,7 +22,7 @@ export async function open({ root, query, signal, title }) {
   title(t("nav.timeline"));
   let topic = query.topic ?? "";
   let line_ = { first_ms: 0, last_ms: 0, incidents: [] };
-  let at = Number(query.at) || null; // null: the present, which moves on
+  let at = Number(query.at) || null; // null follows the current time
   let looking = new AbortController();
   let playing = 0;
   const failure = h("div");
@@ -61,7 +61,7 @@ export async function open({ root, query, signal, title }) {
     draw();
   }
 
-  /** The state at the moment; an answer to an older question does not count any more. */
+  /** Loads the state at the selected moment, ignoring stale responses. */
   async function look() {
     looking.abort();
     looking = new AbortController();
@@ -116,7 +116,7 @@ export async function open({ root, query, signal, title }) {
     pen.fillRect(((at ?? line_.last_ms) - line_.first_ms) / span() * (width - 2), 0, 2, height);
   }
 
-  /** Left and right go from event to event: what lies between is the same everywhere. */
+  /** Left and right jump between events, since the state is constant in between. */
   function onKey(event) {
     const step = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
     if (step === undefined) return;

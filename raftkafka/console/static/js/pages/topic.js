@@ -1,4 +1,4 @@
-// One topic: its partitions, who holds them and why, its settings, who reads it.
+// One topic: its partitions, replicas, history, settings and consumer groups.
 
 import { button, card, countTile, groupPath, head, replicas, sizeTile, tabs, tile } from "../components/parts.js";
 import { bytes, number } from "../format.js";
@@ -15,7 +15,7 @@ import { say } from "../components/notice.js";
 import { showHistory } from "../components/history.js";
 import { t } from "../i18n/texts.js";
 
-const MOST_GROUPS = 100; // asked one by one for what they read
+const MOST_GROUPS = 100; // each group needs its own request
 
 export async function open({ root, params, query, signal, title }) {
   const name = params.topic;
@@ -87,7 +87,7 @@ function partitionColumns(topic) {
   ];
 }
 
-/** Groups that committed in this topic or have a member that owns a part of it. */
+/** Groups with a committed offset or an assigned partition in this topic. */
 function readers(name, signal) {
   const table = new Table({ label: t("topic.groups"), key: (row) => row.id, columns: [
     { name: "id", title: t("group"), width: "minmax(120px, 2fr)", show: (row) => h("a", { href: groupPath(row.id) }, row.id), sort: (row) => row.id },

@@ -1,4 +1,4 @@
-// All topics: search, create, and what can be done to several at once.
+// All topics: search, create and bulk actions.
 
 import { button, card, check, field, head, searchField, topicLink } from "../components/parts.js";
 import { get, post, segment } from "../api.js";
@@ -12,7 +12,7 @@ import { say } from "../components/notice.js";
 import { t } from "../i18n/texts.js";
 
 const PAGE = 500;
-const MOST = 10_000; // a table of more is no longer read, only searched
+const MOST = 10_000; // beyond this, users have to search
 const RATES_MS = 5_000; // as often as the node measures them
 const FIRST_RATES_MS = 1_500;
 
@@ -30,7 +30,7 @@ export async function open({ root, query, signal, title }) {
   const line = await keepFresh(signal, async () => {
     const asked = search;
     const found = await allTopics({ search, internal }, signal);
-    if (asked !== search) return; // typed on meanwhile: another look is under way
+    if (asked !== search) return; // the search text changed: a newer request is running
     table.setRows(found.topics);
     put(count, found.total > found.topics.length ? t("topics.first", { shown: number(found.topics.length), total: number(found.total) }) : t("topics.count", { count: found.total, total: number(found.total) }));
   }, { every_ms: RATES_MS });

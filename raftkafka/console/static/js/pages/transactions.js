@@ -1,4 +1,4 @@
-// Transactions: which are open, since when and where, and the buttons that end them. Hanging ones are looked for on request.
+// Open transactions with their age, partitions and abort buttons. The search for hanging ones runs on request.
 
 import { button, card, check, head, pill, searchField, topicLink } from "../components/parts.js";
 import { duration, number, time } from "../format.js";
@@ -37,7 +37,7 @@ export async function open({ root, signal, title }) {
     hanging());
 }
 
-/** It looks into every partition: too much for a page that renews itself. */
+/** The search scans every partition, which is too expensive for automatic refresh. */
 function hanging() {
   const result = h("div.inside.muted", {}, t("hanging.text"));
   const search = button(t("hanging.search"), run, { kind: "small" });
