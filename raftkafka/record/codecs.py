@@ -64,7 +64,7 @@ def snappy_decompress(packed: Packed, max_bytes: int) -> bytes:
         try:
             (size,) = unpack(">i", packed, at)
         except error:
-            raise CorruptionError(f"snappy: {end - at} bytes where a chunk's length is wanted") from None
+            raise CorruptionError(f"snappy: {end - at} bytes where a chunk's length is expected") from None
         at += 4
         if not 0 < size <= end - at:
             raise CorruptionError(f"snappy: a chunk of {size} bytes where {end - at} are left")

@@ -97,7 +97,7 @@ def decompress(codec: int, records: bytes | memoryview, *, max_bytes: int = UNFO
     except UnfoldsTooFarError:
         raise ApiError(
             ErrorCode.RECORD_LIST_TOO_LARGE,
-            f"a batch of {len(records)} bytes unfolds to more than {max_bytes} bytes",
+            f"a batch of {len(records)} bytes decompresses to more than {max_bytes} bytes",
         ) from None
 
 

@@ -118,7 +118,7 @@ def read_header(buffer: Buffer, position: int = 0) -> BatchHeader:
         CorruptionError: fewer than 61 bytes remain, or they are not a version 2 batch header.
     """
     if position < 0 or len(buffer) - position < HEADER_BYTES:
-        raise CorruptionError(f"{len(buffer) - position} bytes at position {position} are no batch header")
+        raise CorruptionError(f"{len(buffer) - position} bytes at position {position} are not a batch header")
     header = _new_tuple(BatchHeader, _unpack(buffer, position))
     if (
         header.magic != MAGIC
@@ -153,7 +153,9 @@ def iter_headers(buffer: Buffer, position: int = 0) -> Iterator[tuple[int, Batch
         header = read_header(buffer, position)
         following = position + header.batch_length + LENGTH_OVERHEAD
         if following > end:
-            raise CorruptionError(f"the batch at position {position} wants {following - end} bytes more than are there")
+            raise CorruptionError(
+                f"the batch at position {position} needs {following - end} bytes more than the buffer holds"
+            )
         yield position, header
         position = following
 
@@ -238,7 +240,7 @@ def validate_produced(buffer: memoryview, *, message_max_bytes: int) -> list[Bat
         if room < HEADER_BYTES:
             if not end:
                 raise ApiError(ErrorCode.INVALID_RECORD, "no record batch was sent")
-            raise ApiError(ErrorCode.CORRUPT_MESSAGE, f"{room} bytes at position {position} are no record batch")
+            raise ApiError(ErrorCode.CORRUPT_MESSAGE, f"{room} bytes at position {position} are not a record batch")
         header = _new_tuple(BatchHeader, _unpack(buffer, position))
         (_, length, _, magic, crc, attributes, last_delta, _, _, producer_id, epoch, sequence, count) = header
         size = length + LENGTH_OVERHEAD
@@ -252,7 +254,7 @@ def validate_produced(buffer: memoryview, *, message_max_bytes: int) -> list[Bat
         if crc32c(content) != crc:
             raise ApiError(ErrorCode.CORRUPT_MESSAGE, f"the checksum of the batch at position {position} is wrong")
         if attributes & ~_PRODUCER_MAY_SET:
-            raise ApiError(ErrorCode.INVALID_RECORD, f"attributes {attributes:#x} are not for a producer to set")
+            raise ApiError(ErrorCode.INVALID_RECORD, f"attributes {attributes:#x} must not be set by a producer")
         if attributes & COMPRESSION_MASK > ZSTD:
             raise ApiError(ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, f"compression {attributes & COMPRESSION_MASK}")
         if count < 1 or count != last_delta + 1:

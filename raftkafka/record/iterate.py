@@ -104,7 +104,7 @@ def _whole(buffer: Buffer, position: int, check_crc: bool) -> BatchHeader:
     header = read_header(buffer, position)
     missing = position + header.batch_size - len(buffer)
     if missing > 0:
-        raise CorruptionError(f"the batch at position {position} wants {missing} bytes more than are there")
+        raise CorruptionError(f"the batch at position {position} needs {missing} bytes more than the buffer holds")
     if check_crc and not crc_ok(buffer, position, header.batch_size):
         raise CorruptionError(f"the checksum of the batch at position {position}, offset {header.base_offset} is wrong")
     return header

@@ -68,7 +68,7 @@ def _check_each(
     if header.max_timestamp > latest_ms:
         # Retention uses the header, so a timestamp that no record has must not keep a segment alive.
         raise ApiError(
-            ErrorCode.INVALID_TIMESTAMP, f"the header of the batch tells {header.max_timestamp}, no record has it"
+            ErrorCode.INVALID_TIMESTAMP, f"the batch header has the timestamp {header.max_timestamp}, no record has it"
         )
 
 
@@ -130,7 +130,7 @@ def repacked(
             if len(batch) > message_max_bytes:
                 raise ApiError(
                     ErrorCode.MESSAGE_TOO_LARGE,
-                    f"a batch of {len(batch)} bytes, packed as the topic demands, exceeds {message_max_bytes}",
+                    f"a batch of {len(batch)} bytes, compressed with the topic's codec, exceeds {message_max_bytes}",
                 )
         out += batch
         changed.append(header)

@@ -78,7 +78,7 @@ def raw_records(section: bytes, header: BatchHeader) -> Iterator[RawRecord]:
             key = None if key_bytes < 0 else section[at : at + key_bytes]
             value_bytes, _ = decode_varint(section, at + max(key_bytes, 0), VARINT_BYTES_MAX)
             if at + max(key_bytes, 0) + max(value_bytes, 0) > stop:
-                raise ValueError("a field that leaves its record")
+                raise ValueError("a field extends past its record")
             yield RawRecord(start, stop, rest, time_delta, delta, key, value_bytes < 0)
             at = stop
         if at != end:

@@ -146,5 +146,5 @@ class EpochHistory:
             raise CorruptionError(f"leader epoch checkpoint of version {version} with {len(pairs)} of {count} entries")
         history = cls([(LeaderEpoch(epoch), Offset(start)) for epoch, start in pairs])
         if len(history) != count:
-            raise CorruptionError("leader epoch checkpoint is not in rising order")
+            raise CorruptionError("leader epoch checkpoint is not in ascending order")
         return history

@@ -51,7 +51,7 @@ def decode(path: str, content: bytes) -> Iterator[Aborted]:
         CorruptionError: the file is damaged.
     """
     if len(content) % _ROW.size:
-        raise CorruptionError(f"{path} has {len(content)} bytes, which are no whole rows")
+        raise CorruptionError(f"{path} has {len(content)} bytes, which is not a whole number of rows")
     for version, *row in _ROW.iter_unpack(content):
         if version != 0:
             raise CorruptionError(f"{path} has a row of version {version}")

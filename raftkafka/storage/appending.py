@@ -110,7 +110,7 @@ def check_fetched(records: memoryview | bytes, *, offset: int, epoch: int) -> tu
         count += batch.last_offset - batch.base_offset + 1
         offset = batch.last_offset + 1
     if position != len(records) or not batches:
-        raise _refused(f"something else than whole batches where offset {offset} is next")
+        raise _refused(f"incomplete or invalid batches where offset {offset} is next")
     appended = Appended(
         first_offset=Offset(first),
         last_offset=Offset(offset - 1),

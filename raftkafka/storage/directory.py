@@ -354,7 +354,7 @@ class LogDirectory:
         if listed is None or listed.topic_id is None:
             return None
         self._disk.write_atomic(f"{path}/{PARTITION_METADATA_FILE}", _encode_partition_metadata(listed.topic_id))
-        _log.warning("%s had no sound %s: written again from %s", path, PARTITION_METADATA_FILE, INVENTORY_FILE)
+        _log.warning("%s had no valid %s: restored it from %s", path, PARTITION_METADATA_FILE, INVENTORY_FILE)
         return listed.topic_id
 
 

@@ -87,7 +87,7 @@ class OffsetIndex:
             or index._relatives[-1] < index._relatives[0]
             or index._positions[-1] < index._positions[0]
         ):
-            raise CorruptionError("an offset index that does not rise within its log")
+            raise CorruptionError("an offset index that is not ascending or points outside its log")
         return index
 
 
@@ -157,7 +157,7 @@ class TimeIndex:
         index._timestamps = array("q", halves.tobytes())
         index._relatives = words[2::3]
         if words and (index._timestamps[-1] < index._timestamps[0] or index._relatives[-1] < index._relatives[0]):
-            raise CorruptionError("a time index that does not rise")
+            raise CorruptionError("a time index that is not ascending")
         return index
 
 

@@ -63,7 +63,7 @@ def batches(content: Buffer, *, base_offset: int) -> Iterator[Seen | Damage]:
         if not crc_ok(content, position, header.batch_size):
             problem = "the checksum is wrong"
         elif header.base_offset < expected:
-            problem = f"offset {header.base_offset} where {expected} or a later one is due"
+            problem = f"offset {header.base_offset} where {expected} or a later one is expected"
         yield Seen(position, header, problem)
         expected = max(expected, header.next_offset)
         position += header.batch_size
@@ -76,7 +76,9 @@ def _what_stands_at(content: Buffer, position: int) -> str:
         return f"{rest} bytes of zeros"
     found = find_valid(ahead, 1, offset_min=0) if len(ahead) > HEADER_BYTES else None
     if found is not None:
-        return f"no batch begins here; the next sound one is that of offset {found.base_offset} at {position + found.position}"
+        return (
+            f"no batch begins here; the next valid batch has offset {found.base_offset} at {position + found.position}"
+        )
     return f"no batch begins here, {rest} bytes are left"
 
 
@@ -91,7 +93,7 @@ def records_problem(content: Buffer, seen: Seen) -> str | None:
     offsets = [record.offset for record in records]
     rises = all(one < other for one, other in pairwise(offsets))
     if offsets and not (rises and seen.header.base_offset <= offsets[0] and offsets[-1] <= seen.header.last_offset):
-        return "the offsets of its records do not rise within those of the batch"
+        return "the offsets of its records are not ascending or lie outside the batch"
     return None
 
 
@@ -102,14 +104,14 @@ def offset_index_problems(content: bytes, seen: Sequence[Seen], *, base_offset: 
     followers and its cleaner append several (`LogSegment.append`).
     """
     if len(content) % _OFFSET_ENTRY.size:
-        yield f"{len(content)} bytes are no whole number of entries"
+        yield f"{len(content)} bytes are not a whole number of entries"
         return
     places = {each.position: place for place, each in enumerate(seen)}
     entries = list(offset_entries(content))
     before = (-1, -1)
     for number, (relative, position) in enumerate(entries):
         if relative <= before[0] or position <= before[1]:
-            yield f"entry {number} (offset {base_offset + relative}, position {position}) does not rise"
+            yield f"entry {number} (offset {base_offset + relative}, position {position}) is out of order"
         before = (relative, position)
         place = places.get(position)
         if place is None:
@@ -139,7 +141,7 @@ def _ends_append(seen: Sequence[Seen], place: int, following: int | None, offset
 def time_index_problems(content: bytes, seen: Sequence[Seen], *, base_offset: int) -> Iterator[str]:
     """Check a `.timeindex` file: every entry must hold the largest timestamp up to its offset."""
     if len(content) % _TIME_ENTRY.size:
-        yield f"{len(content)} bytes are no whole number of entries"
+        yield f"{len(content)} bytes are not a whole number of entries"
         return
     ends = [each.header.last_offset for each in seen]
     largest = list(accumulate([each.header.max_timestamp for each in seen], max))
@@ -151,7 +153,7 @@ def time_index_problems(content: bytes, seen: Sequence[Seen], *, base_offset: in
     for number, (timestamp, relative) in enumerate(time_entries(content)):
         offset = base_offset + relative
         if timestamp <= before[0] or relative < before[1]:
-            yield f"entry {number} (timestamp {timestamp}, offset {offset}) does not rise"
+            yield f"entry {number} (timestamp {timestamp}, offset {offset}) is out of order"
         before = (timestamp, relative)
         place = bisect_left(ends, offset)
         if place == len(ends) or seen[place].header.base_offset > offset:

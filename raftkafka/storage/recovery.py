@@ -367,4 +367,4 @@ def _check_ends(found: Recovered, saved_epochs: EpochHistory, recovery_point: in
 def _mark(found: Recovered, path: str, offset: int) -> None:
     if found.corruption is None:
         found.corrupt_from = offset
-        found.corruption = CorruptionError(f"{path} is damaged: the batch at offset {offset} is not whole or not there")
+        found.corruption = CorruptionError(f"{path} is damaged: the batch at offset {offset} is incomplete or missing")

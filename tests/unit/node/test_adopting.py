@@ -284,7 +284,7 @@ async def test_a_broker_that_runs_or_was_killed_is_refused(node: Node, kafka: Pa
             bytes(11) + b"\x20" + bytes(4) + b"\1" + bytes(60),
             "format of Kafka before 0.11: let a consumer and a producer",
         ),
-        (batch([3]), "offset 3 where 4 or a later one is due"),
+        (batch([3]), "offset 3 where 4 or a later one is expected"),
         (batch([4 + (1 << 31)]), "too far from the first one"),
     ],
 )

@@ -86,7 +86,7 @@ def test_a_bomb_ends_early_and_in_bounded_memory(codec: int) -> None:
     exact = bytes(codecs.compress(codec, bytes(1 << 20)))
     tracemalloc.start()
     try:
-        with pytest.raises(ApiError, match="unfolds to more than 1048576 bytes") as refused:
+        with pytest.raises(ApiError, match="decompresses to more than 1048576 bytes") as refused:
             codecs.decompress(codec, bomb, max_bytes=1 << 20)
         _, peak_bytes = tracemalloc.get_traced_memory()
     finally:
@@ -94,13 +94,13 @@ def test_a_bomb_ends_early_and_in_bounded_memory(codec: int) -> None:
     assert refused.value.code is ErrorCode.RECORD_LIST_TOO_LARGE
     assert peak_bytes < 4 << 20
     assert codecs.decompress(codec, exact, max_bytes=1 << 20) == bytes(1 << 20)
-    with pytest.raises(ApiError, match="unfolds to more than"):
+    with pytest.raises(ApiError, match="decompresses to more than"):
         codecs.decompress(codec, exact, max_bytes=(1 << 20) - 1)
 
 
 def test_many_snappy_chunks_are_bounded_together() -> None:
     packed = bytes(codecs.compress(SNAPPY, bytes(100_000)))
-    with pytest.raises(ApiError, match="unfolds to more than 99999 bytes"):
+    with pytest.raises(ApiError, match="decompresses to more than 99999 bytes"):
         codecs.decompress(SNAPPY, packed, max_bytes=99_999)
 
 

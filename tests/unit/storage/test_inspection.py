@@ -55,13 +55,13 @@ def test_a_torn_end_a_hole_and_zeros_are_told_apart():
     zeros = look(content + bytes(500))
     assert zeros[-1] == Damage(len(content), "500 bytes of zeros")
     hole = look(content + b"\xff" * 70 + segment(1, base=103))
-    assert f"the next sound one is that of offset 103 at {len(content) + 70}" in hole[-1].problem
+    assert f"the next valid batch has offset 103 at {len(content) + 70}" in hole[-1].problem
 
 
 def test_offsets_may_leave_gaps_and_never_go_back():
     assert [each.problem for each in look(segment(1) + segment(1, base=200))] == [None, None]
-    assert look(segment(1, base=99))[0].problem == "offset 99 where 100 or a later one is due"
-    assert look(segment(3) + segment(1, base=101))[1].problem == "offset 101 where 103 or a later one is due"
+    assert look(segment(1, base=99))[0].problem == "offset 99 where 100 or a later one is expected"
+    assert look(segment(3) + segment(1, base=101))[1].problem == "offset 101 where 103 or a later one is expected"
 
 
 def entries(seen) -> bytes:
@@ -88,8 +88,8 @@ def test_an_index_that_leads_elsewhere_is_told():
 
     assert problems(pack(">II", 2, at + 1)) == [f"entry 0: no batch begins at position {at + 1}"]
     assert problems(pack(">II", 3, at)) == [f"entry 0: the batch at position {at} ends with offset 102, not with 103"]
-    assert "does not rise" in problems(entries([seen[1], seen[0]]))[0]
-    assert problems(b"123") == ["3 bytes are no whole number of entries"]
+    assert "is out of order" in problems(entries([seen[1], seen[0]]))[0]
+    assert problems(b"123") == ["3 bytes are not a whole number of entries"]
 
 
 def test_an_index_with_an_entry_for_several_batches_is_sound():
@@ -131,8 +131,8 @@ def test_a_time_index_that_says_another_time_is_told():
 
     assert problems(pack(">qI", 7, 1)) == ["entry 0: the largest timestamp up to offset 101 is 1000, not 7"]
     assert problems(pack(">qI", 7, 50)) == ["entry 0: no batch has offset 150"]
-    assert "does not rise" in problems(times([seen[1], seen[0]]))[0]
-    assert problems(b"123") == ["3 bytes are no whole number of entries"]
+    assert "is out of order" in problems(times([seen[1], seen[0]]))[0]
+    assert problems(b"123") == ["3 bytes are not a whole number of entries"]
 
 
 def test_records_that_do_not_fit_their_header_are_told():

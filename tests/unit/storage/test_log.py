@@ -785,7 +785,7 @@ async def test_the_size_counts_after_the_topic_s_codec(logs, disk):
     log = await logs.open(disk, repacks_by=0, message_max_bytes=1_000)
     small = encode_records([(None, bytes(2_000), 1, ())], compression=1)
     assert len(small) < 200
-    with pytest.raises(ApiError, match="packed as the topic demands, exceeds 1000") as refused:
+    with pytest.raises(ApiError, match="compressed with the topic's codec, exceeds 1000") as refused:
         log.append_as_leader(memoryview(small), leader_epoch=0, now_ms=1_000)
     assert refused.value.code is ErrorCode.MESSAGE_TOO_LARGE
     assert log.log_end_offset == 0
@@ -797,7 +797,7 @@ async def test_a_bomb_is_refused_where_the_broker_has_to_unpack(logs, disk, code
     bomb = encode_records([(b"k", bytes(65 << 20), 1, ())], compression=codec)
     for config in ({"repacks_by": 4 if codec == 3 else 3}, {"cleanup_policy": "compact"}):
         log = await logs.open(disk, f"/data/{next(iter(config))}-0", message_max_bytes=8 << 20, **config)
-        with pytest.raises(ApiError, match="unfolds to more than 67108864 bytes") as refused:
+        with pytest.raises(ApiError, match="decompresses to more than 67108864 bytes") as refused:
             log.append_as_leader(memoryview(bytearray(bomb)), leader_epoch=0, now_ms=1_000)
         assert refused.value.code is ErrorCode.RECORD_LIST_TOO_LARGE
 
