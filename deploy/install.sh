@@ -87,7 +87,7 @@ else:
 END
 }
 
-candidates=(python3 /usr/bin/python3 python3.13 python3.12 python3.11)
+candidates=(python3 /usr/bin/python3 python3.15 python3.14 python3.13 python3.12 python3.11)
 [[ ! $python ]] || candidates=("$python")
 first=''
 for python in "${candidates[@]}"; do
