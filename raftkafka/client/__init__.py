@@ -12,7 +12,6 @@ if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
     from raftkafka.client.admin.configs import ConfigResource
     from raftkafka.client.admin.offset_resets import (
-        OffsetReset,
         ShiftBy,
         ToCurrent,
         ToEarliest,
@@ -98,7 +97,6 @@ _HOMES = {
     "NothingToReadError": "raftkafka.client.types",
     "OffsetAndMetadata": "raftkafka.client.types",
     "OffsetAndTimestamp": "raftkafka.client.types",
-    "OffsetReset": "raftkafka.client.admin.offset_resets",
     "PatternType": "raftkafka.model.rights",
     "Producer": "raftkafka.client.producer.producer",
     "ProducerFencedError": "raftkafka.client.producer.errors",
@@ -157,7 +155,6 @@ __all__ = [
     "NothingToReadError",
     "OffsetAndMetadata",
     "OffsetAndTimestamp",
-    "OffsetReset",
     "PatternType",
     "Producer",
     "ProducerFencedError",

@@ -13,6 +13,7 @@ from typing import get_args, get_type_hints
 import pytest
 
 from raftkafka import client
+from raftkafka.client.admin import offset_resets
 
 PAGE = Path(__file__).parents[3] / "docs" / "client.md"
 
@@ -32,7 +33,11 @@ def test_every_class_in_the_arguments_of_admin_is_exported():
     for name, method in inspect.getmembers(client.Admin, inspect.isfunction):
         if not name.startswith("_"):
             arguments = SimpleNamespace(__annotations__={**method.__annotations__, "return": None})
-            needed.update(*map(classes_in, get_type_hints(arguments, exported | method.__globals__).values()))
+            needed.update(
+                *map(
+                    classes_in, get_type_hints(arguments, exported | vars(offset_resets) | method.__globals__).values()
+                )
+            )
     assert {client.QuotaEntityPart, client.ShiftBy} <= needed
     assert not needed - set(exported.values())
 
