@@ -368,7 +368,7 @@ KEYS: Final = (
         "offsets.topic.replication.factor",
         "groups.offsets_topic_replication_factor",
         integer(1, 32_767),
-        "replication factor of `__transaction_state`; default: the number of voters, up to 3",
+        "replication factor of `__consumer_offsets`; default: the number of voters, up to 3",
     ),
     _row(
         "offsets.topic.segment.bytes",
@@ -405,7 +405,7 @@ KEYS: Final = (
         "transaction.state.log.replication.factor",
         "transactions.topic_replication_factor",
         integer(1, 32_767),
-        "replication factor of `__consumer_offsets`; default: the number of voters, up to 3",
+        "replication factor of `__transaction_state`; default: the number of voters, up to 3",
     ),
     _row(
         "transaction.state.log.min.isr",
