@@ -1,4 +1,4 @@
-"""From a request to its handler, and what is measured and throttled on the way. Layer 3."""
+"""Routes a request to its handler, and applies metrics and quotas. Layer 3."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.ports.probe import Probe
 
 _NONE: Final = ErrorCode.NONE
-"""To look a member up in its enum costs ten times what a global does."""
+"""Looking up an enum member costs ten times as much as reading a global."""
 
 
 class Dispatch:
@@ -31,10 +31,10 @@ class Dispatch:
         self._handlers = {request: (name_of(request), handler) for request, handler in routes.items()}
 
     def __call__(self, context: RequestContext, request: Request) -> Outcome:
-        """The answer, or what becomes of it; None where the client wants none (acks=0).
+        """The response, an awaitable of it, or None for acks=0.
 
         Raises:
-            ApiError: UNSUPPORTED_VERSION, no handler serves this.
+            ApiError: UNSUPPORTED_VERSION if the API has no handler.
         """
         row = self._handlers.get(type(request))
         if row is None:
@@ -58,7 +58,7 @@ class Dispatch:
     def _metered(
         self, context: RequestContext, request: Request, handler: Callable[[RequestContext, Any], Outcome]
     ) -> Outcome:
-        """As the handler, within what the client's quotas allow. Nodes among themselves are never throttled."""
+        """Call the handler within the client's quotas. Nodes are never throttled."""
         quotas = self._quotas
         if isinstance(request, Produce):
             throttle_ms = quotas.on_produce(context, request)
@@ -94,7 +94,7 @@ def _parts(response: object) -> tuple[Any, ...]:
 
 
 def error_of(response: object) -> ErrorCode:
-    """The error that an answer stands for in the metrics: its own, else the first among its parts."""
+    """The error that the metrics count for a response: its own, or else the first error of its rows."""
     none = _NONE
     own = getattr(response, "error_code", none)
     if own is not none:

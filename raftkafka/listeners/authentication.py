@@ -1,7 +1,7 @@
-"""Who is at the other end: SaslHandshake and SaslAuthenticate of one connection, answered before dispatch sees anything.
+"""Authenticates one connection: it answers SaslHandshake and SaslAuthenticate in place of the dispatch.
 
-Layer 4. Nodes prove that they know the cluster secret, clients log in with a mechanism of the listener. Invariants: `context.node_id` and
-`context.principal` are set only after the proof; a node stays that node, and a client that logs in again stays that user (KIP-368).
+Layer 4. Nodes prove that they know the cluster secret, and clients log in with a mechanism of the listener. Invariants:
+`context.node_id` and `context.principal` are set only after the proof. A second login cannot change them (KIP-368).
 """
 
 from __future__ import annotations
@@ -54,14 +54,14 @@ class ConnectionAuthentication:
         self._login: Login | None = None
         self._mechanism = ""
         self.session_s: float | None = None
-        """How long the present login counts; None for ever."""
+        """The lifetime of the current login, or None if it does not expire."""
         self.logged_in = False
         self.failed = False
         self.why = "authentication out of order"
 
     @property
     def claimed(self) -> str:
-        """The user that a refused client wanted to be."""
+        """The user name that a refused client claimed."""
         return "" if self._login is None else self._login.user
 
     @property

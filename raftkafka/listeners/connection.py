@@ -1,8 +1,7 @@
-"""The shell around one server session: bytes in, requests to dispatch, responses out in the order of the requests.
+"""One client connection: it decodes requests, dispatches them and sends the responses.
 
-Layer 4. Invariants: a connection's faults touch nobody else; what it may hold of this process is bounded (requests in
-flight, bytes received, bytes unsent); responses leave in request order; all answers that are ready in one turn of the
-loop leave in one `writelines`.
+Layer 4. Invariants: a fault affects only its own connection. Requests in flight, received bytes and unsent bytes are
+bounded. Responses leave in request order, and those that are ready in one loop iteration leave in one `writelines`.
 """
 
 from __future__ import annotations
@@ -43,22 +42,22 @@ if TYPE_CHECKING:
 _LOG: Final = logging.getLogger("raftkafka.network")
 
 REQUESTS_PER_TURN: Final = 256
-"""After so many requests of one connection the loop gets its turn: a ring full of tiny requests must not hold it. A request
-counts as many as it has partitions or topics, where those are more than one."""
+"""A connection yields to the loop after this many requests. A request counts once for each of its partitions or topics."""
 
 PARTS_WAITING_MAX: Final = 20_000
-"""Partitions and topics in the unanswered requests of one connection above which no further request is taken: what they take
-is many times what was sent."""
+"""A connection stops reading when its unanswered requests have this many partitions and topics. Decoded, they take far
+more memory than on the wire.
+"""
 
 _ANSWERED_HERE: Final = frozenset({ApiVersions.api_key, SaslHandshake.api_key, SaslAuthenticate.api_key})
 
 
 class Dispatch(Protocol):
-    """Everything behind the listeners. Must not keep views of a Produce request beyond its return.
+    """The broker as the listeners see it. It must not keep views of a Produce request after it returns.
 
-    A response is ready at once; None means that there is no answer (acks=0); an awaitable answers later. An `ApiError`,
-    raised or from the awaitable, becomes an error response. An awaitable that offers `hear` calls back at once with its response,
-    which never is an error, rather than in the next turn of the loop.
+    It returns a response, an awaitable of one, or None for acks=0. An `ApiError` becomes an error response. An
+    awaitable with a method `hear` delivers its response by callback, which saves a loop iteration; such an awaitable
+    never fails.
     """
 
     def __call__(self, context: RequestContext, request: Request) -> Response | Awaitable[Response] | None: ...
@@ -66,7 +65,7 @@ class Dispatch(Protocol):
 
 @frozen
 class ConnectionSurroundings:
-    """What all connections of one listener share."""
+    """The state that all connections of a listener share."""
 
     listener: str
     dispatch: Dispatch
@@ -88,16 +87,16 @@ class ConnectionSurroundings:
     logins: Logins | None
     """None where clients do not log in."""
     on_refused_login: Callable[[RequestContext, str, str], None]
-    """Called with the user that the client wanted to be, and the mechanism."""
+    """Called with the claimed user name and the mechanism."""
     names_for: Callable[[RequestContext], TopicNames] | None
-    """What one client may see of `names`; None where everybody sees everything."""
+    """Restricts `names` to the topics that a client may see. None without an authorizer."""
     arrivals: Arrivals | None
     on_closed: Callable[[RequestContext, str], None] | None
     """Called with the reason for which the node closed the connection, or with an empty string."""
 
 
 class _Slot:
-    """The place of one answer in the order of answers; `frame` is None until it is ready."""
+    """One position in the queue of responses. `frame` is None until the response is ready."""
 
     __slots__ = ("bytes", "frame", "incoming", "parts", "waiting")
 
@@ -140,7 +139,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._speaks_kafka = False
         self._stalled = False  # reading is paused and unread requests may wait in the ring
         self._writing_paused = False
-        self._muted: asyncio.TimerHandle | None = None  # until then nothing of this connection is taken (KIP-219)
+        self._muted: asyncio.TimerHandle | None = None  # reading resumes when it fires (KIP-219)
         self._muted_until = 0.0
         self._closing = False
         self._turn_scheduled = False
@@ -151,7 +150,7 @@ class ServerConnection(asyncio.BufferedProtocol):
     # The transport's side
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        # uvloop's transports are no subclass of asyncio.Transport, only of its shape.
+        # uvloop's transports have the interface of asyncio.Transport but do not inherit from it.
         transport = cast(asyncio.Transport, transport)
         self._transport = transport
         peer = transport.get_extra_info("peername")
@@ -185,7 +184,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         for timer in (self._timer, self._muted):
             if timer is not None:
                 timer.cancel()
-        # A handler that was asked keeps running to its end: its effects must not depend on who still listens.
+        # Running handlers finish: their effects must not depend on whether the client is still connected.
         self._slots.clear()
         self._out.clear()
         self._around.held.forget(self)
@@ -221,7 +220,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._schedule_turn()
 
     def close(self) -> None:
-        """Close once what is ready has been sent."""
+        """Send the responses that are ready, then close."""
         if not self._closing and self._transport is not None:
             self._closing = True
             self._flush()
@@ -272,7 +271,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         )
 
     def _take(self) -> None:
-        """Hand out what has come, as far as the limits allow, then send what is ready and set reading on or off."""
+        """Dispatch the received requests within the limits, send the ready responses, and pause or resume reading."""
         stalled, left = False, REQUESTS_PER_TURN
         ring = self._ring
         if not self._session.opened and ring.unread_bytes:
@@ -287,7 +286,7 @@ class ServerConnection(asyncio.BufferedProtocol):
                 self._refuse(error)
                 return
             for incoming in received.requests:
-                # Before the bytes are given up: the views of a Produce are valid until dispatch returns.
+                # Dispatch before consuming the bytes: a Produce request holds views of them.
                 left -= incoming.parts
                 self._answer(incoming)
             if received.consumed:
@@ -367,7 +366,7 @@ class ServerConnection(asyncio.BufferedProtocol):
             response = around.dispatch(self._context, request)
         except ApiError as error:
             self._ready(incoming, error)
-        except Exception:  # noqa: BLE001 - a bug in a handler must cost its own connection only, and be seen
+        except Exception:  # noqa: BLE001 - a bug in a handler is logged and closes only this connection
             self._on_bug(incoming)
         else:
             if response is not None:
@@ -396,7 +395,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         return True
 
     def _mute(self) -> None:
-        """Listen to nothing for as long as a quota asks for; what is asked already is answered meanwhile."""
+        """Stop reading for the throttle time. Requests in flight are still answered."""
         seconds, self._context.throttled_s = self._context.throttled_s, 0.0
         at = self._loop.time() + seconds
         if self._muted is not None:
@@ -435,7 +434,7 @@ class ServerConnection(asyncio.BufferedProtocol):
             self._ready(incoming, cast(Response, outcome))
             self._note_login()
             return
-        self._logging_in = True  # nothing else is taken meanwhile
+        self._logging_in = True  # no other request is read meanwhile
         future = asyncio.ensure_future(self._login_answer(outcome), loop=self._loop)
         slot = _Slot(incoming, future)
         self._append(slot)
@@ -447,7 +446,7 @@ class ServerConnection(asyncio.BufferedProtocol):
     ) -> SaslAuthenticateResponse:
         response = await outcome if isinstance(outcome, Awaitable) else outcome
         if self._authentication.failed:
-            # Guessing takes time.
+            # Slow down password guessing.
             await asyncio.sleep(self._settings.failed_authentication_delay_ms / 1000)
         return response
 
@@ -483,7 +482,7 @@ class ServerConnection(asyncio.BufferedProtocol):
     # Responses
 
     def _on_response(self, incoming: Incoming, response: Response | Awaitable[Response]) -> None:
-        # Not isinstance(response, Awaitable): an abstract class is asked ten times as long.
+        # isinstance(response, Awaitable) would take ten times as long.
         if not hasattr(response, "__await__"):
             self._ready(incoming, response)
             return
@@ -551,19 +550,19 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._filled(slot)
 
     def _on_heard(self, slot: _Slot, response: Response) -> None:
-        """Called by whoever makes the answer, who is not to hear of what becomes of this connection."""
+        """The callback of `hear`. It never raises, because its caller also serves other connections."""
         try:
             if self._context.throttled_s and not self._closing:
                 self._mute()
             if not self._closing:
                 self._fill(slot, response)
                 self._filled(slot)
-        except Exception as error:  # noqa: BLE001 - it costs this connection only, and is seen
+        except Exception as error:  # noqa: BLE001 - logged, and closes only this connection
             self._on_bug(slot.incoming, error)
 
     def _filled(self, slot: _Slot) -> None:
         if len(self._slots) == 1 and not self._stalled:
-            self._flush()  # nothing else is under way that could join it
+            self._flush()  # no other response could share the send
             if self._busy_poll is not None:
                 self._busy_poll.rest()
         elif self._slots and self._slots[0] is slot:

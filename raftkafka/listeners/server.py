@@ -1,7 +1,6 @@
-"""One listening socket of the native protocol and the connections that came by it.
+"""One client listener and its connections.
 
-Layer 4. Invariant: no more connections than `max.connections`, in total and per address; a connection above the limit is
-closed before anything of it is read.
+Layer 4. Invariant: the connection limits hold, in total and per address. A connection above a limit is closed unread.
 """
 
 from __future__ import annotations
@@ -75,7 +74,7 @@ class BrokerServer:
             on_refused_login=on_refused_login,
             names_for=names_for,
             on_closed=on_closed,
-            # With TLS the handshake waits, which costs more than all that follows.
+            # With TLS the rate limit delays the handshake, which is the expensive step.
             arrivals=arrivals if tls is None else None,
         )
 
@@ -94,7 +93,7 @@ class BrokerServer:
 
     @property
     def port(self) -> int:
-        """The port in force, also where the listener asked for port 0."""
+        """The bound port, even if the listener asked for port 0."""
         return self._socket.port
 
     @property
@@ -103,7 +102,7 @@ class BrokerServer:
 
     @property
     def held_bytes(self) -> int:
-        """As far as heavy connections have reported it; see `held_bytes.HeldBytes`."""
+        """The total that connections with large buffers have reported; see `held_bytes.HeldBytes`."""
         return self._surroundings.held.total
 
     async def stop(self) -> None:

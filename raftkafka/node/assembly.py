@@ -63,7 +63,7 @@ if TYPE_CHECKING:
 
 @frozen
 class Parts:
-    """What `lifecycle` starts and stops, and what the command line and tests look at."""
+    """The parts that `lifecycle` starts and stops. The command line and tests inspect them."""
 
     probe: PrometheusProbe
     replicas: ReplicaTable
@@ -130,7 +130,7 @@ def assemble(
     security = build_security(given)
 
     def cluster_id() -> str:
-        # The id on the disk goes first: the image may be that of another cluster's log.
+        # Prefer the id on disk: the image may come from another cluster's log.
         return log_dirs.cluster_id or store.image.cluster_id
 
     live = LiveSettings(settings, store)

@@ -1,7 +1,7 @@
-"""A node's life: start, wait for the others, run, stop in order.
+"""Starts, runs and stops a node.
 
-Layer 5. Start order: lock the directories, bind the listeners (a port in use is said before anything changes), start Raft,
-let the reconciler open the logs, register. Stop order is the reverse, with the leaderships moved away first.
+Layer 5. Start order: lock the directories, bind the listeners, start Raft, open the logs, register. A port in use is
+therefore reported before anything changes. A stop moves the leaderships away and then reverses this order.
 """
 
 from __future__ import annotations
@@ -57,11 +57,11 @@ class Node:
         self._parts: Parts | None = None
         self._background: set[asyncio.Task[None]] = set()
 
-    # What others may ask of a running node
+    # State of a running node
 
     @property
     def parts(self) -> Parts:
-        """What the node is made of, while it runs."""
+        """The parts of the running node."""
         assert self._parts is not None, "the node has not been started"
         return self._parts
 
@@ -82,19 +82,19 @@ class Node:
         return self.parts.store.image
 
     async def failure(self) -> None:
-        """Raises what stopped the node, when something does."""
+        """Wait for a fatal error and raise it."""
         assert self._failure is not None
         await asyncio.shield(self._failure)
 
     def fail(self, error: BaseException) -> None:
-        """Let `failure` raise `error`; the node goes on until somebody stops it."""
+        """Make `failure` raise `error`. The node keeps running until its owner stops it."""
         if self._failure is not None and not self._failure.done():
             self._failure.set_exception(error)
-            # Whoever embeds the node may not be looking; the log always tells.
+            # Always log it: the program that embeds the node may not await `failure`.
             _log.critical("the node stops: %s", error)
 
     def ready(self) -> tuple[bool, str]:
-        """Whether this node takes part, and what it waits for where not."""
+        """Whether this node is ready, and the reason if it is not."""
         waiting_for = self.parts.consensus.waiting_for
         if waiting_for is not None:
             return False, waiting_for
@@ -163,9 +163,10 @@ class Node:
         self._parts = None
 
     async def crash(self) -> None:
-        """Go as a process that is killed: nobody is told, no log is synced nor marked as cleanly closed.
+        """Stop like a killed process: without telling the controller, syncing the logs or marking them as cleanly
+        closed.
 
-        For tests that run nodes inside their own process; the files can be opened by another `Node` afterwards.
+        Used by tests with in-process nodes. Another `Node` can open the files afterwards.
         """
         if self._parts is None:
             return
@@ -203,7 +204,7 @@ class Node:
             await parts.tracing.stop()
 
     async def _say_what_is_missing(self) -> None:
-        """A node that waits says for what, whenever that changes."""
+        """Log the reason why the node is not ready, whenever it changes."""
         said = ""
         while True:
             ready, reason = self.ready()
@@ -215,7 +216,7 @@ class Node:
                 _log.info("%s", reason)
             await asyncio.sleep(NOTICE_INTERVAL_S)
 
-    # What the parts call back
+    # Callbacks of the parts
 
     def _registered(self, cluster_id: str, broker_epoch: BrokerEpoch) -> None:
         try:
@@ -226,7 +227,7 @@ class Node:
         self._spawn(self._tell_when_current(broker_epoch))
 
     async def _tell_when_current(self, broker_epoch: BrokerEpoch) -> None:
-        """Once the registration is applied here, the image is current: what it does not name is gone for good."""
+        """The image is current once it has this registration. Partitions that it lacks then have been deleted."""
         parts, own = self.parts, self.settings.node_id
 
         def applied(image: Image) -> bool:
@@ -244,7 +245,7 @@ class Node:
 
 
 def _advertised(settings: Settings, ports: list[int]) -> tuple[ListenerEndpoint, ...]:
-    """What clients are told: `advertised.listeners` where given, else the listeners with the ports that were bound."""
+    """The endpoints for clients: `advertised.listeners` if set, or else the listeners with their bound ports."""
     given = {listener.name: listener for listener in settings.advertised_listeners}
     endpoints: list[ListenerEndpoint] = []
     for listener, port in zip(settings.listeners, ports, strict=True):
@@ -254,5 +255,5 @@ def _advertised(settings: Settings, ports: list[int]) -> tuple[ListenerEndpoint,
 
 
 def _reachable(host: str) -> str:
-    """The address to advertise for a listener: all interfaces are not an address, this host's name is."""
+    """The host to advertise. A listener on all interfaces advertises this machine's name."""
     return socket.gethostname() if host in {"", "0.0.0.0", "::"} else host

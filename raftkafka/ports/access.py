@@ -1,4 +1,4 @@
-"""Who asks over HTTP, as the console sees it; the listener knows how that is found out. Layer 1, pure."""
+"""The identity of HTTP callers, which the listener establishes and the console uses. Layer 1, pure."""
 
 from __future__ import annotations
 
@@ -8,21 +8,22 @@ from typing import Final, Protocol
 from raftkafka.model.frozen import frozen
 
 CALLER: Final = "raftkafka.caller"
-"""Where the state of a request's ASGI scope holds its `Caller`."""
+"""The key of the `Caller` in the state of a request's ASGI scope."""
 CONNECTION: Final = "raftkafka.connection"
-"""And the connection that it came by, a `Connection`."""
+"""The key of the request's `Connection`."""
 
 
 class Connection(Protocol):
     def cut(self) -> None:
-        """At once, with what is unsent; whatever answers the request is cancelled."""
+        """Close at once, drop unsent bytes and cancel the request's handler."""
         ...
 
 
 @frozen
 class Caller:
-    """`session_id` None: no cookie that we gave; `user` None: nobody in particular. `by_token`: a program, which shows the token each
-    time. `address` is where it connected from."""
+    """`session_id` is None without a valid cookie, and `user` is None for an anonymous caller. `by_token` marks a
+    program that sends the token with each request. `address` is the caller's address.
+    """
 
     address: str = ""
     session_id: str | None = None
@@ -31,7 +32,7 @@ class Caller:
 
 
 class TooManyFailuresError(Exception):
-    """This address has shown too many wrong tokens; `wait_s` until the next one is looked at."""
+    """This address has sent too many wrong tokens. It may try again after `wait_s`."""
 
     def __init__(self, wait_s: float) -> None:
         super().__init__(f"too many wrong tokens, wait {wait_s:.0f} s")
@@ -39,7 +40,7 @@ class TooManyFailuresError(Exception):
 
     @property
     def retry_after(self) -> str:
-        """The value of that header: whole seconds."""
+        """The value of the Retry-After header, in whole seconds."""
         return str(ceil(self.wait_s))
 
 
@@ -55,7 +56,7 @@ class Sessions(Protocol):
         ...
 
     def is_token(self, text: str, address: str) -> bool:
-        """Raises TooManyFailuresError: the tokens of this address are not looked at for now."""
+        """Raises TooManyFailuresError while this address is rate-limited."""
         ...
 
     @property
@@ -68,11 +69,11 @@ class Sessions(Protocol):
         ...
 
     def new_session(self, *, logged_in: bool, user: str | None = None) -> str:
-        """What its cookie holds. `user` None: whoever has shown the token."""
+        """Return the value of the new session's cookie. `user` is None for a login with the token."""
         ...
 
     def log_out(self, session_id: str) -> None: ...
 
     def csrf_token(self, session_id: str) -> str:
-        """What changing requests of this session have to show."""
+        """The token that this session must send with every request that changes something."""
         ...

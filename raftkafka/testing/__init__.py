@@ -1,7 +1,6 @@
-"""Layer 6: clusters for the tests of users - in this process or beside it, without Docker or a JVM; see docs/testing.md.
+"""Layer 6: clusters for users' tests, without Docker or a JVM; see docs/testing.md.
 
-The top layer: it starts what `node` and `cli` start. The names below load when they are first used: pytest imports this
-package in every run, also in those that need no cluster.
+The names below load on first use, because pytest imports this package even in runs that need no cluster.
 """
 
 from __future__ import annotations

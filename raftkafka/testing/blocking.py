@@ -1,7 +1,7 @@
-"""A cluster for tests that do not run on an event loop, or not on this one: its own loop in a thread, plain calls.
+"""A cluster with plain calls, on an event loop in its own thread.
 
-Layer 6. Clients may be anywhere: in the test's thread, in others, in other processes. Invariant: the thread ends with the `with` block,
-and a call never outlives it.
+Layer 6. Clients can run in any thread or process. Invariant: the thread ends with the `with` block, and no call
+outlives it.
 """
 
 from __future__ import annotations
@@ -17,13 +17,12 @@ from threading import Thread
 from types import TracebackType
 from typing import Any, Protocol, Self, TypeVar
 
-import uvloop
-
 from raftkafka.client import ConsumerRecord, TopicPartition
 from raftkafka.testing.cluster import WAIT_S, Cluster
 from raftkafka.testing.errors import ClusterError
 from raftkafka.testing.faults.names import ErrorName
 from raftkafka.testing.faults.plan import Fault
+from raftkafka.testing.forks import ForkSafeLoop
 from raftkafka.testing.reported import REPORTED
 
 _T = TypeVar("_T")
@@ -175,9 +174,9 @@ class BlockingCluster:
 
     def _run(self) -> None:
         try:
-            with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
+            with asyncio.Runner(loop_factory=ForkSafeLoop) as runner:
                 runner.run(self._live())
-        except BaseException as error:  # noqa: BLE001 - it belongs to who waits
+        except BaseException as error:  # noqa: BLE001 - raised again in the waiting thread
             for awaited in (self._born, self._started, self._ended):
                 if not awaited.done():
                     awaited.set_exception(error)
@@ -201,7 +200,7 @@ class BlockingCluster:
         atexit.unregister(self._join)
         if self._thread is None or self._cluster._forks.in_child:
             return
-        with suppress(Exception):  # where it was not even born, `_started` has said why
+        with suppress(Exception):  # if the loop never started, `_started` has the error
             loop, end = self._born.result()
             loop.call_soon_threadsafe(end)
         self._thread.join()

@@ -1,4 +1,4 @@
-"""The wall clock of nodes in this process: the system's, plus what the test has moved it by. Layer 6."""
+"""The wall clock of in-process nodes: system time plus the offset that the test has added. Layer 6."""
 
 from __future__ import annotations
 

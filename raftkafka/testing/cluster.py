@@ -36,7 +36,7 @@ from raftkafka.testing.story import Story
 
 NODES_MAX: Final = 9
 PATIENCE_S: Final = 60.0
-"""For what takes a fraction of a second: only a hang may meet it."""
+"""The timeout of steps that normally take less than a second."""
 WAIT_S: Final = 30.0
 """The default timeout of calls that wait for the code under test."""
 _POLL_S: Final = 0.005
@@ -111,7 +111,7 @@ class Cluster:
 
     @property
     def bootstrap(self) -> str:
-        """For `bootstrap_servers`: every node, also one that is down. The addresses stay through restarts."""
+        """The addresses of all nodes, for `bootstrap.servers`. They do not change when a node is killed or restarted."""
         return ",".join(f"{HOST}:{ports.client.outside.number}" for ports in self._ports.values())
 
     @property
@@ -162,7 +162,7 @@ class Cluster:
             raise ClusterError(f"{topic}-{partition} got no leader within {PATIENCE_S:g} s") from None
 
     async def _newest_leader(self, topic: str, partition: int) -> int:
-        """As the node says that knows most: one that is cut off, or behind, goes on telling what it knew."""
+        """The leader with the highest epoch: a node that is cut off or behind still reports an old one."""
         asked = [self._described_by(node_id, topic) for node_id in sorted(self._up)]
         answers = await asyncio.gather(*asked, return_exceptions=True)
         topics = [each for each in answers if isinstance(each, TopicMetadata)]
@@ -179,7 +179,7 @@ class Cluster:
             return (await admin.describe_topics([topic]))[0]
 
     def logs(self) -> Mapping[int, str]:
-        """What each process has said; empty in this process, where nodes say it to the logger `raftkafka`."""
+        """The log of each node process. In-process nodes write to the logger `raftkafka` instead."""
         return self._of_nodes.logs()
 
     # Changing and breaking
@@ -231,7 +231,7 @@ class Cluster:
         self._tell(f"releases {topic}")
 
     async def kill(self, node_id: int) -> None:
-        """End a node as a crash does: it tells nobody and leaves its files as they are; who is connected notices at once."""
+        """Crash a node: its connections break at once, and its files stay as they are."""
         async with self._turn:
             self._check_up(node_id)
             self._tell(f"kills node {node_id}")
@@ -240,14 +240,14 @@ class Cluster:
             await self._of_nodes.kill(node_id)
 
     async def stop(self, node_id: int) -> None:
-        """End a node in order: its leaderships move to others first."""
+        """Shut a node down cleanly, after its leaderships have moved to other nodes."""
         async with self._turn:
             self._check_up(node_id)
             self._tell(f"stops node {node_id}")
             await self._stop(node_id)
 
     async def restart(self, node_id: int) -> None:
-        """Start a node again and wait until it takes part; one that is up is stopped in order first."""
+        """Start a node again and wait until it is ready. A running node is stopped first."""
         async with self._turn:
             self._check_known(node_id)
             self._tell(f"restarts node {node_id}")
@@ -384,7 +384,7 @@ class Cluster:
         self._network.disconnect(node_id)
 
     async def _end(self) -> None:
-        """Nodes are killed rather than stopped: nobody will miss what they would put in order."""
+        """Kill the nodes: a clean shutdown would only take longer."""
         async with self._turn:
             try:
                 await self._services.aclose()

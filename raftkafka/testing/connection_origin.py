@@ -1,8 +1,7 @@
-"""Who opened a connection, by its first bytes: a proxy between two nodes has to know whose traffic it holds up.
+"""Identifies the node that opened a connection, so that a proxy can hold up its traffic.
 
-Layer 6, pure. Nodes name themselves at once: on the Raft port in the first message of their proof (see `wire.node_auth`),
-on the clients' port by the client id of their first request. Everybody else is a stranger, and nobody's traffic is held up
-because it could not be understood.
+Layer 6, pure. A node names itself in its first message: in the authentication on the Raft port (see `wire.node_auth`),
+and in the client id on the client port. Any other connection counts as a stranger and is never held up.
 """
 
 from __future__ import annotations
@@ -18,13 +17,13 @@ from raftkafka.wire.node_auth import MESSAGE_MAX_BYTES
 from raftkafka.wire.session import PREFACE
 
 STRANGER: Final = 0
-"""No node: a client, or bytes that say nothing."""
+"""A client, or bytes that identify no node."""
 
 Identify = Callable[[bytes], int | None]
-"""From the bytes so far to a node id, STRANGER, or None while they are too few to say."""
+"""Maps the bytes received so far to a node id or STRANGER. Returns None if it needs more bytes."""
 
 _HEADER_MAX_BYTES: Final = 4_096
-"""Of the first request of a node; those of clients may be longer."""
+"""The largest header of a node's first request. Clients may send larger ones."""
 _RAFT_LENGTH: Final = struct.Struct("<I")
 _FRAME_HEAD: Final = struct.Struct(">II")
 _NODE: Final = re.compile(r"node-(\d{1,9})")

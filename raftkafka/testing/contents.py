@@ -17,9 +17,9 @@ from raftkafka.client.connection.pool import Connect
 from raftkafka.model.errors import ErrorCode
 from raftkafka.testing.errors import ClusterError, WaitTimeoutError
 from raftkafka.testing.properties import OWN_CLIENT_ID
+from raftkafka.testing.visibility import VisibilityAdmin
 
 _POLL_MS: Final = 10
-_MARKERS_S: Final = 1
 _READ_S: Final = 30
 """The limit for one look at the cluster, which may have to wait for a new leader."""
 
@@ -31,9 +31,11 @@ class Contents:
         self._bootstrap = bootstrap
         self._connect = connect
 
-    def admin(self, address: str = "", *, timeout_ms: int = _READ_S * 1000) -> Admin:
+    def admin(self, address: str = "", *, timeout_ms: int = _READ_S * 1000) -> VisibilityAdmin:
         servers = address or self._bootstrap
-        return Admin(servers, client_id=OWN_CLIENT_ID, default_api_timeout_ms=timeout_ms, connect=self._connect)
+        return VisibilityAdmin(
+            servers, client_id=OWN_CLIENT_ID, default_api_timeout_ms=timeout_ms, connect=self._connect
+        )
 
     async def create_topics(self, partitions: Mapping[str, int], configs: Mapping[str, str]) -> None:
         """Returns when every partition has a leader that answers."""
@@ -48,7 +50,7 @@ class Contents:
         deadline = now() + timeout
         found: list[ConsumerRecord] = []
         async with self.admin() as admin, self._consumer(uncommitted=uncommitted) as consumer:
-            await _wait_for_markers(admin)
+            await admin.wait_until_visible(await _partitions(admin, topic))
             while True:
                 partitions = await _partitions(admin, topic)
                 found += await _read_to_end(consumer, partitions)
@@ -61,7 +63,7 @@ class Contents:
 
     async def committed(self, group: str) -> dict[TopicPartition, int]:
         async with self.admin() as admin:
-            await _wait_for_markers(admin)
+            await admin.wait_until_visible([])
             return await _committed(admin, group)
 
     async def wait_until_consumed(self, topic: str, group: str, *, timeout: float) -> None:
@@ -70,7 +72,7 @@ class Contents:
         # The end of a log is no target: transaction markers and aborted records may follow the last visible record.
         targets: dict[TopicPartition, int] = {}
         async with self.admin() as admin, self._consumer() as consumer:
-            await _wait_for_markers(admin)
+            await admin.wait_until_visible(await _partitions(admin, topic))
             while True:
                 committed = await _committed(admin, group)
                 partitions = await _partitions(admin, topic)
@@ -101,16 +103,6 @@ class Contents:
             default_api_timeout_ms=_READ_S * 1000,
             busy_poll_us=0,
         )
-
-
-async def _wait_for_markers(admin: Admin) -> None:
-    """A commit returns before its markers are written. A test that looks right after it still has to see the transaction."""
-    with suppress(TimeoutError, ApiError):  # a coordinator may be down
-        async with asyncio.timeout(_MARKERS_S):
-            while True:
-                if not await admin.list_transactions(states=("PrepareCommit", "PrepareAbort")):
-                    return
-                await asyncio.sleep(_POLL_MS / 1000)
 
 
 async def _partitions(admin: Admin, topic: str) -> list[TopicPartition]:

@@ -1,7 +1,6 @@
-"""The real disk without its syncs: what a test writes is gone with the test, so nothing waits for the device.
+"""The real disk without syncs, because a test's files need not survive a power cut.
 
-Layer 6. A node in this process dies without the kernel: what it has written stays in the page cache, and the next life of
-the node finds it, as after SIGKILL.
+Layer 6. The writes of a killed node stay in the page cache, so it finds them after a restart, as after SIGKILL.
 """
 
 from __future__ import annotations
@@ -14,7 +13,7 @@ from raftkafka.ports.disk import Bytes, File
 
 
 class UnsyncedDisk(OsDisk):
-    """`moved_ms` is how far the clock of the nodes is ahead of the system's, by which files get their times."""
+    """`moved_ms` is the offset of the nodes' clock from system time. It is added to the modification times of files."""
 
     def __init__(self, *, moved_ms: Callable[[], int] = lambda: 0) -> None:
         super().__init__(threads=1)
@@ -39,6 +38,10 @@ class UnsyncedDisk(OsDisk):
     def sync_dir(self, path: str) -> None: ...
 
     async def sync_names(self, path: str) -> None: ...
+
+    def sync_then(self, files: Sequence[File], then: Callable[[BaseException | None], None]) -> None:
+        self.sync(files)
+        asyncio.get_running_loop().call_soon(then, None)
 
     def sync(self, files: Sequence[File]) -> Awaitable[None]:
         # Only synced files give up their descriptors.

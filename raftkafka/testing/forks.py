@@ -12,11 +12,25 @@ import stat
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
+from typing import Any, Final
+
+import uvloop
 
 from raftkafka.adapters.forks import forget_in_child
 from raftkafka.cli.up.layout import HOST
 from raftkafka.storage.directory import LOCK_FILE
 from raftkafka.testing.errors import ClusterError
+
+_LOCKS: Final = (f"*/{LOCK_FILE}", "*/__cluster_metadata/lock")
+
+
+class ForkSafeLoop(uvloop.Loop):
+    """Binds servers without a name lookup. A lookup starts libuv's threads, and a forked child crashes joining them at exit."""
+
+    async def create_server(self, protocol_factory: Any, host: Any = None, port: Any = None, **options: Any) -> Any:
+        if host != HOST:
+            return await super().create_server(protocol_factory, host, port, **options)
+        return await super().create_server(protocol_factory, sock=socket.create_server((host, port)), **options)
 
 
 class ForkGuard:
@@ -47,7 +61,7 @@ class ForkGuard:
     def forget(self) -> None:
         if self._directory is None:
             return
-        locks = [each.stat() for each in self._directory.glob(f"*/{LOCK_FILE}")]
+        locks = [each.stat() for pattern in _LOCKS for each in self._directory.glob(pattern)]
         self.release()
         with socket.socket() as unused:
             for descriptor in map(int, os.listdir("/dev/fd")):

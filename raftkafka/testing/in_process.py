@@ -61,7 +61,7 @@ class InProcessNodes:
     async def _watch(self, node_id: int, node: Node) -> None:
         try:
             await node.failure()
-        except Exception as error:  # noqa: BLE001 - whatever ended the node is told to the test
+        except Exception as error:  # noqa: BLE001 - every failure is reported to the test
             self._failures[node_id] = str(error)
 
     async def ready(self, node_id: int, *, timeout_s: float) -> None:
@@ -73,7 +73,7 @@ class InProcessNodes:
                     if node_id in self._failures:
                         raise ClusterError(f"node {node_id} ended: {self._failures[node_id]}")
                     ready, reason = node.ready()
-                    # Before that it answers no question about topics.
+                    # A node refuses Metadata requests until its image is current.
                     if ready:
                         reason = "" if node.parts.reconciler.is_current else "its metadata is not current"
                     elif node.parts.consensus.waiting_for is None:
@@ -119,5 +119,5 @@ class InProcessNodes:
         return {}
 
     async def close(self) -> None:
-        # Transports that were closed in this turn of the loop let go of their sockets in the next.
+        # Closed transports release their sockets in the next iteration of the loop.
         await asyncio.sleep(0)

@@ -1,6 +1,6 @@
-"""The network between the nodes of a cluster under test: a proxy before every port, and the cuts between pairs of nodes.
+"""The network of a test cluster: a proxy in front of every port, and the cuts between pairs of nodes.
 
-Layer 6. A cluster of one node has none: there is nobody to cut it off from.
+Layer 6. A single node needs no proxy.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""From what a test asks for to nodes that can be launched: their files and settings. Layer 6."""
+"""Writes the files and settings of a test cluster's nodes. Layer 6."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def make_nodes(directory: Path, ports: Mapping[int, NodePorts], *, processes: bo
             node_id, ports, directory=place.directory, secret=secret, http=processes, given=given
         )
         place.properties.write_text(text_of(properties), encoding="utf-8")
-    # Read here in both forms: a wrong key is told in one line, and before anything has been started.
+    # Load the settings for processes too, so that a wrong key is reported before any node starts.
     settings = {
         node_id: with_secrets(load(place.properties.read_text(encoding="utf-8"), source=str(place.properties)).settings)
         for node_id, place in places.items()

@@ -1,4 +1,4 @@
-"""The two forms of a node under test, as the cluster sees them. Layer 6."""
+"""The interface that in-process nodes and node processes share. Layer 6."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ class Nodes(Protocol):
     """Every call names one node. Ending a node that is down, or starting one that is up, is the caller's mistake."""
 
     async def launch(self, node_id: int) -> None:
-        """Start it; `ready` tells when it takes part."""
+        """Start a node without waiting until it is ready."""
         ...
 
     async def ready(self, node_id: int, *, timeout_s: float) -> None:
@@ -21,13 +21,13 @@ class Nodes(Protocol):
         ...
 
     async def stop(self, node_id: int) -> None:
-        """In order: leaderships move first, everything is synced."""
+        """Shut a node down cleanly: move its leaderships and sync its logs."""
         ...
 
     async def kill(self, node_id: int) -> None: ...
 
     async def advance(self, seconds: float) -> None:
-        """Move the wall clock, and do at once what became due by it. Raises ClusterError where that cannot be."""
+        """Move the wall clock and run the tasks that became due. Raises ClusterError if the clock cannot be moved."""
         ...
 
     def faults(self) -> FaultPlan:
@@ -39,13 +39,13 @@ class Nodes(Protocol):
         ...
 
     def failures(self) -> Mapping[int, str]:
-        """Nodes that have ended of their own, and why."""
+        """The nodes that have exited unexpectedly, with the reasons."""
         ...
 
     def logs(self) -> Mapping[int, str]:
-        """What each has said, where it does not say it in this process."""
+        """The log of each node that runs in another process."""
         ...
 
     async def close(self) -> None:
-        """Let go of everything; the nodes are down already."""
+        """Release all resources after the nodes have ended."""
         ...

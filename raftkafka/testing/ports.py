@@ -1,7 +1,7 @@
-"""Ports of loopback that stay ours while nobody listens on them: a node that is down comes back where it was.
+"""Reserves loopback ports, so that a node restarts on the same address.
 
-Layer 6. A socket that is bound and never listens keeps its number from everybody who asks the kernel for one, whoever connects
-is refused, and a server may bind the same port: Linux allows that to sockets with SO_REUSEADDR while none of them listens.
+Layer 6. A bound socket that never listens keeps the kernel from assigning its port and refuses connections. With
+SO_REUSEADDR, Linux still lets a server bind the same port.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Nodes as processes: what SIGKILL does to them is what it does in production.
+"""Nodes as processes, which SIGKILL ends as it does in production.
 
-Layer 6. They run `rk broker` and end with this process, whatever ends it (see `cli.parent_death`). What blocks happens in one thread,
-which ends with the cluster; nodes are started from the loop's own thread, since the kernel ends them with the thread that did.
+Layer 6. They run `rk broker` and end with this process (see `cli.parent_death`). Blocking calls run in a worker thread.
+Nodes are started from the loop's thread, because the kernel ends them when the thread that started them ends.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ class ProcessNodes:
         await self._run(lambda: self._children.kill(self._places[node_id]))
 
     async def advance(self, seconds: float) -> None:
-        raise ClusterError("the clock of nodes that are processes is the system's; use a cluster in this process")
+        raise ClusterError("advance needs nodes in this process; leave out processes=True")
 
     def faults(self) -> FaultPlan:
         raise ClusterError("fail, delay and hold need nodes in this process; leave out processes=True")

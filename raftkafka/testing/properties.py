@@ -1,4 +1,4 @@
-"""What each node of a cluster under test is told, in Kafka's keys: the same for both forms. Layer 6."""
+"""The `server.properties` of a test cluster's nodes. Layer 6."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from raftkafka.testing.errors import ClusterError
 from raftkafka.testing.ports import NodePorts
 
 SESSION_TIMEOUT_MS: Final = 3_000
-"""Kafka's 9 s (broker) and 30 s (replica) are for production; a test waits for a fail-over that a partition causes."""
+"""Shorter than Kafka's 9 s (broker) and 30 s (replica), because a test that cuts the network waits this long."""
 
 OWN_CLIENT_ID: Final = "raftkafka-testing"
 """The client id of the cluster's own clients. Faults and the story leave them out."""
@@ -31,7 +31,7 @@ OWN_KEYS: Final = frozenset(
         "node.id",
     }
 )
-"""Keys that say where a node lives; the cluster itself gives them."""
+"""The keys for ids, addresses and paths, which the cluster sets itself."""
 
 
 def node_properties(
@@ -72,6 +72,6 @@ def node_properties(
 
 
 def text_of(properties: Mapping[str, str]) -> str:
-    """A file that Java properties readers take for the same pairs."""
+    """The pairs as a Java properties file."""
     escapes = str.maketrans({"\\": r"\\", "\n": r"\n", "\r": r"\r"})
     return "".join(f"{key}={value}".translate(escapes) + "\n" for key, value in properties.items())

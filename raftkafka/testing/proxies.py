@@ -1,8 +1,7 @@
-"""The proxy before a port of a node: it passes bytes on in both directions, and holds up those of a node that is cut off.
+"""The proxy in front of a node's port. It relays bytes in both directions and holds up those of a node that is cut off.
 
-Layer 6. Held up means not read: the bytes wait in the kernel, both ends go on believing in their connection, and all of it
-arrives when the cut is healed, as with TCP over a broken network. A new connection of a node that is cut off is taken, as a kernel
-with a lost SYN would leave it, and never answered. Invariant: no byte is lost, invented or overtaken.
+Layer 6. Held bytes wait unread in the kernel and arrive when the cut is healed, as with TCP over a broken network. A
+new connection from a node that is cut off is accepted but not answered. Invariant: no byte is lost, added or reordered.
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ class Proxy:
             self._server = await loop.create_server(self._accept, HOST, self._port)
 
     def close(self) -> None:
-        """The node is down: who connects is refused, and every connection breaks."""
+        """Break all connections and refuse new ones, because the node is down."""
         if self._server is not None:
             self._server.close()
             self._server = None
@@ -60,7 +59,7 @@ class Proxy:
 
 
 class _Relay:
-    """One connection: `near` is the end of who called, `far` that of the node behind the proxy."""
+    """One connection: `near` faces the caller, and `far` faces the node behind the proxy."""
 
     def __init__(self, proxy: Proxy) -> None:
         self._proxy = proxy
@@ -91,7 +90,7 @@ class _Relay:
         return self._caller is not None and self._proxy.is_cut(self._caller)
 
     def flow(self) -> None:
-        """Read where the other end takes what is read: all that waits does so in the kernel."""
+        """Read from one end only while the other can be written, so that waiting bytes stay in the kernel."""
         self.near.read(self._caller is None or (self.far.is_open and self.far.writable and not self._is_held))
         self.far.read(self.near.writable and not self._is_held)
 
@@ -114,7 +113,7 @@ class _Relay:
         elif error is not None or self._is_held:
             other.abort()
         else:
-            # In order: what has been read is written first.
+            # A graceful close first writes the bytes that were already read.
             other.close()
 
     def abort(self) -> None:

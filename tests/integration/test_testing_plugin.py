@@ -46,7 +46,9 @@ def test_it_is_found_by_pytest() -> None:
 @pytest.mark.parametrize("block", [_example(*each) for each in enumerate(BLOCKS)])
 def test_the_examples_of_the_page_run(run, pytester: pytest.Pytester, block: str) -> None:
     pytester.makepyfile(block)
-    run().assert_outcomes(passed=len(re.findall(r"^(?:async )?def test_", block, re.MULTILINE)))
+    # kafka-python calls deprecated functions when it is imported.
+    result = run("-W", "ignore::DeprecationWarning") if "from kafka " in block else run()
+    result.assert_outcomes(passed=len(re.findall(r"^(?:async )?def test_", block, re.MULTILINE)))
 
 
 @pytest.mark.long
@@ -131,3 +133,92 @@ def test_nothing_of_a_node_is_loaded_before_a_test_asks() -> None:
     for program in (loaded, without):
         done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True, cwd=ROOT)
         assert done.stdout == "False\n"
+
+
+WRITES: Final = """
+import os, pathlib, pytest
+from confluent_kafka import Producer
+from raftkafka.testing import KafkaContainer
+
+def write(servers, topic):
+    producer = Producer({"bootstrap.servers": servers})
+    producer.produce(topic, b"a")
+    assert producer.flush(30) == 0
+"""
+PARALLEL: Final = ("-p", "no:randomly", "-p", "no:cacheprovider", "-W", "error")
+FRESH: Final = """
+@pytest.mark.parametrize("name", ["a/b", "주문", "x" * 300, ""])
+def test_its_topic_is_fresh(rk_bootstrap, rk_shared_cluster, rk_topic, name):
+    write(rk_bootstrap, rk_topic)
+    assert len(rk_shared_cluster.records(rk_topic)) == 1
+    pathlib.Path(f"used-{rk_bootstrap}").touch()
+"""
+
+
+@pytest.mark.long
+def test_a_failed_test_shows_its_own_story(run, pytester: pytest.Pytester) -> None:
+    tests = """
+def test_breaks_the_shared_cluster(rk_shared_cluster):
+    write(rk_shared_cluster.bootstrap, "earlier")
+    rk_shared_cluster.fail("Produce", "INVALID_RECORD", times=None)
+    rk_shared_cluster.kill(1)
+
+def test_with_the_fixture(rk_bootstrap):
+    write(rk_bootstrap, "orders")
+    assert False
+
+def test_with_a_container():
+    with KafkaContainer() as kafka:
+        write(kafka.get_bootstrap_server(), "invoices")
+        assert False
+"""
+    pytester.makepyfile(WRITES + tests)
+    result = run()
+    result.assert_outcomes(passed=1, failed=2)
+    result.stdout.fnmatch_lines(
+        ["*raftkafka story*", "* writes to orders", "*raftkafka story*", "* writes to invoices"]
+    )
+    result.stdout.no_fnmatch_line("* writes to earlier")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("mode", "clusters"), [("worker", 2), ("shared", 1)])
+def test_workers_have_a_cluster_each_or_share_one(run, pytester: pytest.Pytester, mode: str, clusters: int) -> None:
+    pytester.makepyfile(f"{WRITES}{FRESH}\ndef test_fails(rk_bootstrap):\n    assert write(rk_bootstrap, 'orders')")
+    result = run("-n", "2", f"--rk-xdist={mode}", plugins=PARALLEL)
+    result.assert_outcomes(passed=4, failed=1)
+    result.stdout.fnmatch_lines(["*raftkafka story*", "* writes to orders"])
+    assert len(list(pytester.path.glob("used-*"))) == clusters
+
+
+@pytest.mark.long
+def test_two_suites_run_at_once(run, pytester: pytest.Pytester) -> None:
+    meet = """
+def test_both_are_running(rk_bootstrap):
+    while len(list(pathlib.Path().glob("used-*"))) < 2:
+        write(rk_bootstrap, "waiting")
+"""
+    pytester.makepyfile(WRITES + FRESH + meet)
+    suites = [subprocess.Popen([sys.executable, "-m", "pytest", "--timeout=60", *PLAIN]) for _ in range(2)]
+    assert [each.wait() for each in suites] == [0, 0]
+
+
+@pytest.mark.long
+def test_the_configuration_shapes_the_shared_cluster(run, pytester: pytest.Pytester) -> None:
+    pytester.makeconftest("import pytest; pytest.register_assert_rewrite('raftkafka.node')")
+    pytester.makepyfile(
+        WRITES
+        + """
+def test_it(rk_shared_cluster, rk_schema_registry_url):
+    from confluent_kafka.schema_registry import SchemaRegistryClient
+    from raftkafka.node import lifecycle
+
+    write(rk_shared_cluster.bootstrap, "t")
+    assert {rk_shared_cluster.leader("t", partition) for partition in range(3)} == {1, 2, 3}
+    with SchemaRegistryClient({"url": rk_schema_registry_url}) as registry:
+        assert registry.get_subjects() == []
+    assert "@pytest_ar" not in vars(lifecycle)
+"""
+    )
+    options = ("-o", "rk_nodes=3", "-o", "rk_properties=num.partitions=3", "-o", "rk_schema_registry=true")
+    run(*options, "-W", "ignore::DeprecationWarning").assert_outcomes(passed=1)

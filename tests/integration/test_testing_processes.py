@@ -42,7 +42,7 @@ async def test_three_processes_break_and_mend(tmp_path: Path) -> None:
             await eventually(complete, "the node that was cut off is back")
         await cluster.stop(1)
         assert (tmp_path / "c" / "node-1" / CLEAN_SHUTDOWN_FILE).exists()
-        with pytest.raises(ClusterError, match="the clock of nodes that are processes is the system's"):
+        with pytest.raises(ClusterError, match="advance needs nodes in this process"):
             await cluster.advance(1)
         assert set(cluster.logs()) == {1, 2, 3}
 

@@ -1,1 +1,1 @@
-"""Who may do what: every request is checked before its handler sees it. Layer 3."""
+"""Authorization: every request is checked before it reaches its handler. Layer 3."""

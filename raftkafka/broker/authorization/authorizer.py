@@ -18,7 +18,7 @@ from raftkafka.model.settings.values import AuthorizerSettings
 from raftkafka.security.acls import Caller, Rights
 
 DECISIONS_MAX: Final = 10_000
-"""Remembered, because a client asks for the same again and again."""
+"""The number of cached decisions. Clients repeat the same requests."""
 SESSIONS_MAX: Final = 10_000
 
 
@@ -27,7 +27,7 @@ Owner = tuple[str, str, int]
 
 
 class FetchSessionOwners:
-    """Who has opened which fetch session."""
+    """The owner of each fetch session."""
 
     def __init__(self) -> None:
         self._owners: OrderedDict[int, Owner] = OrderedDict()
@@ -81,14 +81,14 @@ class Authorizer:
         return decision
 
     def is_super_user(self, context: RequestContext) -> bool:
-        """By the settings, whatever the metadata says."""
+        """Depends only on the settings, not on the metadata."""
         return f"{USER_PREFIX}{context.principal}" in self._settings.super_users
 
     def allows_on_any(self, context: RequestContext, operation: int, resource_type: int) -> bool:
         return context.is_node or self._rights.allows_on_any(_caller(context), operation, resource_type)
 
     def refused(self, context: RequestContext, operation: int, resource_type: int, name: str, *, api: str) -> None:
-        """Note it in the audit log."""
+        """Write the refusal to the audit log."""
         self._refusals.note(
             context,
             self._now(),
@@ -104,7 +104,7 @@ def _caller(context: RequestContext) -> Caller:
 
 
 class Latched:
-    """True for ever once `condition` was."""
+    """Stays true after `condition` has been true once."""
 
     def __init__(self, condition: Callable[[], bool]) -> None:
         self._condition = condition

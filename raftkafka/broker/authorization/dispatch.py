@@ -1,4 +1,4 @@
-"""In front of the dispatch: a request reaches its handler only as far as its client may have it carried out. Layer 3."""
+"""Passes only the authorized parts of a request to the dispatch. Layer 3."""
 
 from __future__ import annotations
 

@@ -37,7 +37,7 @@ def check_fetch(access: Access, request: Fetch, proceed: Proceed) -> Outcome:
             return proceed(request)
         return FetchResponse(error_code=ErrorCode.FETCH_SESSION_ID_NOT_FOUND, partitions=())
     if any(access.why_not_topic(AclOperation.READ, each.topic_id) is not ErrorCode.NONE for each in request.partitions):
-        # What is refused is not to be waited for.
+        # Report the refusals without waiting for records.
         return _rows(access, replace(request, session_epoch=_NO_SESSION, max_wait_ms=0), proceed)
 
     def note(response: FetchResponse) -> Response:

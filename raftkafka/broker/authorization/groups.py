@@ -79,7 +79,7 @@ def check_commit_in_transaction(access: Access, request: TxnOffsetCommit, procee
 def check_commit(
     access: Access, request: OffsetCommit | TxnOffsetCommit, proceed: Proceed, code: ErrorCode = _NONE
 ) -> Outcome:
-    """`code`: why nothing of it is allowed."""
+    """An error in `code` refuses the whole request."""
 
     def refusal(topic: OffsetCommitTopic, code: ErrorCode) -> OffsetCommitTopicResponse:
         partitions = [
@@ -94,7 +94,7 @@ def check_commit(
     return on_each(
         "topics",
         "topics",
-        # A topic that was named by an id that is gone has no name.
+        # The name is empty if the request used the id of a deleted topic.
         lambda access, topic: access.why_not(AclOperation.READ, _TOPIC, topic.name) if topic.name else _NONE,
         refusal,
     )(access, request, proceed)
@@ -116,13 +116,13 @@ def check_offset_delete(access: Access, request: OffsetDelete, proceed: Proceed)
     left = tuple([topic for topic in request.topics if topic.name not in names])
     return after(
         proceed(replace(request, topics=left)),
-        # What concerns the whole group stands alone.
+        # An error of the whole group replaces the errors of its topics.
         lambda response: response if response.error_code else replace(response, topics=(*response.topics, *refused)),
     )
 
 
 def check_offset_fetch(access: Access, request: OffsetFetch, proceed: Proceed) -> Outcome:
-    """Topics that the client may not see are left out where it asks for all offsets of a group, and else refused."""
+    """Unauthorized topics are omitted from a request for all offsets, and refused if the request names them."""
     refused: dict[int, list[OffsetFetchTopicResponse]] = {}
     groups = []
     for at, group in enumerate(request.groups):

@@ -1,4 +1,4 @@
-"""Responses that say of every row of a request that it is refused, as Apache Kafka's do. Layer 3."""
+"""Responses that refuse every row of a request, as Apache Kafka's do. Layer 3."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""The kinds of rules for requests: about the cluster, about one group, about each row of the request. Layer 3.
+"""The kinds of rules: for the cluster, for one group, and for each row of a request. Layer 3.
 
-A rule passes on what the client may do, and puts the errors for the rest into the response, each in its place.
+A rule passes the authorized rows on and adds errors for the others to the response.
 """
 
 from __future__ import annotations
@@ -39,23 +39,23 @@ class Access:
     api: str
 
     def may(self, operation: int, resource_type: int, name: str) -> bool:
-        """Without a line in the audit log: for what is only left out of a response."""
+        """Check without writing to the audit log. Used to filter responses."""
         return self.authorizer.allows(self.context, operation, resource_type, name)
 
     def why_not(self, operation: int, resource_type: int, name: str) -> ErrorCode:
-        """NONE where it is allowed."""
+        """The error code, or NONE if the operation is allowed."""
         if self.may(operation, resource_type, name):
             return _NONE
         self.authorizer.refused(self.context, operation, resource_type, name, api=self.api)
         return ERRORS[resource_type]
 
     def why_not_topic(self, operation: int, topic_id: TopicId) -> ErrorCode:
-        """Of a topic that does not exist the handler tells."""
+        """An unknown topic passes, and the handler reports it."""
         name = self.store.topic_name(topic_id)
         return _NONE if name is None else self.why_not(operation, AclResourceType.TOPIC, name)
 
     def demand(self, operation: int, resource_type: int = AclResourceType.CLUSTER, name: str = CLUSTER_NAME) -> None:
-        """Raises ApiError where it is not allowed."""
+        """Raises ApiError if the operation is not allowed."""
         code = self.why_not(operation, resource_type, name)
         if code is not _NONE:
             raise ApiError(code, SENTENCES[code])
@@ -72,12 +72,12 @@ Rule = Callable[[Access, Any, Proceed], Outcome]
 
 
 def unrestricted(access: Access, request: Any, proceed: Proceed) -> Outcome:
-    """No right is needed, or the handler itself refuses everybody but nodes."""
+    """The API needs no right, or its handler accepts only nodes."""
     return proceed(request)
 
 
 def on_cluster(operation: AclOperation, refusal: Callable[[Any, ErrorCode, str], Response] | None = None) -> Rule:
-    """`refusal` makes the response where Kafka's says of every row that it is refused."""
+    """`refusal` builds the response for APIs in which Kafka refuses each row."""
 
     def check(access: Access, request: Any, proceed: Proceed) -> Outcome:
         if refusal is None:

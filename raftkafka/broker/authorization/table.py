@@ -77,7 +77,7 @@ _O: Final = AclOperation
 
 
 def _config_rows(operation: AclOperation, refusal: Any) -> Rule:
-    """Of topics each by itself; those of brokers belong to the cluster."""
+    """Topic configs need a right to the topic, and broker configs a right to the cluster."""
 
     def why_not(access: Access, row: Any) -> ErrorCode:
         if row.resource_type == ResourceType.TOPIC:

@@ -1,4 +1,4 @@
-"""Rules for requests about topics that more than one right decides. Layer 3."""
+"""Rules for topic requests that depend on more than one right. Layer 3."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def check_init_producer_id(access: Access, request: InitProducerId, proceed: Pro
 
 
 def check_metadata(access: Access, request: Metadata, proceed: Proceed) -> Outcome:
-    """A topic that the client may not see is left out where it asks for all, and else refused whether it exists or not."""
+    """Unauthorized topics are omitted from a request for all topics. A named one is refused whether or not it exists."""
 
     def visible(name: str) -> bool:
         return access.may(AclOperation.DESCRIBE, _TOPIC, name)
@@ -137,7 +137,7 @@ def check_create(access: Access, request: CreateTopics, proceed: Proceed) -> Out
 
 
 def check_delete(access: Access, request: DeleteTopics, proceed: Proceed) -> Outcome:
-    """A topic that is named by its id keeps its name from a client that may not see it."""
+    """A refusal by topic id does not reveal the name to a client that may not describe the topic."""
     passed: list[TopicToDelete] = []
     refused: list[DeletedTopic] = []
     for each in request.topics:
@@ -145,7 +145,7 @@ def check_delete(access: Access, request: DeleteTopics, proceed: Proceed) -> Out
         is_gone = name is None or (
             access.store.topic_id(name) is None and access.may(AclOperation.DESCRIBE, _TOPIC, name)
         )
-        # Of a topic that does not exist the handler tells, if the client may know of it.
+        # The handler reports an unknown topic if the client may describe it.
         if name is None or is_gone or access.why_not(AclOperation.DELETE, _TOPIC, name) is _NONE:
             passed.append(each)
             continue

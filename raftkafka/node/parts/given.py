@@ -1,4 +1,4 @@
-"""What every part of a node is built from. Layer 5."""
+"""The dependencies that all parts of a node share. Layer 5."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class Given:
 
     @property
     def timeout_s(self) -> float:
-        """Of a request to the controller."""
+        """The timeout of a request to the controller."""
         return self.settings.controller.request_timeout_ms / 1000
 
     def new_id(self) -> bytes:

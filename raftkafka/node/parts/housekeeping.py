@@ -1,4 +1,4 @@
-"""What a node does from time to time, and how often. Layer 5."""
+"""The periodic tasks of a node and their intervals. Layer 5."""
 
 from __future__ import annotations
 

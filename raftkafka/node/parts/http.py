@@ -1,4 +1,4 @@
-"""Puts the HTTP listener together: what it serves, to whom, and what of it this node serves at all. Layer 5."""
+"""Builds the HTTP listener with its routes and access rules. Layer 5."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ CONNECT_TIMEOUT_S: Final = 5.0
 
 
 def serves_console(settings: Settings) -> bool:
-    """Beyond loopback only whoever has logged in may change a cluster, so where nobody can, nobody may."""
+    """Beyond loopback the console needs a login, so it is served only if logins are configured."""
     listener = settings.http_listener
     return listener is not None and (
         is_loopback(listener.host) or bool(settings.http_auth_token) or settings.authorizer.enabled
@@ -58,7 +58,7 @@ def http_port(
     from raftkafka.listeners.http.hosts import allowed_hosts
     from raftkafka.listeners.http.server import HttpServer
 
-    # By the port, which one host has once: browsers send a cookie to all ports of a host.
+    # The cookie's name includes the port, because browsers send a cookie to all ports of a host.
     access = Access(
         token=settings.http_auth_token or None,
         cookie_name=f"raftkafka_{listener.port or settings.node_id}",
@@ -83,7 +83,7 @@ def http_port(
         return security.authorizer.allows(context, operation, resource_type, name)
 
     def console() -> Console:
-        # Only now: most nodes are never asked, and it brings the client with it.
+        # Imported at the first request: most nodes never get one, and the console loads the client.
         from raftkafka.console.app import Console as RealConsole
         from raftkafka.console.node import ConsoleNode
 
@@ -121,7 +121,7 @@ def http_port(
 
 
 def _operator(settings: Settings) -> str:
-    """Whoever shows the token may do what the first super user may."""
+    """A caller with the token has the rights of the first super user."""
     return next((each.removeprefix(USER_PREFIX) for each in settings.authorizer.super_users), USER)
 
 
@@ -134,7 +134,7 @@ def _passwords(settings: Settings, store: MetadataStore) -> Callable[[str, str],
 
 
 def _connect_as(given: Given, security: Security) -> ConnectAs | None:
-    """With the cluster secret this node vouches for its callers. None where the listener asks nobody who he is."""
+    """Connect on behalf of a caller, using the cluster secret. None if the listener is not secured."""
     settings = given.settings
     listener = settings.listeners[0].name
     if security.authorizer is None and listener not in security.tls and listener not in security.logins:

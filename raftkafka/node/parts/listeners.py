@@ -101,7 +101,7 @@ def build_listeners(
 
 
 def _arrivals(given: Given, listener: Listener) -> Arrivals:
-    """As in Kafka, the listener of the brokers is free of the limit for all, where clients have another one."""
+    """As in Kafka, the inter-broker listener is exempt from the broker-wide rate if clients have another listener."""
     settings, store = given.settings, given.store
     is_free = len(settings.listeners) > 1 and listener == settings.listeners[0]
 

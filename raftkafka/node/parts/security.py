@@ -31,7 +31,7 @@ class Security:
 
 
 def build_security(given: Given) -> Security:
-    """Raises ConfigurationError: a store cannot be read, or does not have what it is there for."""
+    """Raises ConfigurationError if a store cannot be read or lacks its key or certificates."""
     settings = given.settings
     tls: dict[str, ListenerTls] = {}
     if settings.tls:

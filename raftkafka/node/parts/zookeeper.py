@@ -20,14 +20,15 @@ if TYPE_CHECKING:
 def build_zookeeper_port(
     given: Given, *, raft: Raft, has_lease: Callable[[], bool], security: Security
 ) -> tuple[ZooKeeperService, ZooKeeperServer] | None:
-    """None where no listener is configured: then nothing of it exists on this node."""
+    """None if no ZooKeeper listener is configured."""
     settings, store = given.settings, given.store
     wanted = settings.zookeeper
     if wanted.listener is None:
         return None
 
     def new_session() -> tuple[int, bytes]:
-        # The password by the secret, as ZooKeeper's own: from `random`, whose numbers clients see, it could be worked out.
+        # Derive the password from the secret, as ZooKeeper does. Clients see numbers from `random` and could predict
+        # it.
         session_id = given.random.getrandbits(61) + 1
         return session_id, hmac.digest(given.cluster_secret, b"zookeeper session %d" % session_id, "sha256")[
             :PASSWORD_BYTES

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import threading
 from pathlib import Path
 
@@ -39,6 +40,10 @@ async def test_a_sync_is_done_at_once_and_takes_no_thread(disk: UnsyncedDisk, tm
     sync = disk.sync([file])
     assert sync.done()
     await sync
+    synced = asyncio.get_running_loop().create_future()
+    disk.sync_then([file], synced.set_result)
+    await asyncio.sleep(0)
+    assert synced.result() is None
     disk.sync_dir(str(tmp_path))
     await disk.sync_names(str(tmp_path))
     assert threading.active_count() == before
