@@ -37,8 +37,9 @@ SCENARIOS: Final = (
     "kafka",
     "tls",
     "transactions",
+    "fixture",
 )
-ON_DEMAND: Final = ("kafka", "tls", "transactions")
+ON_DEMAND: Final = ("kafka", "tls", "transactions", "fixture")
 """Need Java and the jars of `make conformance`."""
 
 
