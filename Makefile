@@ -1,4 +1,4 @@
-# Everything a reader of the README types. `make help` lists the targets.
+# The commands for building, testing and trying raftkafka. `make help` lists the targets.
 #
 # PYTHON=/path/to/python3.12 chooses the interpreter, LOG=/path/to/file the log of the demo, HOLD=1 leaves
 # its nodes running until Ctrl-C.
@@ -8,23 +8,23 @@ SHELL := /bin/bash
 .DELETE_ON_ERROR:
 .DEFAULT_GOAL := help
 
-# The first interpreter that is new enough. The system's own goes first if it can make environments and compile modules: distributions build
-# it with optimizations, and one that pyenv has built needs half as much time again.
+# Use the first interpreter that is new enough. Prefer the system's if it can create environments and compile modules:
+# distributions build it with optimizations, and a pyenv build takes about 50% longer.
 NEW_ENOUGH := import sys; sys.exit(sys.version_info < (3, 11))
 COMPLETE := import ensurepip, os, sysconfig; os.stat(sysconfig.get_path("include") + "/Python.h")
 PYTHON ?= $(shell if /usr/bin/python3 -c '$(COMPLETE); $(NEW_ENOUGH)' 2>/dev/null; then echo /usr/bin/python3; else \
-	for candidate in python3 python3.13 python3.12 python3.11; do \
+	for candidate in python3 python3.15 python3.14 python3.13 python3.12 python3.11; do \
 	"$$candidate" -c '$(NEW_ENOUGH)' 2>/dev/null && { echo "$$candidate"; break; }; done; fi)
 
 VENV := .venv
 BIN := $(VENV)/bin
 # On a terminal pip shows what it downloads.
 PIP := $(BIN)/python -m pip --disable-pip-version-check $(shell test -t 2 || echo --quiet)
-# Where there is a browser, what drives it is worth its 51 MB: the core of the browser tests is part of `make test` then.
+# If Chromium is installed, also install Playwright (51 MB), so that `make test` includes the core browser tests.
 CHROMIUM := $(shell command -v chromium || command -v chromium-browser)
 COMMA := ,
 
-.PHONY: help demo test test-all test-console lint conformance conformance-jars conformance-clients conformance-kazoo bench sim sim-bugs sim-raft fuzz chaos test-alerts test-runbooks test-systemd test-upgrade dist clean distclean install
+.PHONY: help demo test test-all test-console lint conformance conformance-jars conformance-clients conformance-kazoo bench sim sim-bugs sim-raft fuzz chaos test-alerts test-runbooks test-systemd test-upgrade test-pythons wheels dist clean distclean install
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):[^#]*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 26
@@ -32,10 +32,10 @@ help: ## list the targets
 demo: $(VENV)/.installed ## three nodes, a real log, one kill; LOG=file chooses the log, HOLD=1 leaves the nodes up
 	@$(BIN)/rk demo $(if $(LOG),--log "$(LOG)") $(if $(HOLD),--hold)
 
-# Processes of the tests read compiled modules instead of compiling every module at every start: a test run starts hundreds of them.
+# Allow cached bytecode: a test run starts hundreds of processes.
 unexport PYTHONDONTWRITEBYTECODE
 
-# $(1) chooses the tests, $(2) is for the first run only. The second run is a diagnosis: whatever it says, the target fails.
+# $(1) selects the tests; $(2) applies to the first run only. The second run is diagnostic: the target fails either way.
 define pytest
 	@$(BIN)/python -m pytest $(1) $(2) $(PYTEST_ARGS) || { \
 		status=$$?; \
@@ -50,13 +50,13 @@ endef
 # One process more than there are cores: tests also wait for disks and time-outs.
 PARALLEL := -n $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1) --dist worksteal --durations=15 --durations-min=3
 
-# A part of the seeds and examples that test-all runs.
+# `make test` runs a fraction of the seeds and examples of `make test-all`.
 test: export RAFTKAFKA_RAFT_SEEDS ?= 2
 test: export RAFTKAFKA_EXAMPLES ?= 0.1
 test: $(VENV)/.installed-dev lint ## style, types, layers, then the tests that guard each promise, in random order
 	$(call pytest,-m "not long",$(PARALLEL))
 
-test-all: $(VENV)/.installed-dev lint ## the same with all tests, also those that are marked `long`
+test-all: $(VENV)/.installed-dev lint ## like `make test`, including the tests marked `long`
 	$(call pytest,,$(PARALLEL))
 
 test-console: $(VENV)/.installed-dev ## every flow of the console in Chromium; screenshots in tests/console/screenshots
@@ -100,8 +100,8 @@ conformance-clients:
 	esac
 	@if command -v npm >/dev/null; then cp -r $(CLIENTS)/node "$(BUILT)/" && npm install --silent --prefix "$(BUILT)/node"; fi
 
-# Kazoo's tests come with it; what they import beside it is not worth a place among our own requirements, and tests that want
-# more of it are skipped.
+# Kazoo's package includes its tests. They need objgraph, which is not one of our requirements. Tests that need
+# other packages are skipped.
 conformance-kazoo: $(VENV)/.installed-dev ## kazoo's own tests against the ZooKeeper ports of three nodes
 	@$(PIP) install objgraph
 	@RAFTKAFKA_SKIPS= $(BIN)/python -m pytest -q -rfEs -p tests.conformance.kazoo_cluster -p no:randomly -W default --timeout 60 -c /dev/null --rootdir $(VENV) --pyargs kazoo.tests
@@ -119,49 +119,56 @@ sim-bugs: $(VENV)/.installed-dev ## the simulator finds every deliberate bug; JO
 	@$(BIN)/python -m tests.simulation.zookeeper_mutations --jobs $(or $(JOBS),1)
 	@$(BIN)/python -m tests.simulation.transactions.mutations --jobs $(or $(JOBS),1)
 
-sim-raft: $(VENV)/.installed-dev ## Raft alone in a simulator; SEEDS=n, and half as many with voters that come and go; FIRST=n
+sim-raft: $(VENV)/.installed-dev ## Raft alone in a simulator; SEEDS=n, and half as many with voter changes; FIRST=n
 	@RAFTKAFKA_RAFT_SEEDS=$(or $(SEEDS),100) RAFTKAFKA_RAFT_FIRST_SEED=$(or $(FIRST),0) $(BIN)/python -m pytest -q -n auto tests/simulation/raft/test_faults.py
 
 fuzz: $(VENV)/.installed-dev ## mutated frames of Kafka's and ZooKeeper's protocols; FRAMES=n of each, SEED=n
 	@$(BIN)/python -m tests.fuzz.kafka --frames $(or $(FRAMES),1000000) --seed $(or $(SEED),1)
 	@$(BIN)/python -m tests.fuzz.zookeeper --frames $(or $(FRAMES),1000000) --seed $(or $(SEED),1)
 
-chaos: $(VENV)/.installed-dev ## real processes under faults; SECONDS_OF_FAULTS=n each, ROUNDS=n per kind; root has all kinds
+chaos: $(VENV)/.installed-dev ## real processes under faults; SECONDS_OF_FAULTS=n each, ROUNDS=n per kind; some kinds need root
 	@$(BIN)/python -m tests.chaos.run --rounds $(or $(ROUNDS),3) --seconds $(or $(SECONDS_OF_FAULTS),30) --first $(or $(FIRST),1) \
 		$(if $(KINDS),--kinds $(KINDS))
 
 dist: $(VENV)/.installed ## an archive of wheels, units and install.sh for machines without a registry, in dist/
 	@$(BIN)/python deploy/dist.py
 
-test-alerts: $(VENV)/.installed-dev ## every alert seen firing, and resolved, against a cluster that is broken for it; ALERTS="..." only these
+wheels: $(VENV)/.installed ## build and smoke-test a manylinux wheel per interpreter, in dist/wheels; PYTHONS="3.12 3.14" selects some
+	@$(PIP) install 'auditwheel>=6.3' patchelf
+	@$(BIN)/python -m deploy.wheels $(PYTHONS)
+
+test-pythons: $(VENV)/.installed ## a core of the tests on every available Python from 3.11 on; PYTHONS="3.12 3.14t" selects some
+	@$(BIN)/python -m tests.platforms.pythons $(PYTHONS)
+
+test-alerts: $(VENV)/.installed-dev ## break a cluster so that each alert fires and resolves; ALERTS="..." selects some
 	@$(BIN)/python -m tests.alerts.run $(ALERTS)
 
 test-runbooks: $(VENV)/.installed-dev ## every command of every page in ops/runbooks, against clusters of real processes
 	$(call pytest,tests/runbooks,$(PARALLEL))
 
-test-upgrade: $(VENV)/.installed-dev ## a rolling upgrade from the first release, and back, while clients go on
+test-upgrade: $(VENV)/.installed-dev ## a rolling upgrade from the first release and back, with clients running
 	$(call pytest,tests/compatibility/test_upgrade.py)
 
-test-systemd: $(VENV)/.installed-dev ## the units on a really booted systemd, in a container, as root; TRANSCRIPT=file writes what happened
+test-systemd: $(VENV)/.installed-dev ## the units under a real systemd in a container, as root; TRANSCRIPT=file records the run
 	@$(BIN)/python -m tests.systemd $(if $(TRANSCRIPT),--transcript "$(TRANSCRIPT)")
 
-install: $(VENV)/.installed ## only make .venv with rk in it
+install: $(VENV)/.installed ## create .venv and install rk into it
 
-clean: ## remove what the targets made, except .venv
+clean: ## remove build output and caches, but keep .venv
 	@rm -rf .demo .pytest_cache .mypy_cache .ruff_cache .import_linter_cache .hypothesis build dist
-	@find . -path ./$(VENV) -prune -o -name __pycache__ -type d -print0 | xargs -0 rm -rf
+	@find . -path ./$(VENV) -prune -o -path ./.pythons -prune -o -name __pycache__ -type d -print0 | xargs -0 rm -rf
 
-distclean: clean ## remove .venv too
-	@rm -rf $(VENV)
+distclean: clean ## also remove .venv and the interpreters in .pythons
+	@rm -rf $(VENV) .pythons
 
-# A stamp instead of the directory: a directory's time changes with every file in it.
+# The target is a stamp file, because a directory's mtime changes whenever a file is added to it.
 $(VENV)/.installed: pyproject.toml setup.py raftkafka/record/_codec.c raftkafka/client/producer/_fast.c raftkafka/adapters/_syncs.c raftkafka/model/_frozen.c | $(VENV)/bin/pip
 	@echo "installing raftkafka into $(VENV)"
 	@$(PIP) install --editable .
 	@touch $@
 
 $(VENV)/.installed-dev: pyproject.toml setup.py raftkafka/record/_codec.c raftkafka/client/producer/_fast.c raftkafka/adapters/_syncs.c raftkafka/model/_frozen.c | $(VENV)/bin/pip
-	@echo "installing raftkafka and what its tests need into $(VENV)"
+	@echo "installing raftkafka and its test dependencies into $(VENV)"
 	@$(PIP) install --editable '.[dev$(if $(CHROMIUM),$(COMMA)browser)]'
 	@touch $@ $(VENV)/.installed
 

@@ -1,8 +1,8 @@
-"""`make dist`: one archive with all that a machine without a registry needs: wheels, units, `install.sh`, checksums.
+"""`make dist`: builds an archive for offline installation, with wheels, units, `install.sh` and checksums.
 
-The archive is for the Python and the processor that it was made with, since our own wheel carries compiled modules; it says so in
-`ARCHIVE`, and `install.sh` looks there. The same sources and the same wheels of others give the same bytes: times, owners and
-order are fixed.
+raftkafka's wheel contains compiled modules, so the archive fits only the Python version and processor that built it.
+`ARCHIVE` records both, and `install.sh` checks them. The build is reproducible for the same sources and dependency
+wheels: times, owners and order are fixed.
 """
 
 from __future__ import annotations
@@ -55,11 +55,11 @@ COMPILED: Final = (
     "raftkafka/adapters/_syncs.",
 )
 EPOCH: Final = 1577836800
-"""The first second of 2020: the earliest that every tool for zip files takes."""
+"""The timestamp of all files: the start of 2020, which every zip tool accepts."""
 
 
 class DistError(Exception):
-    """Why there is no archive, in one line."""
+    """The build has failed. The message is one line."""
 
 
 def main() -> int:
@@ -75,7 +75,7 @@ def main() -> int:
 
 
 def build(output: Path) -> Path:
-    """Build the wheels and pack them; where the archive is."""
+    """Build and pack the wheels, and return the path of the archive."""
     with tempfile.TemporaryDirectory() as scratch:
         content = Path(scratch) / "content"
         wheels = content / "wheels"
@@ -88,34 +88,41 @@ def build(output: Path) -> Path:
         return pack(content, output, version=version)
 
 
-def make_wheels(source: Path, wheels: Path, *options: str) -> None:
-    """Our wheel and all that it needs, from a copy of the sources: what earlier builds left beside them stays out."""
+def copy_sources(source: Path, names: tuple[str, ...] = SOURCES) -> None:
+    """Copy these parts of the checkout to the new directory `source`, without the output of earlier builds."""
     source.mkdir()
-    for name in SOURCES:
+    for name in names:
         origin = ROOT / name
         if origin.is_dir():
             shutil.copytree(origin, source / name, ignore=shutil.ignore_patterns("__pycache__", "*.so", "*.py[cod]"))
         else:
             shutil.copy(origin, source / name)
-    pip = [sys.executable, "-m", "pip", "--disable-pip-version-check", "--quiet"]
+
+
+def make_wheels(source: Path, wheels: Path, *options: str, python: str | Path = sys.executable) -> None:
+    """Build raftkafka's wheel from a copy of the sources, and fetch the wheels of its dependencies."""
+    copy_sources(source)
+    pip = [python, "-m", "pip", "--disable-pip-version-check", "--quiet"]
+    # The link commands of pyenv and conda would put a library path of this machine into the modules.
+    linker = {"LDSHARED": f"{os.environ.get('CC', 'cc')} -shared -pthread"} if sys.platform == "linux" else {}
     built = subprocess.run(
         [*pip, "wheel", *options, "--wheel-dir", str(wheels), str(source)],
-        # Without debug information, which names the directory of the build.
-        env={**os.environ, "SOURCE_DATE_EPOCH": str(EPOCH), "CFLAGS": "-O2 -g0"},
+        # Omit debug information, which contains the build directory.
+        env={**linker, **os.environ, "SOURCE_DATE_EPOCH": str(EPOCH), "CFLAGS": "-O2 -g0"},
         check=False,
     )
     if built.returncode:
         raise DistError("pip could not build or fetch the wheels, see above")
 
 
-def version_of(wheels: Path) -> str:
-    """The version of our wheel, once it is seen to be whole."""
+def version_of(wheels: Path, *, compiled: bool = True) -> str:
+    """Check that raftkafka's wheel is complete, and return its version."""
     [ours] = wheels.glob("raftkafka-*.whl")
     with zipfile.ZipFile(ours) as wheel:
         names = wheel.namelist()
     if missing := sorted(_files() - set(names)):
         raise DistError(f"the wheel lacks {missing[0]}" + (f" and {len(missing) - 1} more" if missing[1:] else ""))
-    for prefix in COMPILED:
+    for prefix in COMPILED if compiled else ():
         if not any(name.startswith(prefix) and name.endswith(".so") for name in names):
             raise DistError(
                 f"{prefix}c was not compiled: a C compiler and Python's headers are needed (apt install gcc python3-dev)"
@@ -124,7 +131,7 @@ def version_of(wheels: Path) -> str:
 
 
 def _files() -> set[str]:
-    """All that the package is made of, without what is compiled: its Python, its types, and the pages of the console."""
+    """The files of the package apart from compiled modules: Python sources, type stubs and the console's pages."""
     found = [path for path in (ROOT / "raftkafka").rglob("*") if path.is_file() and "__pycache__" not in path.parts]
     return {path.relative_to(ROOT).as_posix() for path in found if path.suffix not in {".c", ".so", ".pyc"}}
 
@@ -135,7 +142,7 @@ def tag() -> str:
 
 
 def pack(content: Path, output: Path, *, version: str) -> Path:
-    """Add what describes `content` and make the archive of it, the same bytes for the same files."""
+    """Add `ARCHIVE` and checksums to `content`, and pack it reproducibly."""
     (content / "ARCHIVE").write_text(f"version={version}\npython={tag()}\n", encoding="utf-8")
     files = sorted(path.relative_to(content).as_posix() for path in content.rglob("*") if path.is_file())
     sums = [f"{hashlib.sha256((content / name).read_bytes()).hexdigest()}  {name}\n" for name in files]

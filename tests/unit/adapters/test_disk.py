@@ -68,6 +68,14 @@ def test_preallocated_space_does_not_count(disk, root):
     file.close()
 
 
+@pytest.fixture
+def nowait(monkeypatch):
+    """Builds of Python for an old glibc lack the flag. Tests that use this fixture replace `preadv`."""
+    monkeypatch.setattr(module, "_KNOWS_NOWAIT", True)
+    monkeypatch.setattr(os, "RWF_NOWAIT", 8, raising=False)
+
+
+@pytest.mark.usefixtures("nowait")
 def test_a_file_that_does_not_know_nowait_is_read_all_the_same_and_the_others_as_before(disk, root, monkeypatch):
     """It is a matter of each file: log directories may be on different file systems."""
     files = [disk.open(f"{root}/{name}", create=True) for name in ("here", "elsewhere")]
@@ -112,7 +120,6 @@ async def test_a_forked_child_uses_the_disk_and_closes_it(disk, root, how):
         assert await disk.read_cold(file, 0, 3) == b"abc"
 
     def child() -> int:
-        asyncio.set_event_loop_policy(None)
         asyncio.run(use())
         disk.close()
         return 7
@@ -135,6 +142,7 @@ async def test_a_forked_child_uses_the_disk_and_closes_it(disk, root, how):
     file.close()
 
 
+@pytest.mark.usefixtures("nowait")
 def test_what_is_not_in_the_page_cache_is_read_cold(disk, root, monkeypatch):
     def not_there(*_):
         raise BlockingIOError

@@ -306,7 +306,6 @@ async def test_a_forked_child_syncs_with_threads_of_its_own(syncs, files):
             await syncs.sync(files, told.append, None)
             await syncs.run(lambda: None, told.append)
 
-        asyncio.set_event_loop_policy(None)
         asyncio.run(both())
         syncs.close()
         return len(told)

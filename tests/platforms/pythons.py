@@ -1,0 +1,68 @@
+"""`make test-pythons`: runs a core of the tests on every available interpreter, each in a new environment."""
+
+from __future__ import annotations
+
+import argparse
+import re
+import sys
+import tempfile
+import tomllib
+from pathlib import Path
+from typing import Final
+
+from deploy.dist import ROOT, SOURCES, copy_sources
+from deploy.interpreters import create_environment, interpreter_name, pip_install, run_on_each, step
+
+CORE: Final = (
+    # Object layout and the compiled modules.
+    "tests/unit/model/test_frozen.py",
+    "tests/unit/model/test_interpreter.py",
+    "tests/unit/record",
+    "tests/unit/client/producer",
+    # Codecs that are derived from annotations.
+    "tests/compatibility/test_golden.py",
+    # Threads, forks, TLS and asyncio.
+    "tests/unit/adapters/test_disk.py",
+    "tests/unit/adapters/test_sync_threads.py",
+    "tests/unit/adapters/test_tls.py",
+    "tests/unit/listeners",
+    # Whole clusters, in this process and as processes.
+    "tests/unit/testing/test_cluster.py",
+    "tests/integration/test_native_transactions.py",
+    "tests/platforms/test_this_python.py",
+)
+"""The code that depends most on the interpreter. Tests marked `long` are left out."""
+
+_NEEDED: Final = re.compile(r"pytest|hypothesis|setuptools|kafka-python")
+"""Clients with compiled code are left out: their wheels for a new interpreter appear late."""
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="make test-pythons", description=__doc__)
+    parser.add_argument("pythons", nargs="*", type=interpreter_name, help="for example 3.12 3.14t (default: all)")
+    return run_on_each(run_core, parser.parse_args().pythons)
+
+
+def run_core(name: str, interpreter: Path) -> str:
+    with tempfile.TemporaryDirectory(prefix=f"raftkafka-{name}-") as directory:
+        # A copy keeps this interpreter's compiled modules out of the checkout.
+        source = Path(directory, "source")
+        copy_sources(source, (*SOURCES, "tests", "benchmarks"))
+        python = create_environment(interpreter, Path(directory, "environment"))
+        pip_install(python, "--editable", f"{source}[otel,zookeeper]", *_requirements())
+        pytest = [python, "-m", "pytest", "-q", "-rfE", "-m", "not long", *CORE]
+        # Tests of the compiled modules are skipped on free-threaded builds; `test_this_python` checks that they load.
+        step("the tests", *pytest, cwd=source, RAFTKAFKA_EXAMPLES="0.1", RAFTKAFKA_SKIPS="")
+        for scenario in ("import_every_module", "fail_over"):
+            step(f"the scenario {scenario}", python, "-m", "tests.platforms.scenarios", scenario, cwd=source)
+    return "passed"
+
+
+def _requirements() -> list[str]:
+    """The entries of the extra `test` that the core needs, without their own extras."""
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+    return [re.sub(r"\[.*]", "", each) for each in project["optional-dependencies"]["test"] if _NEEDED.match(each)]
+
+
+if __name__ == "__main__":
+    sys.exit(main())
