@@ -309,7 +309,7 @@ def _log_dirs(
 
 DESCRIBE_LOG_DIRS: Final = Api(
     low=0,
-    high=4,
+    high=5,
     flexible=2,
     request=Structure(
         dict,
@@ -353,6 +353,7 @@ DESCRIBE_LOG_DIRS: Final = Api(
                     ),
                     Field("total_bytes", INT64, since=4),
                     Field("usable_bytes", INT64, since=4),
+                    Field("is_cordoned", BOOL, since=5, default=False),
                 ).kind
             ),
             default=(),
