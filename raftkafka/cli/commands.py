@@ -1,4 +1,4 @@
-"""All commands of `rk`, listed once; a command's module is imported when the command is asked for. Layer 5."""
+"""The list of all `rk` commands. A command's module is imported on first use. Layer 5."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ COMMANDS: Final = (
     "completion",
     "man",
 )
-"""Each is a module of this package, and the command in it of the same name."""
+"""Each name is a module of this package that defines a command of the same name."""
 
 
 class _Root(click.Group):

@@ -100,10 +100,10 @@ EXAMPLES: Final[Mapping[str, Sequence[str]]] = {
 
 
 def add_examples(command: click.Command, path: str) -> None:
-    """Show them below the help of `command`, and of what is in it."""
+    """Append the examples to the help of `command` and of its subcommands."""
     examples = EXAMPLES.get(path, ())
     if examples:
-        # The first line keeps click from filling the paragraph.
+        # The first line stops click from rewrapping the paragraph.
         command.epilog = "\n".join(
             ["\b", "Examples:" if len(examples) > 1 else "Example:", *map("  {}".format, examples)]
         )

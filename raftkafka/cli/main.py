@@ -1,7 +1,7 @@
-"""`rk`: the one command. Layer 5.
+"""The entry point of `rk`. Layer 5.
 
-Exit codes: 0 done, 1 failed (one line on stderr says why), 2 wrong usage, 130 interrupted. Everything else is imported when it
-is needed: `rk topic list` must not pay for what only a broker needs, and Ctrl-C during an import is no traceback either.
+Exit codes: 0 done, 1 failed (one line on stderr says why), 2 wrong usage, 130 interrupted. Other modules are imported
+lazily, so that `rk topic list` does not load the broker, and Ctrl-C during an import prints no traceback.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ def run() -> None:
 
 
 def main(arguments: list[str]) -> int:
-    """Run one command line; the exit code."""
+    """Run one command line and return its exit code."""
     return guarded(lambda: _invoke(arguments), say)
 
 
@@ -41,7 +41,7 @@ def _invoke(arguments: list[str]) -> int:
 
         return shell_complete(root, {}, "rk", "_RK_COMPLETE", asked)
     try:
-        # Not `root()`: click would turn a closed pipe into exit code 1 before anybody here could see it.
+        # Not `root()`: click would turn a closed pipe into exit code 1 before `guarded` sees it.
         with root.make_context("rk", in_our_words(arguments, root)) as context:
             code = root.invoke(context)
         return code if isinstance(code, int) else 0
@@ -56,7 +56,7 @@ def _invoke(arguments: list[str]) -> int:
 def _wrong_usage(error: click.UsageError) -> int:
     text = error.format_message()
     if text.startswith("Usage:"):
-        # No arguments where some are needed: the message is the whole help.
+        # The command was given no arguments, so the message is its whole help.
         sys.stderr.write(text + "\n")
         return WRONG_USAGE
     path = error.ctx.command_path if error.ctx is not None else "rk"

@@ -1,4 +1,4 @@
-"""`rk up`: a cluster on this machine, in one line. Layer 5."""
+"""`rk up`: runs a cluster on this machine. Layer 5."""
 
 from __future__ import annotations
 
@@ -31,18 +31,20 @@ _PORT: Final = click.IntRange(1, 65_000)
     "--nodes",
     metavar="N",
     type=click.IntRange(1, 9),
-    help="How many nodes, one process each.  [default: as many as DATA_DIR has, or 1]",
+    help="Number of nodes, one process each.  [default: as many as DATA_DIR has, or 1]",
 )
 @click.option(
     "--data-dir",
     type=click.Path(path_type=Path, file_okay=False),
     default="raftkafka-data",
     show_default=True,
-    help="Where they keep everything.",
+    help="Directory for the nodes' data, settings and logs.",
 )
 @click.option("--port", metavar="N", type=_PORT, default=9092, show_default=True, help="Port of the first node.")
-@click.option("--http-port", metavar="N", type=_PORT, default=9644, show_default=True, help="The same for /metrics.")
-@click.option("--secure", is_flag=True, help="With TLS, logins and rights; the directory stays so.")
+@click.option(
+    "--http-port", metavar="N", type=_PORT, default=9644, show_default=True, help="HTTP port of the first node."
+)
+@click.option("--secure", is_flag=True, help="Enable TLS, logins and ACLs; they stay on for this DATA_DIR.")
 @click.option("--load", metavar="FILE", type=click.Path(readable=False), help="Serve a file written by rk capture.")
 def up(nodes: int | None, data_dir: Path, port: int, http_port: int, secure: bool, load: str | None = None) -> int:
     """Run a cluster on loopback until Ctrl-C, a process per node.
@@ -67,7 +69,7 @@ def up(nodes: int | None, data_dir: Path, port: int, http_port: int, secure: boo
             f"{directory} has a cluster of {there} nodes: start it with --nodes {there}, or choose another --data-dir"
         )
     places = plan(directory, consecutive_ports(nodes, port, http_port))
-    # Checked before a node is started: another program that listens there would pass for the node.
+    # Check before starting a node: another program on its port would be mistaken for it.
     if (taken := port_in_use(places)) is not None:
         raise StartupError(f"port {taken} is in use; choose others with --port and --http-port")
     voters = voters_in(directory) if there else frozenset(place.node_id for place in places)
@@ -123,7 +125,7 @@ def _load(capture: Capture, directory: Path, places: Sequence[NodePlace], option
 
 
 def _supervise(supervisor: Supervisor, status: StatusLine) -> None:
-    """Until Ctrl-C."""
+    """Restart nodes and update the status line until Ctrl-C."""
     try:
         while True:
             supervisor.look()

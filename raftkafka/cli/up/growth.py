@@ -1,4 +1,4 @@
-"""Nodes that join a cluster which has run with fewer: they get a vote, and copies of what the others have. Layer 5."""
+"""Grows a cluster: new nodes become voters and get replicas of the existing partitions. Layer 5."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ _TIMEOUT_MS: Final = 60_000
 
 
 def grow(places: Sequence[NodePlace], options: Mapping[str, Any] = MappingProxyType({})) -> int:
-    """Let every node vote, and give each partition three replicas where there are so many nodes; how many partitions are copied.
+    """Make every node a voter and give each partition up to three replicas. Returns the number of partitions to copy.
 
-    Repeating it does no harm. The copying goes on in the background. `options` are those of the client. Raises ApiError.
+    The call is idempotent. Copying continues in the background. `options` configure the client. Raises ApiError.
     """
     from raftkafka.cli.session import run
 

@@ -1,6 +1,6 @@
-"""Where the nodes of a cluster on this machine live: ports, directories, one `server.properties` each. Layer 5.
+"""The layout of a local cluster: ports, directories and a `server.properties` per node. Layer 5.
 
-Everything is on loopback; nothing here reaches the network.
+All listeners are on loopback.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ class Ports(NamedTuple):
 class NodePlace:
     node_id: int
     directory: Path
-    """The log directory; logs of the process lie beside it."""
+    """The log directory. The output of the process goes to a file next to it."""
     ports: Ports
 
     @property
@@ -47,20 +47,20 @@ class NodePlace:
 
     @property
     def log(self) -> Path:
-        """What the process says on stdout and stderr."""
+        """The file that receives stdout and stderr of the process."""
         return self.directory.with_name(f"{self.directory.name}.log")
 
 
 def consecutive_ports(nodes: int, first: int, first_http: int) -> list[Ports]:
-    """Clients from `first` on, Raft 100 above, HTTP from `first_http` on: predictable, for people."""
+    """Predictable ports: client ports start at `first`, Raft ports 100 higher, HTTP ports at `first_http`."""
     return [Ports(first + number, first + 100 + number, first_http + number) for number in range(nodes)]
 
 
 def port_in_use(places: Sequence[NodePlace]) -> int | None:
-    """The first of the nodes' ports that somebody listens on already."""
+    """The first of the nodes' ports that is already in use."""
     for port in (port for place in places for port in place.ports):
         with socket.socket() as probe:
-            # As a server does it: connections of an earlier run that linger do not count.
+            # Bind as a server does, so that lingering connections of an earlier run do not count.
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             try:
                 probe.bind((HOST, port))
@@ -70,11 +70,11 @@ def port_in_use(places: Sequence[NodePlace]) -> int | None:
 
 
 def free_ports(nodes: int) -> list[Ports]:
-    """Ports that nobody listens on now: for demonstrations and tests."""
+    """Ports that are currently free, for demos and tests."""
     with ExitStack() as held:
         found: list[int] = []
         for _ in range(3 * nodes):
-            # All are held until all are found, so that none comes twice.
+            # Keep every socket open until the end, so that no port is returned twice.
             probe = held.enter_context(socket.socket())
             probe.bind((HOST, 0))
             found.append(probe.getsockname()[1])
@@ -82,7 +82,7 @@ def free_ports(nodes: int) -> list[Ports]:
 
 
 def plan(directory: Path, ports: Sequence[Ports]) -> list[NodePlace]:
-    """Node 1, 2, ... below `directory`, an absolute path."""
+    """Place nodes 1, 2, ... under `directory`, an absolute path."""
     return [
         NodePlace(node_id=number, directory=directory / f"node-{number}", ports=some)
         for number, some in enumerate(ports, start=1)
@@ -96,10 +96,10 @@ def prepare(
     voters: Container[int] | None = None,
     more: Callable[[NodePlace], Sequence[str]] = lambda place: (),
 ) -> None:
-    """Write the settings of all nodes, and the secret they share unless it is there already.
+    """Write the settings of all nodes, and their shared secret if it does not exist yet.
 
-    `voters` are the ids of those that vote; None: all of them. The others join as observers. `more` gives further lines, which go before
-    others of the same key.
+    `voters` are the ids of the voters, None for all nodes; the others join as observers. `more` returns extra lines,
+    which override lines with the same key.
     """
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     secret = directory / "cluster.secret"
@@ -112,8 +112,8 @@ def prepare(
 
 
 def write_secret(path: Path) -> None:
-    """A new secret for the nodes of a cluster, in a file that only its owner reads."""
-    # Created with its final mode: there is no moment at which others could read it.
+    """Write a new cluster secret to a file that only its owner can read."""
+    # Create the file with its final mode, so that other users can never read it.
     with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w", encoding="ascii") as file:
         file.write(secrets.token_hex(32) + "\n")
 
@@ -126,7 +126,7 @@ def properties_of(
     voting: Sequence[NodePlace] | None = None,
     more: Sequence[str] = (),
 ) -> str:
-    """The `server.properties` of one node of a cluster, in which the nodes `voting` vote; None: all of them."""
+    """The `server.properties` of one node. `voting` are the voters; None means all nodes."""
     nodes = len(places)
     lines = [
         f"broker.id={place.node_id}",
@@ -147,5 +147,5 @@ def properties_of(
         lines = [*[each for each in lines if each.partition("=")[0] not in given], *more]
         if nodes == 1:
             lines.append(f"cluster.secret.file={secret}")
-    # Java properties would take a backslash in a path for an escape.
+    # In Java properties, a backslash in a path would start an escape.
     return "".join(line.replace("\\", "\\\\") + "\n" for line in lines)

@@ -1,7 +1,7 @@
 """Nodes as child processes of a command: start, wait until ready, kill, stop. Layer 5.
 
-Every process is ended by the id it was started with, and none outlives the command that started it: not even when that is
-killed, see `cli.parent_death`.
+Processes are signalled by their pid only. No node outlives the command, even if the command is killed (see
+`cli.parent_death`).
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ class Children:
         self.stop_all()
 
     def start(self, place: NodePlace) -> None:
-        """Start `rk broker` with the node's settings; its words go to the node's log file."""
+        """Start `rk broker` with the node's settings; its output goes to the node's log file."""
         command = [sys.executable, "-m", "raftkafka.cli.main", "broker", str(place.properties)]
         with open(place.log, "ab") as log:
             process = subprocess.Popen(
@@ -60,26 +60,26 @@ class Children:
         return self._running[place.node_id][1].pid
 
     def kill(self, place: NodePlace) -> None:
-        """SIGKILL, as a crash; the process is gone when this returns."""
+        """Simulate a crash with SIGKILL, and wait until the process has exited."""
         _, process = self._running.pop(place.node_id)
         process.kill()
         process.wait()
 
     def stop(self, place: NodePlace) -> None:
-        """As `stop_all`, one node."""
+        """Stop one node as `stop_all` does."""
         _, process = self._running.pop(place.node_id)
         _stop([process])
 
     def dead(self) -> NodePlace | None:
-        """A node that has ended although nobody ended it."""
+        """A node that has exited unexpectedly, if any."""
         return next(iter(self.all_dead()), None)
 
     def all_dead(self) -> list[NodePlace]:
-        """Every such node."""
+        """All nodes that have exited unexpectedly."""
         return [place for place, process in self._running.values() if process.poll() is not None]
 
     def take_dead(self) -> list[tuple[NodePlace, int]]:
-        """The nodes that have exited by themselves, with their exit codes (a signal is negative); each is returned once."""
+        """The nodes that exited unexpectedly, with their exit codes (negative for a signal). Each is returned once."""
         gone = self.all_dead()
         return [(place, self._running.pop(place.node_id)[1].returncode) for place in gone]
 
@@ -91,13 +91,14 @@ class Children:
         tell: Callable[[str], None] | None = None,
         revive: Callable[[], None] | None = None,
     ) -> None:
-        """Wait until every node says that it is ready; with `tell`, for as long as it takes: it is told now and then what for.
+        """Wait until every node is ready. With `tell` there is no deadline: it gets the reason for the wait every
+        `timeout_s`.
 
-        `revive` is called again and again to start nodes that a signal has killed; without it, such a node is an error. A node that exits
-        by itself always is: its settings are wrong, and the next start would end the same way.
+        `revive` is called repeatedly to restart nodes that a signal has killed; without it, such a node is an error. A
+        node that exits by itself is always an error: its settings are wrong, and a restart would fail too.
 
         Raises:
-            StartupError: one of them ended, or, without `tell`, was not ready in time; its last words are in the message.
+            StartupError: a node exited (the message has its last log line), or timed out without `tell`.
         """
         deadline = time.monotonic() + timeout_s
         for place in places:
@@ -119,7 +120,7 @@ class Children:
                 time.sleep(_POLL_S)
 
     def stop_all(self) -> None:
-        """SIGTERM to all, and SIGKILL to those that need longer than a clean stop may take."""
+        """Send SIGTERM to all nodes, then SIGKILL to those still running after STOP_TIMEOUT_S."""
         processes = [process for _, process in self._running.values()]
         self._running.clear()
         _stop(processes)
@@ -138,12 +139,12 @@ def _stop(processes: Sequence[subprocess.Popen[bytes]]) -> None:
 
 
 def readiness(place: NodePlace) -> str:
-    """`ready`, or why the node is not."""
+    """Return "ready", or the reason why the node is not ready."""
     return readiness_at(HOST, place.ports.http)
 
 
 def readiness_at(host: str, http_port: int) -> str:
-    """As `readiness`, wherever the node is; no proxy is asked."""
+    """Like `readiness`, for a node at any address. HTTP proxies are not used."""
     connection = http.client.HTTPConnection(host, http_port, timeout=2)
     try:
         connection.request("GET", "/health/ready")
@@ -159,11 +160,11 @@ def readiness_at(host: str, http_port: int) -> str:
 def last_words(place: NodePlace) -> str:
     """The last line of the node's log."""
     lines = place.log.read_text(encoding="utf-8", errors="replace").strip().splitlines()
-    return lines[-1] if lines else f"it said nothing; see {place.log}"
+    return lines[-1] if lines else f"its log is empty; see {place.log}"
 
 
 def how_it_ended(place: NodePlace, code: int) -> str:
-    """`code` as `subprocess` gives it: a signal is negative."""
+    """Describe an exit. `code` is negative for a signal, as in `subprocess`."""
     if code < 0:
         try:
             name = signal.Signals(-code).name

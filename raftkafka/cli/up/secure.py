@@ -1,6 +1,6 @@
-"""`rk up --secure`: TLS, logins and rights for a cluster on this machine, with a first user who may do everything. Layer 5.
+"""`rk up --secure`: TLS, logins and ACLs for a local cluster, with a super user as the first user. Layer 5.
 
-A directory that has been secured stays so. Its certificates are issued again shortly before they expire.
+A secured directory stays secured. Its certificates are renewed shortly before they expire.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ def is_secured(directory: Path) -> bool:
 
 
 def secure(directory: Path, places: Sequence[NodePlace]) -> None:
-    """Make what is missing: certificates, and a password for the first user."""
+    """Create the certificates and the first user's password if they are missing."""
     certificate = directory / "certs" / f"{_NODES}.pem"
     if not certificate.exists() or _ends_soon(certificate):
         from raftkafka.cli.certs import issue_into
@@ -36,7 +36,7 @@ def secure(directory: Path, places: Sequence[NodePlace]) -> None:
     path = directory / PROPERTIES
     password = _login(path)[1] if path.exists() else secrets.token_urlsafe(18)
     text = "".join(f"{key}={value}\n" for key, value in _client_properties(directory, places, password))
-    # Created with its final mode: there is no moment at which others could read it.
+    # Create the file with its final mode, so that other users can never read it.
     with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w", encoding="utf-8") as file:
         file.write(text)
 
@@ -59,7 +59,7 @@ def _client_properties(directory: Path, places: Sequence[NodePlace], password: s
 
 
 def properties(directory: Path, place: NodePlace) -> list[str]:
-    """Lines of a node's settings that take the place of those without security."""
+    """The settings that override a node's plaintext defaults."""
     return [
         f"listeners=SASL_SSL://{place.address}",
         "listener.security.protocol.map=CONTROLLER:SSL,SASL_SSL:SASL_SSL",
@@ -72,7 +72,7 @@ def properties(directory: Path, place: NodePlace) -> list[str]:
 
 
 def client_options(directory: Path) -> dict[str, Any]:
-    """For clients of this command."""
+    """The security options for this command's own clients."""
     from raftkafka.cli.scripts.settings import read_file
     from raftkafka.cli.security import options_of
 
@@ -80,7 +80,7 @@ def client_options(directory: Path) -> dict[str, Any]:
 
 
 def create_user(directory: Path, place: NodePlace) -> None:
-    """The first user, unless he is there. Raises ApiError."""
+    """Create the first user if it does not exist. Raises ApiError."""
     from raftkafka.cli.admin import admin_of
     from raftkafka.cli.session import run
     from raftkafka.model.errors import ErrorCode
@@ -103,7 +103,7 @@ def _login(path: Path) -> tuple[str, str]:
 
 
 def print_settings(directory: Path, places: Sequence[NodePlace]) -> None:
-    """What clients have to be told, to copy."""
+    """Print the client settings, ready to copy."""
     path, authority = directory / PROPERTIES, directory / "certs" / "ca.pem"
     user, password = _login(path)
     servers = ",".join(place.address for place in places)

@@ -20,7 +20,7 @@ Metrics = Mapping[str, Any]
 
 
 class StatusLine(LiveLine):
-    """Renewed by `look`."""
+    """`look` refreshes the line."""
 
     def __init__(self, places: Sequence[NodePlace]) -> None:
         super().__init__()
@@ -28,7 +28,7 @@ class StatusLine(LiveLine):
         self._next_at = 0.0
 
     def look(self) -> None:
-        """Ask the nodes, if the last time was long enough ago."""
+        """Poll the nodes, at most once per INTERVAL_S."""
         if self.visible and time.monotonic() >= self._next_at:
             self.show(summary([_metrics_of(place) for place in self._places]))
             self._next_at = time.monotonic() + INTERVAL_S

@@ -1,4 +1,4 @@
-"""Starts nodes of `rk up` again when they exit, after a delay that grows with each exit. Layer 5."""
+"""Restarts nodes of `rk up` when they exit, after a delay that grows with each exit. Layer 5."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from raftkafka.cli.up.processes import Children, how_it_ended, readiness
 DELAY_FIRST_S: Final = 1.0
 DELAY_MAX_S: Final = 30.0
 STABLE_S: Final = 60.0
-"""A node that has run for so long begins again with the first delay."""
+"""After a node has run this long, its delay is reset."""
 
 
 @dataclass(slots=True)
 class _Restart:
-    """Of one node. `due_at` is None while it runs."""
+    """The restart state of one node. `due_at` is None while the node runs."""
 
     delay_s: float = DELAY_FIRST_S
     started_at: float = 0.0
@@ -27,7 +27,7 @@ class _Restart:
 
 
 class Supervisor:
-    """`look` is called again and again; `tell` gets one line for each exit and each return."""
+    """The caller polls `look`. `tell` gets one line when a node exits and one when it is ready again."""
 
     def __init__(
         self, children: Children, *, tell: Callable[[str], None], now: Callable[[], float] = time.monotonic

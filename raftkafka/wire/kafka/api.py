@@ -1,7 +1,7 @@
-"""How one API of Kafka's protocol becomes a request of ours, and our response one of Kafka's.
+"""Translates a Kafka request into our request, and our response into Kafka's.
 
-Layer 2. Kafka names topics where our requests have their ids, and has changed the shape of many messages over the years. Where both agree a layout of our
-own value classes is enough; elsewhere `asks` and `answers` translate.
+Layer 2. Kafka names topics where our requests use ids, and many of its messages have changed shape between versions.
+Where the shapes agree, a layout over our value classes is enough; elsewhere `asks` and `answers` translate.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ class TopicNames(Protocol):
         ...
 
     def why_missing(self, name: str, operation: int) -> ErrorCode:
-        """The error for a topic that does not exist, for a client that wants to carry out `operation` on it."""
+        """The error for a client that attempts `operation` on a topic that does not exist."""
         ...
 
     def allowed(self, resource_type: AclResourceType, name: str = CLUSTER_NAME) -> int:
@@ -54,16 +54,17 @@ def _answered(asked: Any, response: Any, names: TopicNames, version: int) -> Any
 
 
 def _refuse(asked: Any, error: ApiError) -> Any:
-    """Most responses have an error of their own at the top."""
+    """Most responses have a top-level error code."""
     return {"error_code": error.code, "error_message": error.message}
 
 
 @frozen
 class Api:
-    """Versions from `low` to `high`, flexible from `flexible` on. `asked` below is the request as its layout gives it.
+    """One API in versions `low` to `high`; `flexible` is the first flexible version.
 
-    `asks` makes our request of it, `answers` what the response's layout writes of our response, `refuse` the same of an error in place of a response.
-    `errors` are codes that older versions do not know: with the one that stands in for them, and the last such version.
+    `asks` converts the decoded request (`asked`) into our request. `answers` converts our response, and `refuse` an
+    error, into the value that the response layout writes. Each entry of `errors` is a code that older versions lack,
+    its substitute, and the last version that needs the substitute.
     """
 
     low: int
@@ -92,7 +93,7 @@ def response_writer(api: Api, version: int) -> Write:
 
 
 class With:
-    """A value of ours with fields that only Kafka's response has."""
+    """Wraps one of our values and adds fields that only Kafka's response has."""
 
     def __init__(self, value: Any, **more: Any) -> None:
         self.__dict__.update(more)

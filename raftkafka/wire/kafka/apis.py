@@ -90,4 +90,4 @@ VERSIONS: Final[Mapping[int, tuple[int, int]]] = {
     API_VERSIONS: (0, API_VERSIONS_HIGH),
     **{key: (api.low, api.high) for key, api in APIS.items() if key > API_VERSIONS},
 }
-"""The first and the last version of each."""
+"""The lowest and highest version of each API."""

@@ -1,5 +1,6 @@
-"""What the cluster looks like, and who asks: Metadata (3), SaslHandshake (17), InitProducerId (22), SaslAuthenticate (36), DescribeQuorum (55),
-UpdateFeatures (57), DescribeCluster (60). Layer 2."""
+"""Cluster metadata and client identity: Metadata (3), SaslHandshake (17), InitProducerId (22), SaslAuthenticate (36),
+DescribeQuorum (55), UpdateFeatures (57), DescribeCluster (60). Layer 2.
+"""
 
 from __future__ import annotations
 
@@ -44,9 +45,9 @@ from raftkafka.wire.kafka.layout import (
 )
 
 METADATA_TOPIC: Final = "__cluster_metadata"
-"""What Kafka's tools call the log of the quorum."""
+"""The name of the quorum's log in Kafka's tools."""
 NAME_IS_NULL_FROM: Final = 12
-"""The first version of Metadata with null as the name of a topic that was asked for by an unknown id."""
+"""The first version of Metadata that returns a null name for an unknown topic id."""
 _BROKERS: Final = 1
 _CONTROLLERS: Final = 2
 
@@ -77,13 +78,13 @@ def _seen(asked: dict[str, Any], response: MetadataResponse, names: TopicNames, 
     ]
     listed = {each.node_id for each in response.brokers}
     if response.controller_id not in listed and listed:
-        # Some clients take a controller that is not in the list for a broken cluster.
+        # Some clients consider the cluster broken if the controller is not among the brokers.
         response = replace(response, controller_id=min(listed))
     by_id = {topic["name"]: topic["topic_id"] for topic in asked["topics"] or () if topic["topic_id"] != NO_TOPIC_ID}
     refused = ErrorCode.TOPIC_AUTHORIZATION_FAILED
     topics: tuple[Any, ...] = tuple(
         [
-            # A client that asks by id without the right to the topic is not told its name.
+            # A client that requests a topic by id without permission does not get its name.
             With(each, name=None if version >= NAME_IS_NULL_FROM else "", topic_id=by_id[each.name])
             if each.error_code is refused and each.name in by_id
             else each
@@ -215,7 +216,7 @@ SASL_AUTHENTICATE: Final = Api(
 
 
 def _cluster(asked: dict[str, Any], response: DescribeClusterResponse, names: TopicNames, version: int) -> Any:
-    """Fenced brokers are for those who ask for them (KIP-1073), the quorum's own endpoints for nobody."""
+    """Fenced brokers are listed on request (KIP-1073). Controller endpoints are never listed."""
     if asked["endpoint_type"] != _BROKERS:
         known = asked["endpoint_type"] == _CONTROLLERS
         return {
@@ -370,7 +371,7 @@ DESCRIBE_QUORUM: Final = Api(
 
 
 def _updated(asked: UpdateFeatures, response: UpdateFeaturesResponse, names: TopicNames, version: int) -> Any:
-    """All are carried out or none, so that up to version 1 each has the error of the whole."""
+    """Updates are atomic, so up to version 1 each feature repeats the top-level error."""
     return With(
         response,
         results=tuple(

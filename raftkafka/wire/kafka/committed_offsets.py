@@ -32,7 +32,7 @@ from raftkafka.wire.kafka.api import Api, TopicNames, With
 from raftkafka.wire.kafka.layout import BOOL, ERROR, INT32, INT64, NEVER, STRING, UUID, Field, Structure, array
 
 BY_ID: Final = 10
-"""The first version that has the ids of topics, not their names."""
+"""The first version that identifies topics by id instead of by name."""
 
 _COMMITTED: Final = Structure(
     OffsetCommitPartition,
@@ -44,7 +44,7 @@ _COMMITTED: Final = Structure(
 
 
 def _commit(asked: OffsetCommit, names: TopicNames, version: int) -> OffsetCommit:
-    """A name goes with every id; a topic that is gone has none, and is refused for its id."""
+    """Add the name to each topic id. A deleted topic has no name and is refused by its id."""
     if version < BY_ID:
         return asked
     return replace(
@@ -150,7 +150,7 @@ def _group(group: dict[str, Any], names: TopicNames, version: int) -> OffsetFetc
 
 
 def _by_id(asked: dict[str, Any], response: OffsetFetchGroupResponse, names: TopicNames) -> Any:
-    """As the response, with ids beside the names, and the topics that are gone."""
+    """The response with topic ids added, and with errors for deleted topics."""
     ids = {each["name"]: each["topic_id"] for each in asked["topics"] or ()}
     told: list[Any] = []
     for topic in response.topics:
@@ -179,7 +179,7 @@ def _fetched(asked: dict[str, Any], response: OffsetFetchResponse, names: TopicN
 
 
 def _failed(topics: tuple[OffsetFetchTopic, ...], code: ErrorCode) -> tuple[OffsetFetchTopicResponse, ...]:
-    """Version 1 has errors only beside the offsets."""
+    """Version 1 has only per-partition errors."""
     return tuple(
         [
             OffsetFetchTopicResponse(

@@ -119,7 +119,7 @@ INCREMENTAL_ALTER_CONFIGS: Final = Api(
 
 
 def _describe(asked: dict[str, Any], names: TopicNames, version: int) -> DescribeConfigs:
-    """No keys and an empty list of them both ask for all."""
+    """A null or empty list of keys requests all configs."""
     return DescribeConfigs(
         resources=tuple(
             [

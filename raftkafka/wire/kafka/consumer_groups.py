@@ -1,6 +1,7 @@
-"""ConsumerGroupHeartbeat (68), by which members take part in the new consumer protocol (KIP-848). Layer 2.
+"""ConsumerGroupHeartbeat (68), the request of the new consumer protocol (KIP-848). Layer 2.
 
-It is announced and refused, as Apache Kafka does with `group.version=0`. If it were not announced, librdkafka would report nothing.
+It is announced and refused, as Apache Kafka does with `group.version=0`. If it were not announced, librdkafka would
+report no error.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ _ABSENT: Final = -1
 
 
 def _ask_nothing(asked: dict[str, Any], names: TopicNames, version: int) -> FindCoordinator:
-    """No request of ours corresponds: this one asks for no coordinator, and the broker does nothing."""
+    """We have no matching request, so this returns an empty coordinator lookup, which has no effect."""
     return FindCoordinator(coordinator_keys=())
 
 

@@ -1,6 +1,6 @@
 """Reads the requests that are decoded by hand, without copying records. Layer 2.
 
-Every method raises ProtocolError where the bytes end early or do not make sense.
+Every method raises ProtocolError if the bytes are truncated or malformed.
 """
 
 from __future__ import annotations
@@ -94,7 +94,7 @@ class Cursor:
             _malformed("a string is not UTF-8")
 
     def count(self) -> int:
-        """Of an array; null counts as empty."""
+        """The length of an array; null counts as empty."""
         count = self.varint() - 1 if self._flexible else self.int32()
         if count > len(self._view) - self._at:
             _malformed("an array announces more than is there")
@@ -108,18 +108,18 @@ class Cursor:
         return self.take(max(0, size))
 
     def tags(self) -> None:
-        """Pass over the tagged fields at the end of a structure."""
+        """Skip the tagged fields at the end of a structure."""
         if not self._flexible:
             return
         if self._at < len(self._view) and not self._view[self._at]:
-            self._at += 1  # none, nearly always
+            self._at += 1  # the usual case: no tagged fields
             return
         for _ in range(self.varint()):
             self.varint()
             self.take(self.varint())
 
     def topic(self, names: TopicNames, operation: int, *, by_id: bool) -> tuple[bytes, TopicId | None, ErrorCode]:
-        """A topic's name or id as it came, to be repeated in the response, its id, and why there is none."""
+        """Read a topic. Returns its raw name or id to echo in the response, its id, and the error if it has no id."""
         if by_id:
             raw = bytes(self.take(UUID_BYTES))
             if names.topic_name(TopicId(raw)) is not None:

@@ -1,6 +1,6 @@
-"""Fetch (1), versions 4 to 18: written out by hand, because every batch that is read passes here.
+"""Fetch (1), versions 4 to 18. The codec is written by hand because this is a hot path.
 
-Layer 2. Records are passed on as they are, each partition's as a buffer of its own.
+Layer 2. Records are passed on unchanged, in one buffer per partition.
 """
 
 from __future__ import annotations
@@ -44,11 +44,11 @@ _ONE_BEFORE: Final = Struct(">iiihii")
 _ONE_PARTITION_BEFORE: Final = Struct(">iihqqqiii")
 _ONE_BEFORE_BYTES: Final = _ONE_BEFORE.size - 4 + _ONE_PARTITION_BEFORE.size
 _PREFERRED_FROM: Final = 11
-"""The last version before the flexible ones, which many clients stay with."""
+"""The last non-flexible version, which many clients still use."""
 _NONE: Final = ErrorCode.NONE
 _UNKNOWN: Final = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 _ELSEWHERE: Final = frozenset({ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH})
-"""Errors that come with the leader."""
+"""Errors whose response names the current leader."""
 
 
 def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], Fetch]:
@@ -66,7 +66,7 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], F
             epoch = given.int32() if version >= 9 else NO_EPOCH
             offset = given.int64()
             if version >= FLEXIBLE:
-                given.int32()  # the epoch of the last record: followers of Kafka truncate by it
+                given.int32()  # last fetched epoch, which Kafka's followers use for truncation
             log_start = given.int64() if version >= 5 else NO_OFFSET
             partition_max_bytes = given.int32()
             given.tags()
@@ -123,7 +123,9 @@ def write(
     names: TopicNames,
     addresses: Addresses,
 ) -> list[Buffer]:
-    """A response to a full request has every partition of the request, in its order; an incremental one those with news. `committed`: the client reads only committed transactions."""
+    """Encode a response. A full one lists all requested partitions in order, an incremental one only those that
+    changed. `committed` is True for a read_committed client.
+    """
     flexible = version >= FLEXIBLE
     head = _HEAD.pack(response.throttle_time_ms, response.error_code, response.session_id)
     pieces = [head if version >= 7 else head[:4]]
@@ -157,7 +159,7 @@ def write(
 def write_one(
     correlation_id: int, topics: list[Asked], response: Any, version: int, request: Any
 ) -> list[Buffer] | None:
-    """The frame for one partition with records, which is the usual one; None for any other."""
+    """The fast path for the usual response: one partition with records. Returns None for any other response."""
     found = response.partitions
     if version < _PREFERRED_FROM or len(found) != 1 or len(topics) != 1 or len(topics[0].partitions) != 1:
         return None
@@ -223,7 +225,7 @@ def _whole(topics: list[Asked], response: FetchResponse, version: int) -> list[_
 
 
 def _news(topics: list[Asked], response: FetchResponse, version: int, names: TopicNames) -> list[_Group]:
-    """Partitions of the session that the request does not list are among them."""
+    """Group an incremental response by topic, including partitions of the session that the request omits."""
     groups: dict[TopicId, list[tuple[int, FetchPartitionResponse | None]]] = {}
     for each in response.partitions:
         groups.setdefault(each.topic_id, []).append((each.partition, each))

@@ -42,7 +42,7 @@ from raftkafka.wire.kafka.api import Api, TopicNames, With
 from raftkafka.wire.kafka.layout import BOOL, BYTES, ERROR, INT8, INT32, STRING, Field, Structure, array
 
 NOT_ASKED: Final = -(1 << 31)
-"""In place of authorized operations that the client did not ask for."""
+"""The value of authorized operations if the client did not request them."""
 
 _THROTTLE: Final = Field("throttle_time_ms", INT32, since=1, default=0)
 
@@ -101,7 +101,7 @@ FIND_COORDINATOR: Final = Api(
     ),
     asks=_find,
     answers=_found,
-    # For a transactional id. After other errors librdkafka repeats the request until its time-out.
+    # Applies to transactional ids. After other errors librdkafka retries until it times out.
     errors=((ErrorCode.UNSUPPORTED_VERSION, ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, 3),),
 )
 
@@ -115,7 +115,7 @@ _JOINED: Final = Structure(
 
 
 def _join(asked: JoinGroup, names: TopicNames, version: int) -> JoinGroup:
-    """Version 0 has one time-out for both."""
+    """Version 0 uses the session timeout as the rebalance timeout."""
     return asked if version else replace(asked, rebalance_timeout_ms=asked.session_timeout_ms)
 
 
@@ -212,7 +212,7 @@ def _leave(asked: dict[str, Any], names: TopicNames, version: int) -> LeaveGroup
 
 
 def _left(asked: Any, response: LeaveGroupResponse, names: TopicNames, version: int) -> LeaveGroupResponse:
-    """Up to version 2 the one member's error is that of the response."""
+    """Up to version 2, the error of the only member is the top-level error."""
     if version < 3 and response.error_code is ErrorCode.NONE and response.members:
         return replace(response, error_code=response.members[0].error_code)
     return response

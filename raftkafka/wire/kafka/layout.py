@@ -1,7 +1,7 @@
-"""Layouts of Kafka's structures: their fields, each with the versions that have it; and a reader and a writer for every version.
+"""Layouts of Kafka's structures: their fields with version ranges, and a reader and a writer for every version.
 
-Layer 2, sans-IO. A field is written once for both directions. Its name is that of the attribute of our value class, which may have more fields
-than Kafka or fewer: what one side lacks is left out, or has its default.
+Layer 2, sans-IO. A field is declared once for both directions, under the attribute name of our value class. That class
+may have more or fewer fields than Kafka's structure: extra fields are ignored, and missing ones get defaults.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ Write = Callable[[Writer, Any], None]
 
 @frozen
 class Form:
-    """What the codec of a structure depends on. `errors` are codes that this version does not know, with those that stand in for them."""
+    """The parameters of a codec. `errors` pairs each code that this version lacks with its substitute."""
 
     version: int
     flexible: bool
@@ -35,8 +35,9 @@ class Form:
 
 @frozen
 class Kind:
-    """A type of fields. `least_bytes` is what the smallest value takes: it bounds the length of an array. `nothing` is written where a value lacks the
-    field. `element` is that of an array."""
+    """A field type. `least_bytes` is the size of its smallest value, which bounds the length of an array. `nothing` is
+    written if a value lacks the field. `element` is the element type of an array.
+    """
 
     reader: Callable[[Form], Read]
     writer: Callable[[Form], Write]
@@ -95,8 +96,9 @@ def array(of: Kind, *, nullable: bool = False) -> Kind:
 
 
 class Field(NamedTuple):
-    """Present from version `since` to `until`. From `nullable` on null is allowed. With a `tag` it is a tagged field, written unless it has
-    its `default`; elsewhere `default` stands where a version or our value has no such field."""
+    """A field of versions `since` to `until`, nullable from version `nullable`. A field with a `tag` is tagged, and is
+    omitted if it equals `default`. For other fields, `default` applies if the version or our value lacks the field.
+    """
 
     name: str
     kind: Kind
@@ -116,7 +118,7 @@ class Field(NamedTuple):
 
 
 class Structure:
-    """`of` is the class of the values: a value class, `dict`, or `tuple` for fields that our values have by their place."""
+    """`of` is the class of the values: a value class, `dict`, or `tuple` for positional fields."""
 
     def __init__(self, of: Callable[..., Any], *fields: Field) -> None:
         self.of = of
@@ -195,12 +197,12 @@ class Structure:
         if self.of is tuple:
             place = [each.name for each in self.fields].index(name)
             return lambda value: value[place]
-        # An error is a dict, also if other responses are value classes.
+        # An error response is a dict even if normal responses are value classes.
         return lambda value: value.get(name, default) if type(value) is dict else getattr(value, name, default)
 
 
 def nullable_structure(of: Structure) -> Kind:
-    """A byte says whether there is one."""
+    """A structure preceded by a byte that is negative for null."""
 
     def reader(form: Form) -> Read:
         read = of.reader(form)
@@ -228,5 +230,5 @@ def _writer(form: Form) -> Writer:
 
 
 def replaced_in(errors: tuple[tuple[ErrorCode, ErrorCode, int], ...], version: int) -> tuple[tuple[int, int], ...]:
-    """Of codes, each with the one that stands in for it up to some version, those that matter in `version`."""
+    """The pairs of error code and substitute that apply in `version`."""
     return tuple([(int(code), int(other)) for code, other, until in errors if version <= until])

@@ -1,4 +1,4 @@
-"""Offsets of logs, asked of the leaders: ListOffsets (2), DeleteRecords (21), OffsetForLeaderEpoch (23). Layer 2."""
+"""Offset requests to partition leaders: ListOffsets (2), DeleteRecords (21), OffsetForLeaderEpoch (23). Layer 2."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from raftkafka.wire.kafka.api import UNKNOWN_TOPIC_ID_AS_NAME, Api, TopicNames, 
 from raftkafka.wire.kafka.layout import ERROR, INT8, INT32, INT64, NEVER, STRING, Field, Structure, array
 
 EARLIEST_LOCAL: Final = -4
-"""The log start as well: there is no remote storage."""
+"""The same as the log start, because there is no remote storage."""
 LATEST_TIERED: Final = -5
 EARLIEST_NOT_TIERED: Final = -6
 _NOWHERE: Final = (LATEST_TIERED, EARLIEST_NOT_TIERED)
@@ -40,7 +40,7 @@ _SPECIAL: Final = {
     LATEST_TIERED: 9,
     EARLIEST_NOT_TIERED: 11,
 }
-"""Times with a meaning, and the version that brought it."""
+"""Special timestamps, and the version that introduced each."""
 
 _E: Final = ErrorCode
 
@@ -77,7 +77,7 @@ def _has_meaning(timestamp: int, version: int) -> bool:
 
 
 def _meaningless(topic: str, names: TopicNames) -> ErrorCode:
-    """Rights go first: without one nobody learns more."""
+    """The error for an unsupported special timestamp. An authorization error takes precedence."""
     code = names.why_missing(topic, AclOperation.DESCRIBE)
     return code if code is _E.TOPIC_AUTHORIZATION_FAILED else _E.UNSUPPORTED_VERSION
 

@@ -1,7 +1,7 @@
-"""Produce (0), versions 3 to 13: written out by hand, because every batch passes here.
+"""Produce (0), versions 3 to 13. The codec is written by hand because this is a hot path.
 
-Layer 2. Records stay views of what was received. Versions 0 to 2 are announced, as Apache Kafka does, because librdkafka decides by them whether it may
-compress; who uses them sends older formats of records, and is not served.
+Layer 2. Records remain views of the receive buffer. Versions 0 to 2 are announced, as in Apache Kafka, because
+librdkafka enables compression only if they are. Requests in those versions carry old record formats and are refused.
 """
 
 from __future__ import annotations
@@ -55,8 +55,9 @@ Addresses = Callable[[NodeId], tuple[str, int, str | None] | None]
 
 @frozen_tuple
 class Asked(NamedTuple):
-    """A topic of the request: its name or id as it came, its id (None if there is no such topic), its partitions, the errors of refused ones, and of
-    those that the response of the broker lacks."""
+    """A topic of the request: its raw name or id, its id (None if the topic does not exist), its partitions, the errors
+    of refused partitions, and the error for partitions that the broker's response omits.
+    """
 
     key: bytes
     topic_id: TopicId | None
@@ -127,7 +128,7 @@ def write(topics: list[Asked], response: ProduceResponse, version: int, addresse
 def write_one(
     correlation_id: int, topics: list[Asked], response: Any, version: int, request: Any
 ) -> list[Buffer] | None:
-    """The frame for one partition that has taken its records, which is the usual one; None for any other."""
+    """The fast path for the usual response: one partition without an error. Returns None for any other response."""
     found = response.partitions
     if version < _START_FROM or len(found) != 1 or len(topics) != 1 or len(topics[0].partitions) != 1:
         return None
@@ -151,7 +152,7 @@ def write_one(
         one.base_offset,
         one.log_append_time_ms,
         one.log_start_offset,
-        1,  # no errors of single records; then no message, and no tagged fields of the partition and of the topic
+        1,  # no record errors; then no error message, and no tagged fields for the partition or the topic
         response.throttle_time_ms,
         0,
     )
@@ -159,7 +160,7 @@ def write_one(
 
 
 def endpoints(leaders: Iterable[NodeId], addresses: Addresses) -> bytes:
-    """The tagged fields at the end of a response: where the leaders are that it names (KIP-951)."""
+    """The tagged fields at the end of a response: the addresses of the leaders that it names (KIP-951)."""
     known = [(node_id, found) for node_id in leaders if node_id >= 0 and (found := addresses(node_id)) is not None]
     if not known:
         return b"\0"
@@ -202,7 +203,7 @@ def _partition(index: int, one: ProducePartitionResponse | None, missing: ErrorC
 
 def _known(code: ErrorCode, version: int) -> ErrorCode:
     if code is ErrorCode.UNKNOWN_TOPIC_ID:
-        return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION  # the topic was there when the request came
+        return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION  # the topic existed when the request arrived
     if code is ErrorCode.TRANSACTION_ABORTABLE and version < ABORTABLE_FROM:
         return ErrorCode.INVALID_TXN_STATE
     if code is ErrorCode.KAFKA_STORAGE_ERROR and version <= 3:

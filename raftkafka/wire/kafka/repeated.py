@@ -1,8 +1,7 @@
-"""Requests that repeat one before, except for their records, offset or session epoch.
+"""A cache for requests that differ from an earlier one only in their records, offset or session epoch.
 
-Layer 2. A client sends the same Produce or Fetch again and again. The bytes that do not change are the key of a cache, so that a repeated request needs one lookup instead of a read
-of each field. Only requests with at most one partition are remembered: with more partitions the
-records take most of the time.
+Layer 2. Clients repeat the same Produce or Fetch. The constant bytes are the cache key, so one lookup replaces decoding
+every field. Only requests with at most one partition are cached: with more, the records take most of the time.
 """
 
 from __future__ import annotations
@@ -21,18 +20,18 @@ from raftkafka.wire.session import Incoming
 SEEN_MAX: Final = 256
 SHAPES_MAX: Final = 4
 BYTES_MAX: Final = 512
-"""Of what is remembered of a request."""
+"""The maximum size of the cached part of a request."""
 
 _HEAD: Final = Struct(">ihhi")  # size, API key, version, correlation id
 _INT32: Final = Struct(">i").unpack_from
 _INT64: Final = Struct(">q").unpack_from
 _NO_RECORDS: Final = memoryview(b"")
 _NO_TAGS: Final = b"\0\0\0"
-"""At the end of the partition, of the topic and of the request."""
+"""Empty tagged fields for the partition, the topic and the request."""
 
 
 class KafkaIncoming(Incoming):
-    """`asked` is the request as Kafka has it: the response is written for it."""
+    """`asked` is the request in Kafka's form, which is needed to encode the response."""
 
     __slots__ = ("asked", "kafka_version")
 
@@ -58,12 +57,12 @@ class RepeatedRequests:
         self._names = names
         self._seen: dict[bytes, KafkaIncoming] = {}
         self._record_places: list[int] = []
-        """Where the records of the remembered Produce requests begin, with their length."""
+        """The positions of the length-prefixed records in the cached Produce requests."""
         self._fetch_shapes: dict[int, tuple[int, int]] = {}
-        """Where a Fetch of that size has its session epoch and its offset; 0 for no offset."""
+        """The positions of the session epoch and the offset (0 if absent) in a Fetch, by request size."""
 
     def find(self, frame: memoryview, api_key: int) -> KafkaIncoming | None:
-        """The request, or None: read it."""
+        """The cached request, or None if the caller must decode the frame."""
         return self._produce(frame) if api_key == 0 else self._fetch(frame)
 
     def remember(self, frame: memoryview, incoming: KafkaIncoming) -> None:
@@ -81,7 +80,7 @@ class RepeatedRequests:
             self._remember_fetch(frame, incoming, request)
 
     def _is_known(self, asked: produce.Asked) -> bool:
-        """Whether the name, or the id, still stands for the topic that it stood for."""
+        """Whether the cached name or id still refers to the same topic."""
         return asked.topic_id is not None and self._names.topic_name(asked.topic_id) is not None
 
     # Produce
@@ -98,7 +97,7 @@ class RepeatedRequests:
                 return
             self._record_places.append(at)
         [one] = request.partitions
-        # Without its records: a view of them would hold the buffer that they came in.
+        # Cache it without records: a view of them would keep the receive buffer alive.
         empty = ProducePartition(
             topic_id=one.topic_id, partition=one.partition, leader_epoch=one.leader_epoch, records=_NO_RECORDS
         )

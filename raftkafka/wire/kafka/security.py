@@ -51,7 +51,7 @@ _ACL: Final = (Field("resource_type", INT8), Field("resource_name", STRING), _PA
 
 
 def _described(asked: Any, response: DescribeAclsResponse, names: TopicNames, version: int) -> Any:
-    """ACLs with the same pattern stand together."""
+    """Group the ACLs by resource pattern."""
     found: dict[tuple[int, str, int], list[AclBinding]] = {}
     for acl in response.acls:
         found.setdefault((acl.resource_type, acl.resource_name, acl.pattern_type), []).append(acl)

@@ -1,8 +1,8 @@
-"""The broker's end of a connection that speaks Kafka's protocol, without a socket: bytes in, requests out, and responses back to bytes.
+"""The broker's side of a Kafka connection: decodes bytes into requests and encodes responses.
 
-Layer 2, sans-IO. Invariants: no length is believed before it is checked; only ProtocolError leaves `receive`; records stay views of what was received.
-The session raises ProtocolError where Apache Kafka closes
-the connection, because the protocol has no other answer.
+Layer 2, sans-IO. Invariants: every length is checked before use; `receive` raises only ProtocolError; records remain
+views of the receive buffer. The session raises ProtocolError where Apache Kafka closes the connection, because the
+protocol has no response for those cases.
 """
 
 from __future__ import annotations
@@ -35,9 +35,9 @@ from raftkafka.wire.native.codec import Buffer
 from raftkafka.wire.session import Incoming, Received
 
 HEADER_FLEXIBLE_FROM: Final = 3
-"""The version of ApiVersions from which on its request is flexible; its response header never is."""
+"""The first flexible version of the ApiVersions request. Its response header is never flexible."""
 ELEMENTS_MAX: Final = 20_000
-"""Topics, partitions, groups and keys in one request: each takes the event loop some microseconds."""
+"""The limit on topics, partitions, groups and keys per request: each blocks the event loop for microseconds."""
 
 _FRAME: Final = Struct(">ihhih")  # size, API key, version, correlation id, length of the client id
 _RESPONSE: Final = Struct(">ii")
@@ -47,7 +47,7 @@ _SOFTWARE: Final = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9.-]*[A-Za-z0-9])?")
 
 
 class KafkaSession:
-    """`names` is asked for topics with every request."""
+    """`names` resolves the topics of every request."""
 
     opened = True
 
@@ -55,7 +55,7 @@ class KafkaSession:
         self.request_max_bytes = request_max_bytes
         self.rows_max = ELEMENTS_MAX
         self.bare_tokens = False
-        """The messages of a login come without headers, and are answered so."""
+        """True while SASL messages are exchanged without request and response headers."""
         self._names = names
         self._listener = listener
         self._repeated = RepeatedRequests(names)
@@ -136,7 +136,7 @@ class KafkaSession:
     def _api_versions(
         self, frame: memoryview, at: int, version: int, correlation_id: int, client_id: str
     ) -> KafkaIncoming:
-        """`asked` is the error to be answered with."""
+        """In the result, `asked` is the error code of the response."""
         software = "", ""
         code = ErrorCode.NONE if 0 <= version <= API_VERSIONS_HIGH else ErrorCode.UNSUPPORTED_VERSION
         if code is ErrorCode.NONE and version >= HEADER_FLEXIBLE_FROM:
@@ -151,7 +151,7 @@ class KafkaSession:
         if not flexible:
             return Reader(bytes(frame[at:]), version, elements_max=self.rows_max)
         given = FlexibleReader(bytes(frame[at:]), version, elements_max=self.rows_max)
-        given.end_of_structure()  # of the header
+        given.end_of_structure()  # tagged fields of the header
         return given
 
     def _address(self, node_id: NodeId) -> tuple[str, int, str | None] | None:
@@ -169,7 +169,7 @@ class KafkaSession:
         assert isinstance(incoming, KafkaIncoming)
         key, version = incoming.api_key, incoming.version
         if incoming.asked is _BARE:
-            # An error has no form here: the connection closes.
+            # A bare token cannot carry an error, so the connection closes instead.
             token = response.auth_bytes if isinstance(response, SaslAuthenticateResponse) else b""
             refused = not isinstance(response, SaslAuthenticateResponse) or response.error_code is not ErrorCode.NONE
             return [] if refused else [len(token).to_bytes(4, "big") + token]
@@ -223,7 +223,7 @@ class KafkaSession:
 
 
 def _without_unknown(request: Fetch, version: int) -> Fetch:
-    """A session knows topics by their ids: with one that has none, a full request is served without a session."""
+    """Sessions identify topics by id, so a full request with an unknown topic is served without a session."""
     if request.session_epoch > 0 or version >= fetch.BY_ID:
         return request
     return Fetch(
@@ -274,7 +274,7 @@ def _api_versions_response(version: int, code: ErrorCode, feature_level: int) ->
 
 
 def _features(level: int) -> dict[int, bytes]:
-    """Tagged fields (KIP-584): the levels that this node knows of each feature, and those in force."""
+    """Tagged fields (KIP-584): the supported and the finalized levels of each feature."""
 
     def levels(of: dict[str, tuple[int, int]]) -> bytes:
         out = FlexibleWriter()

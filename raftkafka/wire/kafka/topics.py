@@ -371,11 +371,11 @@ LIST_PARTITION_REASSIGNMENTS: Final = Api(
 )
 
 PARTITIONS_MAX: Final = 2_000
-"""In one response; its cursor says where the next request goes on."""
+"""The limit per response. The cursor of the response tells the client where to continue."""
 
 
 def _described(asked: dict[str, Any], response: MetadataResponse, names: TopicNames, version: int) -> dict[str, Any]:
-    """Topics by name, from the cursor on, as many partitions as fit."""
+    """One page of partitions, ordered by topic name and starting at the cursor."""
     cursor = asked["cursor"] or {"topic_name": "", "partition": 0}
     left = min(max(1, asked["partitions_max"]), PARTITIONS_MAX)
     topics: list[Any] = []

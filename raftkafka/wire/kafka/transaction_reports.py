@@ -1,6 +1,7 @@
-"""Transactions for operators: WriteTxnMarkers (27), DescribeProducers (61), DescribeTransactions (65), ListTransactions (66). Layer 2.
+"""Transactions for operators: WriteTxnMarkers (27), DescribeProducers (61), DescribeTransactions (65), ListTransactions
+(66). Layer 2.
 
-Version 0 of WriteTxnMarkers was Apache Kafka's own, between brokers.
+Apache Kafka used version 0 of WriteTxnMarkers only between brokers.
 """
 
 from __future__ import annotations
