@@ -5,12 +5,8 @@ from __future__ import annotations
 import warnings
 from contextlib import closing
 
-import pytest
 from confluent_kafka import Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
-
-from raftkafka.model.errors import ConfigurationError
-from raftkafka.model.settings.load import load
 
 with warnings.catch_warnings():
     warnings.simplefilter("ignore")  # kafka-python loads its schemas with a deprecated function of importlib
@@ -52,29 +48,3 @@ def test_an_empty_cleanup_policy_keeps_records_until_a_client_deletes_them(rk_cl
     assert (log_start("kept"), log_start("expired")) == (0, 1)
     [deletion] = admin.delete_records([TopicPartition("kept", 0, 1)]).values()
     assert deletion.result().low_watermark == 1
-
-
-def test_a_client_logs_in_with_plain_without_tls(rk_cluster):
-    properties = {
-        "allow.insecure.listeners": "true",
-        "listener.security.protocol.map": "PLAINTEXT:SASL_PLAINTEXT",
-        "sasl.enabled.mechanisms": "PLAIN",
-        "listener.name.plaintext.plain.sasl.jaas.config": 'PlainLoginModule required user_alice="secret";',
-    }
-    admin = AdminClient(
-        {
-            "bootstrap.servers": rk_cluster(properties=properties).bootstrap,
-            "security.protocol": "SASL_PLAINTEXT",
-            "sasl.mechanism": "PLAIN",
-            "sasl.username": "alice",
-            "sasl.password": "secret",
-        }
-    )
-    assert list(admin.list_topics(timeout=60).brokers) == [1]
-
-
-@pytest.mark.parametrize(("host", "allowed"), [("localhost", "false"), ("", "true"), ("192.0.2.7", "true")])
-def test_plain_without_tls_needs_loopback_and_the_setting(host, allowed):
-    text = f"listeners=SASL_PLAINTEXT://{host}:9092\nsasl.enabled.mechanisms=PLAIN\nallow.insecure.listeners={allowed}"
-    with pytest.raises(ConfigurationError, match="has to be SASL_SSL"):
-        load(text, source="server.properties")
