@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 import subprocess
 import sys
@@ -17,8 +16,6 @@ import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 
-from raftkafka.capture.file import read_capture
-from raftkafka.capture.loading import load
 from raftkafka.record.compression import CODECS
 from raftkafka.record.header import iter_headers
 from raftkafka.testing.blocking import BlockingCluster
@@ -157,10 +154,10 @@ class Brokers:
 
 @contextmanager
 def serving(file, **options):
-    with tempfile.TemporaryDirectory() as directory, BlockingCluster(directory=Path(directory), **options) as cluster:
-        asyncio.run(
-            load(read_capture(file), cluster.bootstrap, {n: Path(directory, f"node-{n}") for n in cluster.node_ids})
-        )
+    with (
+        tempfile.TemporaryDirectory() as directory,
+        BlockingCluster(load=file, directory=Path(directory), **options) as cluster,
+    ):
         yield cluster, Brokers(cluster.bootstrap, Path(directory, "node-1"))
 
 

@@ -6,6 +6,7 @@ log starts and ends at the offsets of the slice; no batch keeps a leader epoch o
 
 from __future__ import annotations
 
+import os
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
@@ -36,7 +37,7 @@ class StagedLog:
         self._segment_bytes = 0
         self._pending = bytearray()
         for directory in directories:
-            directory.mkdir(parents=True)
+            directory.mkdir(mode=0o700)
 
     def add(self, batches: bytes) -> None:
         for position, header in iter_headers(batches):
@@ -52,8 +53,7 @@ class StagedLog:
     def finish(self) -> None:
         self._fill(self._partition.end_offset)
         self._flush()
-        for directory in self._directories:
-            (directory / SPARSE_FILE).write_bytes(b"0\n")
+        self._write(SPARSE_FILE, b"0\n")
 
     def _adapted(self, header: BatchHeader, batch: bytearray) -> bytearray | None:
         """The batch as the new cluster stores it; None to leave it out."""
@@ -104,7 +104,10 @@ class StagedLog:
         self._next_offset = last_offset + 1
 
     def _flush(self) -> None:
-        for directory in self._directories:
-            with open(directory / file_name(self._base_offset), "ab") as file:
-                file.write(self._pending)
+        self._write(file_name(self._base_offset), self._pending)
         self._pending.clear()
+
+    def _write(self, name: str, content: bytes | bytearray) -> None:
+        for directory in self._directories:
+            with open(os.open(directory / name, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600), "ab") as file:
+                file.write(content)
