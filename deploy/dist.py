@@ -106,7 +106,7 @@ def make_wheels(source: Path, wheels: Path, *options: str, python: str | Path = 
     # The link commands of pyenv and conda would put a library path of this machine into the modules.
     linker = {"LDSHARED": f"{os.environ.get('CC', 'cc')} -shared -pthread"} if sys.platform == "linux" else {}
     built = subprocess.run(
-        [*pip, "wheel", *options, "--wheel-dir", str(wheels), str(source)],
+        [*pip, "wheel", "--use-pep517", *options, "--wheel-dir", str(wheels), str(source)],
         # Omit debug information, which contains the build directory.
         env={**linker, **os.environ, "SOURCE_DATE_EPOCH": str(EPOCH), "CFLAGS": "-O2 -g0"},
         check=False,

@@ -138,7 +138,7 @@ class _Node:
         """
         if running := self._others.running(log.topic, log.partition):
             raise StartupError(
-                f"{log.name} has replicas on nodes {_listed(running)} as well, and they are running: an empty replica would lead, and this "
+                f"{log.name} has replicas on nodes {_listed(running)} as well, and they run: an empty replica would lead, and this "
                 "log would be cut to it. Create the topic with one replica and add the others later, or stop these nodes and take the log "
                 "over on each of them"
             )

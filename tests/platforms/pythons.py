@@ -26,8 +26,7 @@ CORE: Final = (
     "tests/unit/adapters/test_sync_threads.py",
     "tests/unit/adapters/test_tls.py",
     "tests/unit/listeners",
-    # Whole clusters, in this process and as processes.
-    "tests/unit/testing/test_cluster.py",
+    # A cluster of processes. The scenario `fail_over` covers in-process clusters.
     "tests/integration/test_native_transactions.py",
     "tests/platforms/test_this_python.py",
 )
