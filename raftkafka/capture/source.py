@@ -51,6 +51,10 @@ class Source:
         self._connections: dict[Address, BrokerConnection] = {}
         self._leaders: dict[TopicPartition, Address] = {}
 
+    async def connect(self) -> None:
+        """Wait until a bootstrap server answers. Optional: the other methods connect on demand."""
+        await self._retried(lambda: self._ask_any(wire.METADATA, topics=[], allow_auto_topic_creation=False))
+
     def close(self) -> None:
         for connection in self._connections.values():
             connection.close()

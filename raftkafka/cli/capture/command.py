@@ -84,13 +84,15 @@ async def _save(bootstrap: str, timeout_ms: int, selection: Selection, parts: se
     from raftkafka.capture.saving import save
     from raftkafka.capture.source import Source
     from raftkafka.cli.security import client_options
+    from raftkafka.cli.session import told_when_slow
     from raftkafka.client.connection.address import protocol_of
     from raftkafka.client.connection.security import client_security
 
     security = client_security(cast("SecurityOptions", client_options()), protocol=protocol_of(bootstrap))
     mask = Mask(parts, os.urandom(SECRET_BYTES))
     with closing(Source(bootstrap, security, timeout_s=timeout_ms / 1000)) as source, closing(LiveLine()) as live:
-        live.show(f"reading from {bootstrap}")
+        with told_when_slow(bootstrap, timeout_ms):
+            await source.connect()
         return await save(source, selection, file, mask=mask, warn=live.say, progress=live.show)
 
 
