@@ -28,6 +28,9 @@ def main(commit: str, target: Path | None = None) -> None:
     found = release(subprocess.check_output(["git", "rev-parse", commit], cwd=ROOT, text=True).strip())
     for name in NAMES:
         _freeze(found, name, target)
+    with TemporaryDirectory() as directory:
+        subprocess.run(found.program("fill_transactions", directory), cwd=found.directory, check=True)
+        _archive(Path(directory), target / "transactions.tar.xz")
     if target.parent == FROZEN:
         with CHECKSUMS.open("a", encoding="ascii") as sums:
             for path in sorted(target.iterdir()):
@@ -39,9 +42,13 @@ def _freeze(found: Release, name: str, target: Path) -> None:
         made = Path(directory) / "cluster"
         subprocess.run(found.program("fill", name, str(made)), cwd=found.directory, check=True)
         (target / f"{name}.json").write_bytes((made / "manifest.json").read_bytes())
-        with tarfile.open(target / f"{name}.tar.xz", "w:xz", preset=9) as archive:
-            for path in sorted(made.glob("node-*/")):
-                archive.add(path, path.name, filter=_anonymous)
+        _archive(made, target / f"{name}.tar.xz")
+
+
+def _archive(cluster: Path, target: Path) -> None:
+    with tarfile.open(target, "w:xz", preset=9) as archive:
+        for path in sorted(cluster.glob("node-*/")):
+            archive.add(path, path.name, filter=_anonymous)
 
 
 def _anonymous(member: tarfile.TarInfo) -> tarfile.TarInfo:
