@@ -9,6 +9,7 @@ import argparse
 import random
 import sys
 import time
+import uuid
 from collections.abc import Awaitable
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
@@ -27,6 +28,7 @@ _PORTION_BYTES: Final = 131_072
 _PORTION_RECORDS_MAX: Final = 5_000
 _PORTIONS_PER_SECOND: Final = 50
 """Keeps a limited throughput even."""
+_TRANSACTION_MS: Final = 3_000
 _DISTRIBUTIONS: Final = ("none", "range", "random")
 
 
@@ -51,8 +53,8 @@ def parser() -> Parser:
     for name, dest in (("--command-config", "config"), ("--producer.config", "config")):
         add(name, dest=dest, metavar="FILE", help="Property file of the producer.")
     add("--print-metrics", action="store_true", help="Accepted: the producer keeps no metrics.")
-    add("--transactional-id", metavar="ID", help="Not supported by this script.")
-    add("--transaction-duration-ms", metavar="N", type=int, help="Not supported by this script.")
+    add("--transactional-id", metavar="ID", help="Send the records in transactions with this id.")
+    add("--transaction-duration-ms", metavar="N", type=int, help="Commit after this many milliseconds; default: 3000.")
     add(
         "--warmup-records",
         metavar="N",
@@ -89,15 +91,19 @@ def main(arguments: argparse.Namespace) -> int:
         )
     if arguments.print_metrics:
         warn("--print-metrics is not used: the producer keeps no metrics")
-    test = _Test(arguments)
+    if arguments.transactional_id is not None:
+        properties["transactional.id"] = arguments.transactional_id
+    elif arguments.transaction_duration_ms is not None:
+        properties.setdefault("transactional.id", f"performance-producer-{uuid.uuid4()}")
+    test = _Test(arguments, transactional="transactional.id" in properties)
     run_async(test.run(Producer(servers, **arguments_for(Producer, properties))))
     return 1 if test.failed else 0
 
 
 def _check(arguments: argparse.Namespace) -> None:
     """Raises UsageError."""
-    if arguments.transactional_id is not None or arguments.transaction_duration_ms is not None:
-        raise UsageError("--transactional-id and --transaction-duration-ms are not supported by this script")
+    if arguments.transaction_duration_ms is not None and arguments.transaction_duration_ms <= 0:
+        raise UsageError("--transaction-duration-ms must be greater than zero.")
     if arguments.num_records <= 0:
         raise UsageError("--num-records must be greater than zero.")
     if arguments.record_size is not None and arguments.record_size <= 0:
@@ -119,11 +125,12 @@ def _check(arguments: argparse.Namespace) -> None:
 class _Test:
     """One run. `failed` counts the records that were not acknowledged."""
 
-    def __init__(self, arguments: argparse.Namespace) -> None:
+    def __init__(self, arguments: argparse.Namespace, *, transactional: bool) -> None:
         dice = random.Random(arguments.random_seed)
         self.failed = 0
         self._topic = arguments.topic
         self._records = arguments.num_records
+        self._transaction_ms = (arguments.transaction_duration_ms or _TRANSACTION_MS) if transactional else None
         self._warmup = arguments.warmup_records
         self._rate = arguments.throughput if arguments.throughput > 0 else None
         self._interval_ms = arguments.reporting_interval
@@ -162,6 +169,7 @@ class _Test:
             self._all = Latencies(self._records, began_ms=_now_ms(), interval_ms=self._interval_ms, tell=_tell)
             pace = None if self._rate is None else Pace(self._rate, time.perf_counter)
             sent = 0
+            commit_at_ms: float | None = None
             while sent < self._records:
                 if self._steady is None and self._warmup and sent >= self._warmup:
                     steady = self._records - self._warmup
@@ -170,8 +178,14 @@ class _Test:
                 count = min(self._portion, until - sent)
                 if pace is not None and (wait_s := pace.wait_s(count)):
                     await asyncio.sleep(wait_s)
+                if self._transaction_ms is not None and commit_at_ms is None:
+                    await producer.begin_transaction()
+                    commit_at_ms = _now_ms() + self._transaction_ms
                 await self._send(producer, range(sent, sent + count))
                 sent += count
+                if commit_at_ms is not None and (_now_ms() >= commit_at_ms or sent == self._records):
+                    await producer.commit_transaction()
+                    commit_at_ms = None
             await producer.flush()
             await asyncio.sleep(0)  # the last futures run their callbacks in the next loop iteration
         ended_ms = _now_ms()

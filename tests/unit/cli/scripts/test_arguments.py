@@ -71,7 +71,7 @@ def test_help_and_version(name: str, capsys: pytest.CaptureFixture[str]) -> None
         ("P --record-size 0", "--record-size must be greater than zero."),
         ("P --record-size 1 --num-records 0", "--num-records must be greater than zero."),
         ("P --record-size 1 --warmup-records 9", "--warmup-records must be strictly fewer"),
-        ("P --record-size 1 --transactional-id x", "not supported by this script"),
+        ("P --record-size 1 --transaction-duration-ms 0", "must be greater than zero"),
         ("P --record-size 1 --key-distribution range", "--record-key-range and --key-distribution"),
         ("kafka-cluster.sh cluster-id", "--bootstrap-server must be specified"),
     ],
