@@ -19,6 +19,7 @@ from raftkafka.listeners.authentication import ConnectionAuthentication
 from raftkafka.listeners.held_bytes import LIGHT_BYTES, HeldBytes
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.listeners.receive_ring import ReceiveRing
+from raftkafka.listeners.request_order import WRITES, is_same_api
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import ApiVersions
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslAuthenticateResponse, SaslHandshake
@@ -268,6 +269,12 @@ class ServerConnection(asyncio.BufferedProtocol):
             or len(self._slots) >= self._settings.in_flight_max
             or self._parts_waiting >= PARTS_WAITING_MAX
             or self._held_bytes + self._out_bytes >= self._settings.unsent_max_bytes
+            or (
+                self._speaks_kafka
+                and len(self._slots) > 0
+                and (pending := self._slots[-1].incoming.api_key) in WRITES
+                and not is_same_api(self._ring.unread(), pending)
+            )
         )
 
     def _take(self) -> None:
