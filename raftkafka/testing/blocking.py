@@ -19,6 +19,7 @@ from typing import Any, Protocol, Self, TypeVar
 
 from raftkafka.client import ConsumerRecord, TopicPartition
 from raftkafka.testing.cluster import WAIT_S, Cluster
+from raftkafka.testing.collector import collecting_elsewhere
 from raftkafka.testing.errors import ClusterError
 from raftkafka.testing.faults.names import ErrorName
 from raftkafka.testing.faults.plan import Fault
@@ -174,7 +175,7 @@ class BlockingCluster:
 
     def _run(self) -> None:
         try:
-            with asyncio.Runner(loop_factory=ForkSafeLoop) as runner:
+            with collecting_elsewhere(), asyncio.Runner(loop_factory=ForkSafeLoop) as runner:
                 runner.run(self._live())
         except BaseException as error:  # noqa: BLE001 - raised again in the waiting thread
             for awaited in (self._born, self._started, self._ended):

@@ -23,7 +23,7 @@ from raftkafka.client import ApiError, ConsumerRecord, TopicPartition
 from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.testing.contents import Contents
-from raftkafka.testing.errors import ClusterError
+from raftkafka.testing.errors import ClusterError, check_type
 from raftkafka.testing.faults.names import ErrorName, api_named, error_named
 from raftkafka.testing.faults.plan import Fault, Rule
 from raftkafka.testing.forks import ForkGuard
@@ -63,10 +63,13 @@ class Cluster:
         schema_registry: bool = False,
         port: int = 0,
     ) -> None:
+        check_type("nodes", nodes, int)
+        check_type("port", port, int)
         if not 1 <= nodes <= NODES_MAX:
             raise ClusterError(f"a cluster has 1 to {NODES_MAX} nodes, not {nodes}")
         self.node_ids: Final = tuple(range(1, nodes + 1))
         self._processes = processes
+        topics = [topics] if isinstance(topics, str) else topics
         self._topics = dict(topics) if isinstance(topics, Mapping) else dict.fromkeys(topics, -1)
         self._properties = dict(properties or {})
         self._directory = directory
@@ -80,6 +83,8 @@ class Cluster:
         self._contents: Contents | None = None
         self._ports: dict[int, NodePorts] = {}
         self._up: set[int] = set()
+        self._starting: set[int] = set()
+        self._advanced_s = 0.0
         self._turn = asyncio.Lock()
         self._network = Network({})
         self._nodes: Nodes | None = None
@@ -247,14 +252,14 @@ class Cluster:
             await self._stop(node_id)
 
     async def restart(self, node_id: int) -> None:
-        """Start a node again and wait until it is ready. A running node is stopped first."""
+        """Start a node again, stopping it first if it runs. Waits until it is ready, unless most nodes are still down."""
         async with self._turn:
             self._check_known(node_id)
             self._tell(f"restarts node {node_id}")
             if node_id in self._up:
                 await self._stop(node_id)
             await self._launch(node_id)
-            await self._ready(node_id)
+            await self._ready()
 
     async def partition(self, one: int, other: int) -> None:
         """Cut the network between two nodes, both ways: nothing arrives, nothing is refused. Clients reach both."""
@@ -280,8 +285,10 @@ class Cluster:
         Time-outs, heartbeats and elections go on in real time. Records carry the time of their producer, which does not move.
         """
         async with self._turn:
+            check_type("seconds", seconds, int | float)
             self._tell(f"advances the clock by {seconds:g} s")
             await self._of_nodes.advance(seconds)
+            self._advanced_s += seconds
 
     # Inside
 
@@ -310,6 +317,7 @@ class Cluster:
         return fault
 
     def _check_known(self, node_id: int) -> None:
+        check_type("a node id", node_id, int)
         if node_id not in self.node_ids:
             raise ClusterError(f"there is no node {node_id}: nodes are 1 to {len(self.node_ids)}")
 
@@ -327,7 +335,7 @@ class Cluster:
         directories = self._prepare()
         for node_id in self.node_ids:
             await self._launch(node_id)
-        await self._ready(*self.node_ids)
+        await self._ready()
         if capture is not None:
             from raftkafka.capture.loading import load
 
@@ -359,24 +367,27 @@ class Cluster:
     async def _recover(self) -> None:
         """Undo the faults of one test, for the next test on the same cluster."""
         await self.heal()
-        down = sorted(set(self.node_ids) - self._up)
-        # All start before any is awaited: one alone may not make a quorum.
-        for node_id in down:
-            await self._launch(node_id)
-        await self._ready(*down)
+        if self._advanced_s:
+            await self.advance(-self._advanced_s)
+        for node_id in sorted(set(self.node_ids) - self._up):
+            await self.restart(node_id)
 
     async def _launch(self, node_id: int) -> None:
         await self._network.connect(node_id)
         self._up.add(node_id)
+        self._starting.add(node_id)
         try:
             await self._of_nodes.launch(node_id)
         except BaseException:
             self._up.discard(node_id)
             raise
 
-    async def _ready(self, *node_ids: int) -> None:
-        for node_id in node_ids:
-            await self._of_nodes.ready(node_id, timeout_s=PATIENCE_S)
+    async def _ready(self) -> None:
+        """Wait for the nodes that are starting. They cannot become ready without a majority."""
+        if 2 * len(self._up) > len(self.node_ids):
+            for node_id in sorted(self._starting & self._up):
+                await self._of_nodes.ready(node_id, timeout_s=PATIENCE_S)
+            self._starting.clear()
 
     async def _stop(self, node_id: int) -> None:
         await self._of_nodes.stop(node_id)

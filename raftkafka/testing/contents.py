@@ -15,7 +15,7 @@ from typing import Final
 from raftkafka.client import Admin, ApiError, Consumer, ConsumerRecord, NewTopic, TopicPartition
 from raftkafka.client.connection.pool import Connect
 from raftkafka.model.errors import ErrorCode
-from raftkafka.testing.errors import ClusterError, WaitTimeoutError
+from raftkafka.testing.errors import ClusterError, WaitTimeoutError, check_type
 from raftkafka.testing.properties import OWN_CLIENT_ID
 from raftkafka.testing.visibility import VisibilityAdmin
 
@@ -39,6 +39,9 @@ class Contents:
 
     async def create_topics(self, partitions: Mapping[str, int], configs: Mapping[str, str]) -> None:
         """Returns when every partition has a leader that answers."""
+        for name, count in partitions.items():
+            check_type("a topic name", name, str)
+            check_type("a partition count", count, int)
         given = tuple([(key, str(value)) for key, value in configs.items()])
         wanted = [NewTopic(name=name, num_partitions=count, configs=given) for name, count in partitions.items()]
         async with self.admin() as admin, self._consumer() as consumer:
@@ -107,6 +110,7 @@ class Contents:
 
 async def _partitions(admin: Admin, topic: str) -> list[TopicPartition]:
     """Empty if the topic does not exist."""
+    check_type("topic", topic, str)
     try:
         (described,) = await admin.describe_topics([topic])
     except ApiError as error:
@@ -117,6 +121,7 @@ async def _partitions(admin: Admin, topic: str) -> list[TopicPartition]:
 
 
 async def _committed(admin: Admin, group: str) -> dict[TopicPartition, int]:
+    check_type("group", group, str)
     return {key: each.offset for key, each in (await admin.list_consumer_group_offsets(group)).items()}
 
 

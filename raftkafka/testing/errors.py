@@ -2,11 +2,19 @@
 
 from __future__ import annotations
 
+from types import UnionType
+
 from raftkafka.model.errors import RaftKafkaError
 
 
 class ClusterError(RaftKafkaError):
     """The cluster cannot do what the test asked for, or a node exited unexpectedly."""
+
+
+def check_type(name: str, value: object, kind: type | UnionType) -> None:
+    """Raise ClusterError now, instead of a puzzling error later in a node."""
+    if not isinstance(value, kind):
+        raise ClusterError(f"{name} must be {getattr(kind, '__name__', kind)}, not {value!r}")
 
 
 class WaitTimeoutError(ClusterError, TimeoutError):

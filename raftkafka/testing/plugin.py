@@ -8,7 +8,6 @@ from __future__ import annotations
 import os
 import re
 import sys
-import time
 from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import ExitStack
 from importlib.machinery import ModuleSpec, PathFinder
@@ -17,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 import pytest
 
 from raftkafka.model.errors import RaftKafkaError
+from raftkafka.testing.clock import real_time_s
 from raftkafka.testing.errors import ClusterError
 from raftkafka.testing.reported import REPORTED
 
@@ -176,7 +176,7 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    item.stash[_BEGAN] = time.time()
+    item.stash[_BEGAN] = real_time_s()
     REPORTED.begin_test()
 
 

@@ -5,11 +5,12 @@ The cluster's thread writes and any thread reads. Invariant: memory is bounded, 
 
 from __future__ import annotations
 
-import time
 from collections import deque
 from dataclasses import dataclass
 from itertools import islice
 from typing import Final
+
+from raftkafka.testing.clock import real_time_s
 
 LINES_MAX: Final = 5_000
 _FOLDED_WITHIN: Final = 6
@@ -35,12 +36,12 @@ class Story:
     TEST: Final = "the test"
 
     def __init__(self) -> None:
-        self._began_s = time.time()
+        self._began_s = real_time_s()
         self._lines: deque[_Line] = deque(maxlen=LINES_MAX)
 
     def tell(self, subject: str, action: str, detail: str = "", *, ago_s: float = 0) -> None:
         """Events that differ only in `detail` share a line, which shows the newest detail."""
-        at_s = time.time() - ago_s
+        at_s = real_time_s() - ago_s
         for line in islice(reversed(self._lines), _FOLDED_WITHIN):
             if self.TEST in (subject, line.subject):
                 break  # the reader has to see what came before a fault and what came after it

@@ -16,7 +16,7 @@ from raftkafka.broker.partial_refusals import after, refuse_rows
 from raftkafka.broker.services import Outcome
 from raftkafka.listeners.connection import Dispatch
 from raftkafka.model.api import Request, Response
-from raftkafka.model.api.cluster import Metadata, MetadataResponse
+from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.fetch import Fetch, FetchResponse
 from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.context import RequestContext
@@ -60,8 +60,11 @@ class Injection:
         if rule is None:
             return proceed(request)
         if isinstance(request, Metadata):
-            # The handler runs, because clients need the list of brokers even if every topic fails.
-            return after(proceed(replace(request, allow_auto_topic_creation=False)), partial(_failed_topics, rule))
+            # The handler always runs, because clients need the list of brokers even if every topic fails.
+            names = self._store.image.topic_ids if request.topics is None else dict.fromkeys(request.topics)
+            failed = [refused_row(api, name, rule.error) for name in names if rule.covers(name)]
+            others = replace(request, topics=tuple([name for name in names if not rule.covers(name)]))
+            return after(proceed(others), lambda response: replace(response, topics=(*response.topics, *failed)))
         if api.__name__ not in ROWS:
             return refusal(api, rule.error)
         return refuse_rows(request, proceed, ROWS[api.__name__], partial(self._error, rule), partial(refused_row, api))
@@ -174,11 +177,3 @@ class Injection:
 
 def _keys(rows: tuple[Any, ...]) -> set[TopicIdPartition]:
     return {TopicIdPartition(each.topic_id, each.partition) for each in rows}
-
-
-def _failed_topics(rule: Rule, response: MetadataResponse) -> MetadataResponse:
-    topics = [
-        replace(each, error_code=rule.error, partitions=()) if rule.covers(each.name) else each
-        for each in response.topics
-    ]
-    return replace(response, topics=tuple(topics))

@@ -36,6 +36,8 @@ def api_named(api: str | int) -> type[Request]:
 
 def error_named(error: ErrorName) -> ErrorCode:
     """Raises ClusterError."""
+    if callable(code_of := getattr(error, "code", None)):  # a KafkaError of confluent-kafka
+        error = code_of()
     if isinstance(error, str):
         code = _by_name("error", error, {**ErrorCode.__members__, **_ERROR_ALIASES})
     else:

@@ -8,7 +8,7 @@ from typing import Literal, Self
 
 from raftkafka.model.api import Request
 from raftkafka.model.errors import ErrorCode
-from raftkafka.testing.errors import ClusterError
+from raftkafka.testing.errors import ClusterError, check_type
 from raftkafka.testing.faults.rows import names_topics
 
 Effect = Literal["fail", "delay", "hold"]
@@ -46,6 +46,10 @@ class Rule:
     delay_ms: float = 0
 
     def __post_init__(self) -> None:
+        check_type("times", self.times, int | None)
+        check_type("ms", self.delay_ms, int | float)
+        check_type("topic", self.topic, str if self.effect == "hold" else str | None)
+        check_type("client_id", self.client_id, str | None)
         if self.times is not None and self.times < 1:
             raise ClusterError(f"times is at least 1, or None for no limit, not {self.times}")
         if not self.delay_ms >= 0:

@@ -8,7 +8,9 @@ import kafka.errors
 import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from raftkafka.client import Admin
 from raftkafka.model.api import requests
+from raftkafka.model.api.cluster import Metadata, MetadataResponse
 from raftkafka.model.errors import ErrorCode
 from raftkafka.testing import ClusterError
 from raftkafka.testing.faults.names import api_named, error_named
@@ -134,6 +136,13 @@ def test_only_the_chosen_topic_of_a_request_fails(broker):
     assert set(admin.list_topics().topics) == {"a", "c"}
 
 
+async def test_metadata_still_creates_the_topics_that_do_not_fail(broker):
+    async with Admin(broker.bootstrap) as admin:
+        broker.fail("Metadata", "LEADER_NOT_AVAILABLE", None, topic="a")
+        told = await admin._read(Metadata(topics=("a", "b"), allow_auto_topic_creation=True), MetadataResponse)
+    assert {each.name: each.error_code.name for each in told.topics} == {"a": "LEADER_NOT_AVAILABLE", "b": "NONE"}
+
+
 def test_times_counts_across_nodes(rk_cluster):
     cluster = rk_cluster(nodes=3, topics={"t": 3})
     cluster.fail("Produce", "INVALID_RECORD", times=2)
@@ -189,7 +198,13 @@ def test_names_of_all_clients_are_understood():
     assert {api_named(each).__name__ for each in ("OffsetCommit", "offset_commit", "OFFSET_COMMIT", 8)} == {
         "OffsetCommit"
     }
-    spellings = (6, "not_leader_or_follower", "NOT_LEADER_FOR_PARTITION", kafka.errors.NotLeaderForPartitionError)
+    spellings = (
+        6,
+        confluent_kafka.KafkaError(6),
+        "not_leader_or_follower",
+        "NOT_LEADER_FOR_PARTITION",
+        kafka.errors.NotLeaderForPartitionError,
+    )
     assert set(map(error_named, spellings)) == {ErrorCode.NOT_LEADER_OR_FOLLOWER}
 
 
@@ -204,6 +219,9 @@ def test_mistakes_get_one_line(broker):
         (lambda: broker.fail("Heartbeat", 27, topic="t"), "cannot be chosen by topic"),
         (lambda: broker.delay("ApiVersions", 1), "handshake"),
         (lambda: broker.delay("Fetch", -1), "at least 0 ms"),
+        (lambda: broker.hold(["t"]), "topic must be str, not"),
+        (lambda: broker.records(["t"]), "topic must be str, not"),
+        (lambda: broker.kill("1"), "a node id must be int, not '1'"),
         (lambda: broker.release("t"), "t is not held"),
     ]:
         with pytest.raises(ClusterError, match=message):
