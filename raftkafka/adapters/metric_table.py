@@ -121,7 +121,7 @@ RAFT_VOTERS: Final = _row("raft_voters", "gauge", "size of the current voter set
 RAFT_VOTER_HAS_VOTE: Final = _row(
     "raft_voter_has_vote",
     "gauge",
-    "1 while this voter's vote counts: it is connected and has its registered Raft directory; on the Raft leader only",
+    "1 while this voter's vote counts: it is connected and still has the Raft directory that it joined with; on the Raft leader only",
     "voter",
 )
 RAFT_OBSERVERS: Final = _row("raft_observers", "gauge", "non-voting nodes connected to this node")
@@ -204,7 +204,7 @@ OFFSET_COMMITS: Final = _row(
 GROUP_OFFSETS_UNEXPORTED: Final = _row(
     "group_offsets_without_series",
     "gauge",
-    "committed offsets without offset and lag series: the limit of 2000 is reached, or the group id exceeds 255 characters",
+    "committed offsets that are not exported because the limit of 2000 is reached, or the group id exceeds 255 characters",
 )
 COMMITTED_OFFSET: Final = _row(
     "group_committed_offset",
@@ -258,7 +258,7 @@ ZOOKEEPER_WATCHES: Final = _row(
     "zookeeper_watches", "gauge", "watched paths, summed over this node's ZooKeeper connections"
 )
 ZOOKEEPER_SESSIONS: Final = _row("zookeeper_sessions", "gauge", "ZooKeeper sessions in the whole cluster")
-ZOOKEEPER_NODES: Final = _row("zookeeper_nodes", "gauge", "stored znodes, including the cluster's own")
+ZOOKEEPER_NODES: Final = _row("zookeeper_nodes", "gauge", "stored znodes, including those that raftkafka creates")
 ZOOKEEPER_EPHEMERALS: Final = _row("zookeeper_ephemeral_nodes", "gauge", "ephemeral znodes")
 ZOOKEEPER_BYTES: Final = _row("zookeeper_tree_bytes", "gauge", "size of the stored znodes; the limit is 64 MiB")
 SPANS_EXPORTED: Final = _row("trace_spans_exported_total", "counter", "spans accepted by the trace collector")
@@ -394,7 +394,8 @@ Every node serves these metrics in the Prometheus text format, by default at `ht
 It also serves the standard `process_*` metrics. Counters reset when the node restarts. [ops](../ops/README.md) has alerts and dashboards.
 
 A node exports series for at most 2000 partitions and 2000 committed offsets. The `*_without_series` metrics count the rest.
-The series of a deleted topic or group disappear at the next scrape. No other label contains client input, such as a client id or a principal.
+The series of a deleted topic or group disappear at the next scrape. Apart from topic and group names, no label contains
+client input, such as a client id or a principal.
 
 This page is generated: `python -m raftkafka.adapters.metric_table > docs/metrics.md`.
 

@@ -96,7 +96,7 @@ class AclBinding:
 
 @frozen
 class AclFilter:
-    """None, and ANY, match everything."""
+    """A field set to None or ANY matches every value."""
 
     resource_type: Int8 = AclResourceType.ANY
     resource_name: str | None = None

@@ -51,7 +51,7 @@ class OffsetCommitTopic:
 
 @frozen
 class OffsetCommit(Request):
-    """Sent to the group coordinator. Commits without a generation and a member id come from outside the group; they are
+    """Sent to the group coordinator. Commits with no generation and no member id come from outside the group; they are
     accepted only while the group has no members (otherwise UNKNOWN_MEMBER_ID).
 
     ILLEGAL_GENERATION: the group has rebalanced in the meantime. REBALANCE_IN_PROGRESS: the new generation has no

@@ -32,9 +32,9 @@ class FindCoordinator(Request):
     """Sent to any broker. `key_type` 0 is a group, 1 a transactional id. The first request creates `__consumer_offsets`
     or `__transaction_state`.
 
-    The coordinator of a group is the leader of the partition `abs(hash) % offsets.topic.num.partitions` of that topic;
-    `hash` is Java's `String.hashCode` of the group id. COORDINATOR_NOT_AVAILABLE: the topic is being created, or the
-    partition has no leader; retry.
+    The coordinator of a group is the leader of the partition `abs(hash) % offsets.topic.num.partitions` of
+    `__consumer_offsets`; `hash` is Java's `String.hashCode` of the group id. COORDINATOR_NOT_AVAILABLE: the topic is
+    being created, or the partition has no leader; retry.
     """
 
     api_key: ClassVar[int] = 10
@@ -102,7 +102,7 @@ class DescribeGroups(Request):
 
 @frozen
 class DescribedMember:
-    """`member_metadata` and `member_assignment` are bytes of the group's protocol, empty while the group rebalances."""
+    """`member_metadata` and `member_assignment` are encoded in the group's protocol, and empty during a rebalance."""
 
     member_id: MemberId
     group_instance_id: str | None = None

@@ -40,7 +40,8 @@ class Produce(Request):
     """`acks` is 0, 1 or -1 (all); `timeout_ms` bounds the wait for followers.
 
     Batches of a transaction need a fourth field, `transactional_id` string. The first batch in a partition adds the
-    partition to the transaction (KIP-890). Kafka clients without `adds_partitions` send AddPartitionsToTxn instead.
+    partition to the transaction (KIP-890). Kafka clients that use the older transaction protocol send
+    AddPartitionsToTxn instead.
     """
 
     api_key: ClassVar[int] = 0
@@ -64,8 +65,9 @@ class ProducePartitionResponse:
     new epoch at 0. INVALID_PRODUCER_EPOCH: the epoch is older than the current one. DUPLICATE_SEQUENCE_NUMBER: the log
     already has some of the batches, but not all; send them one by one.
 
-    Batches that are already in the log are not appended again. They get their original response; with `acks=all`, it is
-    sent once they are committed. A producer id that is new to the partition may start at any sequence number.
+    Batches that are already in the log are not appended again. They get their original response; with `acks=all`, the
+    broker responds once the batches are committed. A producer id that is new to the partition may start at any sequence
+    number.
     """
 
     topic_id: TopicId

@@ -25,9 +25,7 @@ class QuotaMatch(IntEnum):
 
 @frozen
 class QuotaEntityPart:
-    """`entity_type` is `user`, `client-id` or `ip`. An `entity_name` of None is the default for entities without a
-    quota of their own.
-    """
+    """`entity_type` is `user`, `client-id` or `ip`. If `entity_name` is None, the quota is the default for that type."""
 
     entity_type: str
     entity_name: str | None = None

@@ -57,7 +57,7 @@ class CreateTopicsResponse(Response):
 
 @frozen
 class TopicToDelete:
-    """Named by exactly one of `name` and `topic_id`."""
+    """A topic to delete. Set either `name` or `topic_id`, but not both."""
 
     name: str | None = None
     topic_id: TopicId | None = None

@@ -124,7 +124,7 @@ class TxnOffsetCommit(Request):
     """Sent to the group coordinator. The offsets take effect when the transaction commits (KIP-447).
 
     The producer sends AddOffsetsToTxn first. With `transaction_version` 2 it skips that step, and the group coordinator
-    adds its own partition to the transaction.
+    adds the group's `__consumer_offsets` partition to the transaction.
     """
 
     api_key: ClassVar[int] = 28

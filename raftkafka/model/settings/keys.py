@@ -94,7 +94,7 @@ KEYS: Final = (
         "http.auth.token.file",
         "http_auth_token_file",
         parsers.path,
-        "file with the access token (at least 16 bytes) for the API and the console; without it, they are served on loopback only",
+        "file with the access token (at least 16 bytes) for the API and the console; without a token, both are served on loopback only",
         ours=True,
     ),
     # Authorization
@@ -247,7 +247,7 @@ KEYS: Final = (
         "compression.type",
         "log.compression_type",
         parsers.one_of("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"),
-        "codec of stored batches; `producer` keeps the producer's codec, other values cost broker CPU time for each batch",
+        "codec of stored batches; `producer` keeps the producer's codec; other values cost broker CPU time for each batch",
     ),
     _row(
         "log.message.timestamp.type",
@@ -493,7 +493,7 @@ KEYS: Final = (
         "controller.quorum.election.timeout.ms",
         "controller.election_timeout_min_ms",
         _MS,
-        "minimum time without a leader's message before a voter starts an election; the maximum is twice this value",
+        "minimum time that a voter waits to hear from the Raft leader before it starts an election; the maximum is twice this value",
     ),
     _row(
         "controller.quorum.heartbeat.interval.ms",

@@ -35,9 +35,10 @@ Keys marked *ours* do not exist in Kafka. `rk config` can override keys marked *
 _LISTENERS: Final = """
 ## Listeners and roles
 
-As in Kafka, `listeners=PLAINTEXT://:9092` binds every interface. If other hosts can reach them, client listeners must [require a login](security.md) and the
-controller listener must use TLS. On a trusted network, `allow.insecure.listeners=true` lifts both requirements. Nodes always authenticate each other with the
-shared secret in `cluster.secret.file`, which must have at least 16 bytes.
+As in Kafka, `listeners=PLAINTEXT://:9092` binds every interface. Client listeners that other hosts can reach must
+[require a login](security.md). A reachable controller listener must use TLS. On a trusted network,
+`allow.insecure.listeners=true` lifts both requirements. Nodes always authenticate each other with the shared secret in
+`cluster.secret.file`, which must have at least 16 bytes.
 
 `controller.listener.names` selects the controller listener from `listeners`. Clients never receive its address. `process.roles` is `broker,controller` for a
 voter and `broker` for any other node. Every node is a broker and needs a client listener.
@@ -95,7 +96,8 @@ Topics accept Kafka's configs, except `remote.storage.enable=true`. Some are acc
 
 ## Startup errors
 
-`rk broker` reports all errors in the file at once, with line numbers. With `--check`, it exits with 1 on any error. Otherwise, it uses these codes:
+`rk broker` reports all errors in the file at once, with line numbers. With `--check`, it exits with 1 on any error.
+Without `--check`, it uses these codes:
 
 | exit code | meaning | causes |
 |---|---|---|
@@ -115,7 +117,7 @@ def page() -> str:
             _SECURITY,
             "## Files from Apache Kafka\n\n",
             f"A node accepts a `server.properties` from Kafka 2.4 to 4.4. It ignores the ZooKeeper connection keys and {len(UNUSED)} others,\n",
-            "such as `num.recovery.threads.per.data.dir`, and reports them in a note. These keys need an explanation:\n\n",
+            "such as `num.recovery.threads.per.data.dir`, and reports them in a note. These Kafka keys are ignored or work differently:\n\n",
             "| key | note |\n|---|---|\n",
             *explained,
             _REFUSALS,
