@@ -29,7 +29,7 @@ NOT_TO_BE_INSTALLED: Final = (
     "this kernel cannot shut a file system down",
     "this systemd-analyze cannot rate unit files",
     "needs a Python 3.11 outside of home directories",
-    "needs setuptools from a registry, which does not answer",
+    "from a registry, which does not answer",
     "does not start here",
     "has not built",
 )
