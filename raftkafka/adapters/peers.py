@@ -7,6 +7,7 @@ concurrent callers share one connection attempt; the wait for an unresponsive no
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from collections.abc import Callable
 from ssl import SSLContext
 from typing import Final
@@ -156,7 +157,7 @@ class NodePeers:
     async def _open(self, peer: _PeerConnection, node_id: NodeId, address: tuple[str, int]) -> Connection:
         loop = asyncio.get_running_loop()
         try:
-            await asyncio.sleep(max(0.0, peer.not_before - loop.time()))
+            await sleep(max(0.0, peer.not_before - loop.time()))
             if peer.connection is not None:
                 peer.connection.abort()
                 peer.connection = None

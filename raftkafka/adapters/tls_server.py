@@ -10,6 +10,7 @@ import asyncio
 import logging
 import socket
 import ssl
+from asyncio.tasks import sleep
 from collections import Counter
 from collections.abc import Callable
 from typing import Final
@@ -108,7 +109,7 @@ class TlsServer:
             # On macOS this fails if the client has already reset the connection.
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             if (delay_s := self._delay_s(address)) > 0:
-                await asyncio.sleep(delay_s)
+                await sleep(delay_s)
             await self._loop.connect_accepted_socket(
                 lambda: _Handshake(self._factory), connection, ssl=self._context, ssl_handshake_timeout=self._timeout_s
             )

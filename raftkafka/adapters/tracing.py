@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import threading
+from asyncio.tasks import sleep
 from collections.abc import Mapping
 from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING, Final
@@ -142,4 +143,4 @@ class Tracing:
                 _log.warning("the trace collector does not answer: unsent spans are lost")
                 self._pipeline.give_up()
                 return
-            await asyncio.sleep(STOP_POLL_S)
+            await sleep(STOP_POLL_S)

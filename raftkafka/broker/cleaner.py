@@ -6,8 +6,8 @@ between, so that compaction takes less than half of the loop's time.
 
 from __future__ import annotations
 
-import asyncio
 import logging
+from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable
 from typing import Final, Protocol
 
@@ -110,4 +110,4 @@ class LogCleaner:
 
 
 async def _rest() -> None:
-    await asyncio.sleep(REST_S)
+    await sleep(REST_S)

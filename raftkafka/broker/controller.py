@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from asyncio.tasks import sleep
 from collections.abc import Callable
 from random import Random
 from typing import Final
@@ -225,7 +226,7 @@ class Controller:
                 await self._consensus.barrier(timeout_s=timeout_s)
             except (NotLeaderError, OutcomeUnknownError) as error:
                 _log.info("elected in term %d, but not active as controller yet: %s", term, error)
-                await asyncio.sleep(BARRIER_RETRY_S)
+                await sleep(BARRIER_RETRY_S)
             else:
                 break
         if self._term == term:
@@ -278,7 +279,7 @@ class Controller:
                 await self._submit(lambda image: brokers.decide_take_office(image, self._consensus.node_id, term))
             except ApiError as error:
                 _log.info("cannot initialize the cluster metadata yet: %s", error)
-                await asyncio.sleep(INITIALIZE_RETRY_S)
+                await sleep(INITIALIZE_RETRY_S)
 
     def _look_for_resignation(self) -> None:
         """Restart the controller if a ZooKeeper client has deleted /controller. Kafka would elect one; here it stays on
@@ -381,7 +382,7 @@ class Controller:
                     # The outcome is unknown: probe again.
                     self._suspected[node_id] = PROBES
                 if self._suspected[node_id]:
-                    await asyncio.sleep(PROBE_AGAIN_S)
+                    await sleep(PROBE_AGAIN_S)
                     if self._linked(node_id):
                         return
         finally:

@@ -8,7 +8,7 @@ order of the log.
 
 from __future__ import annotations
 
-import asyncio
+from asyncio.tasks import sleep
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final, Generic, Protocol, TypeVar
@@ -110,7 +110,7 @@ class CoordinatorLog(Generic[R]):
             if read.next_offset <= offset:
                 return  # nothing but a gap that compaction left
             offset = read.next_offset
-            await asyncio.sleep(0)
+            await sleep(0)
 
     def append(self, records: Sequence[R], settle: Settle, *, producer: tuple[int, int] | None = None) -> None:
         """Append one batch. `settle` receives NONE once it is committed, or the error for the client. With a `producer`

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
 
 from raftkafka.broker import background
@@ -49,7 +50,7 @@ class Housekeeping:
 
     async def _repeat(self, duty: Duty, turn: asyncio.Lock) -> None:
         while True:
-            await asyncio.sleep(duty.interval_s)
+            await sleep(duty.interval_s)
             await self._work(duty, turn)
 
     @staticmethod

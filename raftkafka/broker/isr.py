@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable
 from itertools import islice
 
@@ -128,9 +129,9 @@ class IsrProposer:
             if isinstance(answer, AlterPartitionResponse) and answer.error_code is ErrorCode.NONE:
                 if self._decided(proposals, answer):
                     # The next fetch would propose the same again, as fast as the controller answers.
-                    await asyncio.sleep(RETRY_S)
+                    await sleep(RETRY_S)
                 return
-            await asyncio.sleep(RETRY_S)
+            await sleep(RETRY_S)
             proposals = [(partition, item) for partition, item in proposals if _still_open(partition, item)]
 
     def _decided(self, proposals: list[tuple[Partition, AlterPartitionItem]], answer: AlterPartitionResponse) -> bool:

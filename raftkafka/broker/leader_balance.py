@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
 from itertools import islice
 from typing import Final
@@ -56,7 +57,7 @@ class LeaderBalance:
 
     async def _repeat(self) -> None:
         while True:
-            await asyncio.sleep(self._settings.leader_imbalance_check_interval_s)
+            await sleep(self._settings.leader_imbalance_check_interval_s)
             try:
                 await self.restore()
             except ApiError as error:

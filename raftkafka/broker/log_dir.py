@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from asyncio.tasks import sleep
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
@@ -206,7 +207,7 @@ async def in_turns(partitions: Iterable[Partition]) -> AsyncIterator[Partition]:
     for at, partition in enumerate(list(partitions), start=1):
         yield partition
         if at % LOGS_PER_TURN == 0:
-            await asyncio.sleep(0)
+            await sleep(0)
 
 
 def name_of(partition: Partition) -> LogName:

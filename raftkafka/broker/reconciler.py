@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from asyncio.tasks import sleep
 from collections.abc import Callable
 from itertools import islice
 from typing import Protocol
@@ -282,7 +283,7 @@ class Reconciler:
                 # election.
                 if done >= LOGS_PER_TURN:
                     done = 0
-                    await asyncio.sleep(0)
+                    await sleep(0)
             if self._strays_wanted:
                 self._strays_wanted = False
                 await self._logs.delete_strays(self._store.image)

@@ -8,6 +8,7 @@ description always reflects a single image.
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from typing import Final
 
 from raftkafka.metadata.image import Image, PartitionState, Topic
@@ -66,7 +67,7 @@ class TopicDescriptions:
         offline: dict[tuple[NodeId, ...], tuple[NodeId, ...]] = {}
         for at, partition in enumerate(topic.partitions):
             if at and at % PARTITIONS_PER_TURN == 0:
-                await asyncio.sleep(0)
+                await sleep(0)
             if at < len(before) and before[at] is partition:
                 partitions.append(told[at])
                 continue

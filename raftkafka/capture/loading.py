@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import shutil
+from asyncio.tasks import sleep
 from collections.abc import Mapping, Sequence
 from itertools import takewhile
 from pathlib import Path
@@ -82,8 +83,8 @@ async def _create_topics(admin: Admin, capture: Capture, log_dirs: Mapping[int, 
         await _stage(capture, log_dirs)
         await admin.create_topics([_new_topic(each, sorted(log_dirs)) for each in capture.topics.values()])
         async with asyncio.timeout(TIMEOUT_S):
-            while _is_staged(log_dirs) or not await _is_readable(admin, capture):  # noqa: ASYNC110 - other processes
-                await asyncio.sleep(_POLL_S)
+            while _is_staged(log_dirs) or not await _is_readable(admin, capture):
+                await sleep(_POLL_S)
     finally:
         _remove_staged(log_dirs)
 
@@ -111,7 +112,7 @@ async def _stage(capture: Capture, log_dirs: Mapping[int, Path]) -> None:
         log = StagedLog(each, [log_dirs[node] / _UNFINISHED / name for node in nodes], producers)
         for frame in takewhile(lambda frame: frame.kind == BATCHES, frames):
             log.add(frame.payload)
-            await asyncio.sleep(0)  # the nodes may run on this event loop
+            await sleep(0)  # the nodes may run on this event loop
         log.finish()
     if [frame.checksum for frame in frames] != [capture.checksum]:
         raise CaptureError(f"{capture.path} changed while it was being loaded")

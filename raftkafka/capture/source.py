@@ -5,8 +5,8 @@ Layer 5. Invariant: no request changes the cluster. The client joins no group, c
 
 from __future__ import annotations
 
-import asyncio
 import time
+from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
 from typing import Any, Final, NamedTuple, TypeVar
 
@@ -154,7 +154,7 @@ class Source:
                     raise
             first = False
             self._leaders.clear()
-            await asyncio.sleep(_RETRY_S)
+            await sleep(_RETRY_S)
 
     async def _ask_leader(
         self, api: wire.ClientApi, partition: TopicPartition, row: wire.Message, **fields: Any
@@ -167,7 +167,7 @@ class Source:
         topics = [{"name": partition.topic, "partitions": [{"partition": partition.partition, **row}]}]
         leader = self._connection(self._leaders[partition])
         response = _checked(await leader.request(api, replica_id=-1, topics=topics, **fields), problem)
-        await asyncio.sleep(response["throttle_time_ms"] / 1000)
+        await sleep(response["throttle_time_ms"] / 1000)
         rows = [each for topic in response["topics"] for each in topic["partitions"]]
         if not rows:
             raise ApiError(ErrorCode.THROTTLING_QUOTA_EXCEEDED, problem)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import sys
+from asyncio.tasks import sleep
 from collections import deque
 from collections.abc import Awaitable, Callable
 from functools import partial
@@ -454,7 +455,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         response = await outcome if isinstance(outcome, Awaitable) else outcome
         if self._authentication.failed:
             # Slow down password guessing.
-            await asyncio.sleep(self._settings.failed_authentication_delay_ms / 1000)
+            await sleep(self._settings.failed_authentication_delay_ms / 1000)
         return response
 
     def _on_login(self, done: asyncio.Future[SaslAuthenticateResponse]) -> None:

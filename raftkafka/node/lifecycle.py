@@ -10,6 +10,7 @@ import asyncio
 import logging
 import secrets
 import socket
+from asyncio.tasks import sleep
 from collections.abc import Coroutine
 from random import Random
 from typing import Any, Final
@@ -214,7 +215,7 @@ class Node:
             if reason != said:
                 said = reason
                 _log.info("%s", reason)
-            await asyncio.sleep(NOTICE_INTERVAL_S)
+            await sleep(NOTICE_INTERVAL_S)
 
     # Callbacks of the parts
 

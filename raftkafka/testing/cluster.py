@@ -12,6 +12,7 @@ import asyncio
 import os
 import shutil
 import tempfile
+from asyncio.tasks import sleep
 from collections.abc import Iterable, Mapping
 from contextlib import AsyncExitStack
 from pathlib import Path
@@ -162,7 +163,7 @@ class Cluster:
                     leader = await self._newest_leader(topic, partition)
                     if leader in self._up:
                         return leader
-                    await asyncio.sleep(_POLL_S)
+                    await sleep(_POLL_S)
         except TimeoutError:
             raise ClusterError(f"{topic}-{partition} got no leader within {PATIENCE_S:g} s") from None
 

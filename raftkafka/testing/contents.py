@@ -8,6 +8,7 @@ It uses ordinary clients, so the nodes can be in any process. Invariant: reading
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Final
@@ -62,7 +63,7 @@ class Contents:
                 if now() >= deadline:
                     state = f"it has {len(found)}" if partitions else "it does not exist"
                     raise WaitTimeoutError(f"topic {topic} did not get {at_least} records in {timeout:g} s: {state}")
-                await asyncio.sleep(_POLL_MS / 1000)
+                await sleep(_POLL_MS / 1000)
 
     async def committed(self, group: str) -> dict[TopicPartition, int]:
         async with self.admin() as admin:
@@ -91,7 +92,7 @@ class Contents:
                 if now() >= deadline:
                     state = ", ".join(behind) or "the topic does not exist"
                     raise WaitTimeoutError(f"group {group} did not consume {topic} in {timeout:g} s: {state}")
-                await asyncio.sleep(_POLL_MS / 1000)
+                await sleep(_POLL_MS / 1000)
 
     def _consumer(self, *, uncommitted: bool = False) -> Consumer:
         return Consumer(

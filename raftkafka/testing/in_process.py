@@ -7,6 +7,7 @@ task, no thread, no descriptor.
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
@@ -78,7 +79,7 @@ class InProcessNodes:
                         reason = "" if node.parts.reconciler.is_current else "its metadata is not current"
                     elif node.parts.consensus.waiting_for is None:
                         node.parts.registration.report_soon()  # skips the pauses between its attempts
-                    await asyncio.sleep(_POLL_S if reason else 0)
+                    await sleep(_POLL_S if reason else 0)
         except TimeoutError:
             raise ClusterError(f"node {node_id} was not ready within {timeout_s:g} s: {reason}") from None
 
@@ -120,4 +121,4 @@ class InProcessNodes:
 
     async def close(self) -> None:
         # Closed transports release their sockets in the next iteration of the loop.
-        await asyncio.sleep(0)
+        await sleep(0)

@@ -7,6 +7,7 @@ A node opens a new log a few milliseconds after the metadata names it. A client 
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable
 from typing import Final
 
@@ -32,7 +33,7 @@ class NewTopics:
             while now() < deadline:
                 if all(_serves(node, topic) for node in self._running()):
                     break
-                await asyncio.sleep(_POLL_S)
+                await sleep(_POLL_S)
             self._partitions[topic.topic_id] = len(topic.partitions)
 
 

@@ -7,6 +7,7 @@ Nodes are started from the loop's thread, because the kernel ends them when the 
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final, TypeVar
@@ -42,7 +43,7 @@ class ProcessNodes:
                 while (reason := await self._run(lambda: readiness(place))) != "ready":
                     if (failure := self.failures().get(node_id)) is not None:
                         raise ClusterError(f"node {node_id} ended: {failure}")
-                    await asyncio.sleep(_POLL_S)
+                    await sleep(_POLL_S)
         except TimeoutError:
             raise ClusterError(f"node {node_id} was not ready within {timeout_s:g} s: {reason}") from None
 

@@ -7,6 +7,7 @@ topic right afterwards still has to see both.
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from collections.abc import Sequence
 from contextlib import suppress
 from operator import attrgetter
@@ -34,7 +35,7 @@ class VisibilityAdmin(Admin):
                     replicated = all(visible[each].offset >= end.end_offset for each, end in ends.items())
                     if replicated and not await self.list_transactions(states=("PrepareCommit", "PrepareAbort")):
                         return
-                    await asyncio.sleep(_POLL_S)
+                    await sleep(_POLL_S)
 
 
 def _log_ends(rows: Sequence[Row[int]]) -> OffsetForLeaderEpoch:

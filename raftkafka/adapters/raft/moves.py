@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import math
+from asyncio.tasks import sleep
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Final
@@ -49,7 +50,7 @@ class Moves:
     async def follow(self, appended: Callable[[], None]) -> None:
         """While this node leads, keep the addresses in the log current, until cancelled."""
         while True:
-            await asyncio.sleep(LOOK_S)
+            await sleep(LOOK_S)
             if self._changes.may_move():
                 for voter in self._quorum.book.current:
                     found = await self._new_address(voter)

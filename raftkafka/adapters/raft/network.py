@@ -14,6 +14,7 @@ import errno
 import itertools
 import logging
 import secrets
+from asyncio.tasks import sleep
 from collections.abc import Callable, Collection, Iterable
 from random import Random
 from ssl import SSLContext, SSLError
@@ -258,7 +259,7 @@ class Network:
                 await asyncio.wait([link.closed])
                 continue
             if patient:
-                await asyncio.sleep(PATIENCE_S * self._random.uniform(1, 2))
+                await sleep(PATIENCE_S * self._random.uniform(1, 2))
                 if voter.node_id in self._links:
                     continue
             try:
@@ -275,7 +276,7 @@ class Network:
                     backoff_s = BACKOFF_FIRST_S
                 else:
                     voter = next(tries)
-            await asyncio.sleep(backoff_s * self._random.uniform(0.5, 1))
+            await sleep(backoff_s * self._random.uniform(0.5, 1))
             backoff_s = min(2 * backoff_s, BACKOFF_MAX_S)
 
     async def _connect(self, voter: RaftVoter) -> Link:

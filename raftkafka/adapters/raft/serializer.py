@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable
 from typing import Any, Final
 
@@ -235,5 +236,5 @@ async def _gathered(pieces: Iterable[bytes]) -> bytes:
         state += piece
         if len(state) > SNAPSHOT_MAX_BYTES // 2:
             raise InvariantViolationError(f"a snapshot of {len(state)} bytes can never be sent to another voter")
-        await asyncio.sleep(0)
+        await sleep(0)
     return bytes(state)

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from asyncio.tasks import sleep
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Final
@@ -61,7 +62,7 @@ class VoterChanges:
         while (missing := self._missing(voter)) is not None:
             if asyncio.get_running_loop().time() > deadline:
                 raise ApiError(ErrorCode.REQUEST_TIMED_OUT, f"not added within {timeout_s:g} s: {missing}")
-            await asyncio.sleep(LOOK_S)
+            await sleep(LOOK_S)
         return replace(voter, directory_id=self._network.directory_of(voter.node_id))
 
     @staticmethod

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Final, cast
@@ -71,7 +72,7 @@ class AuthorizedDispatch:
         while not self._is_current():
             if asyncio.get_running_loop().time() >= until:
                 raise ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, NOT_READY)
-            await asyncio.sleep(LOOK_S)
+            await sleep(LOOK_S)
         outcome = self(context, request)
         assert outcome is not None, "only Produce has no answer"
         return await cast(Awaitable[Response], outcome) if hasattr(outcome, "__await__") else outcome

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from typing import Any, Final
@@ -156,7 +157,7 @@ class GroupShard:
                 return
             except ApiError as error:
                 _log.error("%s: the groups cannot be read: %s", self.log.partition, error)
-                await asyncio.sleep(LOAD_RETRY_S)
+                await sleep(LOAD_RETRY_S)
         self._groups = loaded.groups(self._now())
         self._in_transactions = loaded.in_transactions
         self.is_loaded = True
@@ -349,7 +350,7 @@ class GroupShard:
             elif records:
                 self._append_in_batches(group, records, _ignore)
             if done % GROUPS_PER_TURN == 0:
-                await asyncio.sleep(0)
+                await sleep(0)
 
     def topics_deleted(self, names: frozenset[str]) -> None:
         """Remove the offsets of deleted topics, before a new topic of the same name gets any."""

@@ -6,6 +6,7 @@ A request may name one large group many times: descriptions stop at ANSWER_MAX_B
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from typing import Final
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
@@ -51,7 +52,7 @@ class GroupsHandler:
         for key in request.coordinator_keys:
             found.append(await self._find(request.key_type, key, context.listener))
             if len(found) % KEYS_PER_TURN == 0:
-                await asyncio.sleep(0)  # a lookup usually does not yield
+                await sleep(0)  # a lookup usually does not yield
         return FindCoordinatorResponse(coordinators=tuple(found))
 
     async def _find(self, key_type: int, key: str, listener: str) -> Coordinator:

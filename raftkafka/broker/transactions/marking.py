@@ -6,6 +6,7 @@ Layer 3. Invariant: a marker is acknowledged once it is committed, and repeated 
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from typing import Final, Protocol, cast
 
 from raftkafka.broker import background
@@ -150,7 +151,7 @@ class MarkerSender:
                 codes = await outcome
                 left -= {place for (place, _), code in zip(rows, codes, strict=False) if code in _ENDED}
             if left:
-                await asyncio.sleep(RETRY_S)
+                await sleep(RETRY_S)
 
     def _leaders(self, left: set[Place]) -> dict[NodeId, list[tuple[Place, MarkedPartition]]]:
         """Group the partitions by leader, and remove deleted ones from `left`."""

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Final
 
@@ -120,7 +121,7 @@ class TransactionShard:
                 return
             except ApiError as error:
                 _log.error("%s: the transactions cannot be read: %s", self.log.partition, error)
-                await asyncio.sleep(LOAD_RETRY_S)
+                await sleep(LOAD_RETRY_S)
         self._transactions = loaded.found
         for each in self:
             self._deadlines.note(each, self._clock.now_ms())
@@ -274,7 +275,7 @@ class TransactionShard:
         while await self._store(decide.completed(transaction, now_ms=self._clock.now_ms())) is not _NONE:
             if self._closed or not self.log.is_led:
                 return  # the next coordinator finds the decision in the log
-            await asyncio.sleep(LOAD_RETRY_S)
+            await sleep(LOAD_RETRY_S)
 
     async def _abort_overdue(self) -> None:
         for name in self._deadlines.due():

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from asyncio.tasks import sleep
 from collections import deque
 from collections.abc import Callable
 from typing import Final
@@ -206,7 +207,7 @@ class Sessions:
         """While there are clients, report their activity to the controller and check that it is reachable."""
         try:
             while self.by_link:
-                await asyncio.sleep(TOUCH_INTERVAL_S)
+                await sleep(TOUCH_INTERVAL_S)
                 if not self._has_lease():
                     for client in list(self.by_link.values()):
                         self.end(client, "this node cannot reach the controller")

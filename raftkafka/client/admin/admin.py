@@ -9,6 +9,7 @@ run time.
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from random import Random
 from types import TracebackType
@@ -488,7 +489,7 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
                     if may_repeat and code is not ErrorCode.NONE:
                         raise ApiError(code)
                     return response
-            await asyncio.sleep(_RETRY_S)
+            await sleep(_RETRY_S)
 
 
 def _raise(code: ErrorCode, message: str | None) -> None:

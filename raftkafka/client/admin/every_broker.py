@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from random import Random
 from typing import Final, TypeVar
 
@@ -54,7 +55,7 @@ async def ask_every_broker(
                         reason = error
                         router.request_update()  # it may have left the cluster
                     failures += 1
-                    await asyncio.sleep(_BACKOFF.delay_s(failures, random))
+                    await sleep(_BACKOFF.delay_s(failures, random))
         except TimeoutError:
             text = f"broker {node} did not list its {what}" + (f": {reason}" if reason else "")
             raise ApiError(ErrorCode.REQUEST_TIMED_OUT, text) from reason

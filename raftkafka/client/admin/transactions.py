@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
+from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable, Sequence
 from random import Random
 from typing import Final, TypeVar
@@ -227,7 +228,7 @@ class Transactions:
                     except RaftKafkaError as error:
                         reason = error
                     failures += 1
-                    await asyncio.sleep(_BACKOFF.delay_s(failures, self._random))
+                    await sleep(_BACKOFF.delay_s(failures, self._random))
         except TimeoutError:
             text = f"no answer from the coordinator of transactional id {transactional_id!r}"
             raise ApiError(ErrorCode.REQUEST_TIMED_OUT, text + (f": {reason}" if reason else "")) from reason

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import secrets
+from asyncio.tasks import sleep
 from collections import deque
 from collections.abc import Callable
 from functools import partial
@@ -237,7 +238,7 @@ class Connection(asyncio.BufferedProtocol):
             self._renewal = self._loop.create_task(self._renew_login(login, delay_s, timeout_s))
 
     async def _renew_login(self, login: Login, delay_s: float, timeout_s: float) -> None:
-        await asyncio.sleep(delay_s)
+        await sleep(delay_s)
         try:
             await self._log_in(login, timeout_s=timeout_s)
         except RaftKafkaError as error:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from asyncio.tasks import sleep
 from collections.abc import Callable, Collection
 from random import Random
 from typing import Final, TypeVar
@@ -154,7 +155,7 @@ class KeyCoordinator:
                     if on_retry is not None:
                         on_retry(reason)
                     failures += 1
-                    await asyncio.sleep(self.delay_s(failures))
+                    await sleep(self.delay_s(failures))
         except TimeoutError:
             text = f"no answer from the coordinator of {self._name}" + (f": {reason}" if reason else "")
             raise ApiError(ErrorCode.REQUEST_TIMED_OUT, text) from reason

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable, Sequence
 from random import Random
 from typing import Final
@@ -250,7 +251,7 @@ class Router:
                 pass
             in_a_row = 0 if loop.time() - last_s >= CALM_AFTER_S else in_a_row + 1
             if in_a_row:
-                await asyncio.sleep(REFRESH_BACKOFF.delay_s(in_a_row, self._random))
+                await sleep(REFRESH_BACKOFF.delay_s(in_a_row, self._random))
             self._demand.clear()
             moved = await self._refresh()
             if moved:

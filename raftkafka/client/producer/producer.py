@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from asyncio.tasks import sleep
 from collections.abc import Sequence
 from random import Random
 from types import TracebackType
@@ -416,7 +417,7 @@ class Producer(Transactional):
                 await self._reserve_when_free(len(encoded), transaction)
                 accumulator.append_encoded(queue, encoded, count, bulk.part(count))
                 self._sender.wake(queue)
-            await asyncio.sleep(0)  # let the sender run before encoding the next chunk
+            await sleep(0)  # let the sender run before encoding the next chunk
         bulk.seal()
         return bulk.future
 

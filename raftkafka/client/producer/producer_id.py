@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from asyncio.tasks import sleep
 from collections.abc import Callable
 from random import Random
 from typing import Final
@@ -77,7 +78,7 @@ class Identity(Numbering):
                 _log.debug("no producer id yet: %s", error)
                 self.last_error = error
                 failures += 1
-                await asyncio.sleep(self._backoff.delay_s(failures, self._random))
+                await sleep(self._backoff.delay_s(failures, self._random))
         self._task = None
         self._on_ready()
 

@@ -7,7 +7,7 @@ created on first use.
 
 from __future__ import annotations
 
-import asyncio
+from asyncio.tasks import sleep
 from base64 import b64decode
 from collections.abc import Callable, Iterable
 from http import HTTPStatus
@@ -93,7 +93,7 @@ class NodeApp:
         pieces = []
         for piece in self._metrics():
             pieces.append(piece)
-            await asyncio.sleep(0)  # yield to the loop: thousands of partitions take a while
+            await sleep(0)  # yield to the loop: thousands of partitions take a while
         return b"".join(pieces)
 
     async def stop(self) -> None:

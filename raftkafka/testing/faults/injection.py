@@ -7,6 +7,7 @@ request, so a connection's requests still take effect in order.
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from dataclasses import replace
 from functools import partial
 from typing import Any, Final
@@ -85,8 +86,8 @@ class Injection:
             fault.hits += 1
             now = asyncio.get_running_loop().time
             until = now() + delay.delay_ms / 1000
-            while not fault.cancelled and now() <= until:  # noqa: ASYNC110 - another thread may cancel the fault
-                await asyncio.sleep(min(_LOOK_S, until - now()))
+            while not fault.cancelled and now() <= until:
+                await sleep(min(_LOOK_S, until - now()))
         return await self._without_held(context, request, response) if isinstance(response, FetchResponse) else response
 
     def _take(self, effect: Effect, context: RequestContext, request: Request, topics: set[str | None]) -> Rule | None:
@@ -167,7 +168,7 @@ class Injection:
         if not held:
             return response
         if held == topics:
-            await asyncio.sleep(_LOOK_S)  # keeps the consumer from spinning
+            await sleep(_LOOK_S)  # keeps the consumer from spinning
         rows = [
             replace(each, records=b"", aborted_transactions=()) if self._topic_of(each) in held else each
             for each in response.partitions

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from asyncio.tasks import sleep
 from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from typing import Final
@@ -109,7 +110,7 @@ class Store:
             except RaftKafkaError as error:
                 # Tests kill brokers on purpose. A request that needs the topic reports the outage.
                 _LOG.debug("cannot read %s: %s", TOPIC, error)
-                await asyncio.sleep(_POLL_MS / 1000)
+                await sleep(_POLL_MS / 1000)
 
     async def _replay_next(self) -> None:
         records = (await self._consumer.poll(_POLL_MS)).get(_PARTITION, [])

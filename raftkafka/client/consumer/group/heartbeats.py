@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from asyncio.tasks import sleep
 from collections.abc import Callable
 
 from raftkafka.client.consumer.group.coordinator import LATER, Coordinator
@@ -45,7 +46,7 @@ class Heartbeats:
         failures = 0
         while True:
             # Retry a failed heartbeat soon: the session timeout keeps running.
-            await asyncio.sleep(min(interval_s, self._coordinator.delay_s(failures)) if failures else interval_s)
+            await sleep(min(interval_s, self._coordinator.delay_s(failures)) if failures else interval_s)
             if not self._membership.has_session:
                 continue
             if self._idle_s() * 1000 > self._settings.max_poll_interval_ms:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Final, NamedTuple
 
@@ -139,7 +140,7 @@ class Membership:
                 return joined
             if code is not ErrorCode.MEMBER_ID_REQUIRED:
                 failures += 1
-                await asyncio.sleep(self._coordinator.delay_s(failures))
+                await sleep(self._coordinator.delay_s(failures))
 
     async def _join_once(
         self, protocols: tuple[JoinGroupProtocol, ...], assign: Assign, reason: str

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import re
+from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable
 from random import Random
 
@@ -74,7 +75,7 @@ class PatternWatch:
                 if topics != self._last:
                     self._last = topics
                     self._found(topics)
-            await asyncio.sleep(
+            await sleep(
                 min(self._backoff.delay_s(failures, self._random), self._max_age_s) if failures else self._max_age_s
             )
 
