@@ -25,6 +25,15 @@ def pytest_asyncio_loop_factories(config, item):
     return {"asyncio": asyncio.new_event_loop}
 
 
+@pytest.fixture
+async def backpressure() -> None:
+    """In early releases of Python 3.12 and 3.13, asyncio's `writelines` never pauses the protocol."""
+    writelines = vars(asyncio.selector_events._SelectorSocketTransport).get("writelines")
+    is_broken = writelines is not None and "_maybe_pause_protocol" not in writelines.__code__.co_names
+    if is_broken and not isinstance(asyncio.get_running_loop(), uvloop.Loop):
+        pytest.xfail("asyncio of this Python ignores the write buffer limit in writelines")
+
+
 class CountingProbe(NullProbe):
     def __init__(self) -> None:
         self.opened = self.closed = self.malformed = 0

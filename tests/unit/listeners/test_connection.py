@@ -191,6 +191,7 @@ async def connect_again(connection: Connection) -> Connection:
     return await Connection.open(host, port, client_id="other")
 
 
+@pytest.mark.usefixtures("backpressure")
 async def test_who_does_not_read_is_not_answered_without_end(serve, until):
     asked = 0
     payload = bytes(1 << 20)
