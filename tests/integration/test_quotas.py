@@ -70,6 +70,7 @@ async def test_a_producer_and_a_consumer_are_slowed_down_to_their_rate_and_nobod
         assert await admin.describe_client_quotas() == []
 
 
+@pytest.mark.long
 async def test_a_client_that_takes_too_much_of_the_event_loop_is_slowed_down(new_cluster):
     cluster = new_cluster(1, FAST)
     cluster.start()

@@ -90,6 +90,7 @@ def serial(address: str, authority: Path) -> int:
         return x509.load_der_x509_certificate(shown).serial_number
 
 
+@pytest.mark.long
 async def test_certificates_are_exchanged_under_load(tmp_path: Path) -> None:
     cluster = SecureCluster(tmp_path / "cluster", 3, {"default.replication.factor": "3", "min.insync.replicas": "2"})
     try:
@@ -274,6 +275,7 @@ async def test_tokens_that_are_refused(secured: SecureCluster, claims: dict[str,
     assert token not in secured.node_log(1)
 
 
+@pytest.mark.long
 async def test_a_login_is_renewed_before_it_ends(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """KIP-368: the connection stays."""
     # A busy machine has two seconds for it.
