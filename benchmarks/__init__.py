@@ -1,1 +1,1 @@
-"""What raftkafka does on this machine, beside what the machine itself can do; see README.md here."""
+"""Measures raftkafka against the raw limits of this machine; see README.md in this directory."""

@@ -1,4 +1,4 @@
-"""What a cluster says about itself, asked over a connection of its own."""
+"""Queries the state of a cluster over a separate connection."""
 
 from __future__ import annotations
 
@@ -58,8 +58,10 @@ async def wait_for(
     timeout_s: float = 30,
     poll_s: float = POLL_S,
 ) -> MetadataResponse:
-    """Ask until `condition` holds; `what` says in the error what did not happen in time. A description of thousands of
-    partitions costs a node a tenth of a second: then `poll_s` must leave it time for what is waited for."""
+    """Poll until `condition` holds; `what` describes it in the timeout error.
+
+    Describing thousands of partitions takes a node 0.1 s, so `poll_s` must leave it time for the awaited work.
+    """
     deadline = time.monotonic() + timeout_s
     seen: MetadataResponse | None = None
     while time.monotonic() < deadline:

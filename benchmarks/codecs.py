@@ -1,6 +1,6 @@
-"""Both record codecs of one installation: the compiled one, where there is one, and the one in Python.
+"""Switches between the record codecs: the compiled one, if available, and the Python one.
 
-The step of a producer for each record goes with them.
+The producer's per-record code is switched with the codec.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ CODECS: Final = ("compiled", "Python") if compiled.IS_COMPILED else ("Python",)
 
 @contextmanager
 def using(codec: str) -> Iterator[None]:
-    """This process encodes and decodes by `codec`, one of CODECS, while it lasts."""
+    """Use `codec`, one of CODECS, in this process for the duration of the block."""
     before: list[tuple[Any, str, Any]] = [
         (module, name, getattr(module, name)) for module, names in _NAMES.items() for name in names
     ]

@@ -1,4 +1,4 @@
-"""Numbers and how they are reported: a figure is several runs of one measurement, beside its limit and its target."""
+"""Benchmark results. A figure holds several runs of one measurement, with its limit and its target."""
 
 from __future__ import annotations
 
@@ -14,9 +14,10 @@ def percentile(sorted_values: Sequence[float], share: float) -> float:
 
 @dataclass(slots=True, kw_only=True)
 class Figure:
-    """One measured quantity. `limit` names an entry of the limits that were measured in the same run.
+    """One measured quantity. `limit` names one of the limits measured in the same run.
 
-    `lower_is_better` for times and memory. `target` is what the project promises; None for a number to look at.
+    `lower_is_better` is for times and memory. `target` is what the project promises; None if the figure is
+    informational.
     """
 
     name: str
@@ -59,5 +60,5 @@ class Figure:
 
 
 def rounded(value: float) -> float:
-    """Four significant digits: the machine's noise is larger than the fifth."""
+    """Round to four significant digits; further digits are noise."""
     return float(f"{value:.4g}")

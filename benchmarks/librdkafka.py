@@ -15,7 +15,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from benchmarks.figures import percentile
 
 QUIET = {"log_level": 3, **json.loads(os.environ.get("BENCH_CLIENT", "{}"))}
-"""For every client: few words, and what the broker asks for."""
+"""Settings for every client: minimal logging, plus those that the broker requires."""
 
 
 def create(servers: str, topic: str, partitions: int) -> None:
@@ -60,7 +60,7 @@ def consume(servers: str, topic: str, count: int) -> float:
 
 
 def one_by_one(servers: str, topic: str, count: int) -> float:
-    """Acknowledged records per second, the next one when the last is there."""
+    """Acknowledged records per second, waiting for each acknowledgement before the next send."""
     client, value = producer(servers, linger_ms=0), bytes(100)
     for _ in range(100):
         client.produce(topic, value, partition=0)
@@ -73,7 +73,7 @@ def one_by_one(servers: str, topic: str, count: int) -> float:
 
 
 def requests(servers: str, topic: str, count: int, producers: int) -> float:
-    """Requests of one record each per second, from so many producers."""
+    """Single-record requests per second, from the given number of producers."""
     clients = [producer(servers, linger_ms=0, batch_num_messages=1) for _ in range(producers)]
     value = bytes(100)
     for client in clients:
@@ -111,7 +111,7 @@ def latency(servers: str, topic: str, count: int) -> float:
 
 
 def transactions(servers: str, topic: str, count: int, records: int) -> float:
-    """Committed transactions per second of one producer, each with so many records of 100 bytes."""
+    """Committed transactions per second for one producer, each with the given number of 100-byte records."""
     client, value = producer(servers, linger_ms=0 if records == 1 else 5, transactional_id=f"bench-{topic}"), bytes(100)
     client.init_transactions()
 

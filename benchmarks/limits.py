@@ -1,4 +1,4 @@
-"""What this machine can do without raftkafka, measured minutes before: every figure is to be read beside it.
+"""The raw limits of this machine, measured minutes before the scenarios as the baseline for every figure.
 
 Each limit is the simplest program that moves the same bytes: one write call, one read call, a pair of plain blocking
 sockets in two processes. Nothing here imports raftkafka.
@@ -28,9 +28,9 @@ FRAME_SIZES: Final = (16 << 10, 128 << 10, 1 << 20)
 PING_BYTES: Final = 200
 REQUEST_BYTES: Final = 236
 ANSWER_BYTES: Final = 63
-"""A produce of one record of 100 B and its answer, with their frames."""
+"""Frame sizes of a produce request with one 100 B record and of its response."""
 BURST_BYTES: Final = 256 << 20
-"""What is written to memory that is at hand, see `pages`."""
+"""Bytes written to pre-faulted memory, see `pages`."""
 _CHUNK: Final = 128 << 10
 
 
@@ -110,7 +110,7 @@ def _syncs(directory: Path, count: int) -> list[float]:
 
 
 def _loopback(frame_bytes: int, volume: int) -> float:
-    """Frames one way as fast as they go, one byte back when all have arrived."""
+    """Send frames one way at full speed; the peer replies with one byte when all have arrived."""
     frame = os.urandom(frame_bytes)
     count = max(1, volume // frame_bytes)
     with _peer("sink", frame_bytes, count) as connection:
@@ -134,7 +134,9 @@ def _ping_pong(count: int) -> float:
 
 
 def _loop_round_trips(count: int) -> float:
-    """Frames of a small produce between two event loops that do nothing else, each request with a future that is awaited."""
+    """Exchange frames the size of a small produce between two otherwise idle event loops, awaiting a future per
+    request.
+    """
     with _listening("loop", REQUEST_BYTES, count) as server:
         connection, _ = server.accept()
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -155,7 +157,7 @@ async def _ask_again_and_again(connection: socket.socket, count: int) -> float:
 
 
 class _Ends(asyncio.BufferedProtocol):
-    """Either end: `whole` is set for each frame that has come; without it an answer is sent."""
+    """Client or server. Each complete frame resolves `whole`, or gets a response if `whole` is None."""
 
     def __init__(self, frame_bytes: int) -> None:
         self._frame_bytes = frame_bytes
@@ -191,7 +193,7 @@ async def _answer_until_gone(connection: socket.socket, frame_bytes: int) -> Non
 
 @contextmanager
 def _peer(duty: str, frame_bytes: int, count: int):
-    """A connection to another process of ours that does `duty`."""
+    """A connection to a child process that performs `duty`."""
     with _listening(duty, frame_bytes, count) as server:
         connection, _ = server.accept()
         with connection:
@@ -201,7 +203,7 @@ def _peer(duty: str, frame_bytes: int, count: int):
 
 @contextmanager
 def _listening(duty: str, frame_bytes: int, count: int):
-    """Where another process of ours that does `duty` connects to; it ends with that connection."""
+    """Listen for a child process that performs `duty`. The child exits when its connection closes."""
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
         arguments = [sys.executable, "-m", "benchmarks.limits", duty, str(port), str(frame_bytes), str(count)]

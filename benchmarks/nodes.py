@@ -1,4 +1,4 @@
-"""Real nodes, each a process of its own, in a directory that goes away with them."""
+"""Real nodes, one process each, in a directory that is removed when they stop."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ class NodeProcess:
             )
 
     async def ready(self, timeout_s: float = START_TIMEOUT_S) -> None:
-        """Wait until `/health/ready` says so."""
+        """Wait until `/health/ready` reports that the node is ready."""
         assert self._process is not None
         deadline = time.monotonic() + timeout_s
         while time.monotonic() < deadline:
@@ -61,7 +61,7 @@ class NodeProcess:
         raise RuntimeError(f"a node did not become ready; the end of its log:\n{log[-3000:]}")
 
     def kill(self) -> None:
-        """SIGKILL, as a crash does it."""
+        """Simulate a crash with SIGKILL."""
         assert self._process is not None
         self._process.send_signal(signal.SIGKILL)
         self._process.wait()
@@ -76,11 +76,11 @@ class NodeProcess:
             self.kill()
 
     def resident_mb(self) -> float:
-        """Memory that is this process's alone or shared, in megabytes of 10^6 bytes (VmRSS)."""
+        """Resident memory, private and shared (VmRSS), in megabytes of 10^6 bytes."""
         return _status_kb(self.pid, "VmRSS") * 1024 / 1e6
 
     def cpu_s(self) -> float:
-        """Processor time that it has taken so far, in seconds."""
+        """CPU time used so far, in seconds."""
         fields = Path(f"/proc/{self.pid}/stat").read_text().rpartition(")")[2].split()
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
@@ -132,7 +132,7 @@ async def all_ready(nodes: list[NodeProcess]) -> None:
 
 
 def free_ports(count: int) -> list[int]:
-    """Ports that were free a moment ago: all are held before any is let go, so that they differ."""
+    """Ports that were free a moment ago. All are bound before any is released, so that they are distinct."""
     held = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
     ports = [each.getsockname()[1] for each in held]
     for each in held:

@@ -1,8 +1,8 @@
-"""Memory for the page cache, made ready before a measurement.
+"""Pre-faults memory for the page cache before a measurement.
 
-A virtual machine gets its memory from the host page by page, at its first use, and free pages may go back. Writing a new file
-then measures the host's page faults (ten times slower than the copy, on some machines), whatever program writes. So the
-pages that a run will need are touched before, and what others left to be written is on the disk.
+A virtual machine gets each page from the host on first use, and the host may reclaim free pages. Writing a new file
+then measures the host's page faults (ten times slower than the copy on some machines), whichever program writes. So the
+pages that a run needs are touched first, and dirty pages of other programs are flushed to disk.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ _CHUNK = bytes(1 << 20)
 
 
 def prepare(directory: Path, size_bytes: int) -> None:
-    """Leave at least `size_bytes` of memory that is free, was just in use, and owes the disk nothing."""
+    """Leave at least `size_bytes` of memory free, recently touched, and with no pending write-back."""
     path = directory / "pages"
     descriptor = os.open(path, os.O_CREAT | os.O_WRONLY | os.O_TRUNC, 0o600)
     try:

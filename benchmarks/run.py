@@ -40,7 +40,7 @@ SCENARIOS: Final = (
     "fixture",
 )
 ON_DEMAND: Final = ("kafka", "tls", "transactions", "fixture")
-"""Need Java and the jars of `make conformance`."""
+"""These scenarios need Java and the jars from `make conformance`."""
 
 
 def main() -> int:

@@ -92,7 +92,7 @@ MODULES: Final = {
     "testing.gates": "testing.proxies",
     "testing.making": "testing.node_files",
 }
-"""Old module, or package with everything below it, and new module; both below `raftkafka`."""
+"""Maps an old module or package (with its submodules) to the new one; both are relative to `raftkafka`."""
 
 NAMES: Final = {
     "client.fetching": {"LANE": "PURPOSE"},
@@ -103,7 +103,7 @@ NAMES: Final = {
     "client.unrouted": {"Unrouted": "AwaitingMetadata"},
     "testing.gates": {"Gate": "Proxy"},
 }
-"""Names that are new as well, by their old module."""
+"""Renamed attributes, keyed by their old module."""
 
 _PACKAGE: Final = "raftkafka."
 

@@ -1,9 +1,9 @@
-"""What nobody has read yet slows nobody down: the same work beside a backlog and without one, and beside slow readers.
+"""Checks that unread data does not slow clients: the same work with and without a backlog, and with slow readers.
 
-Two nodes of their own, one of which holds 10 GB that nobody has read, in the very partition that is measured, and has them on
-its disk: what the kernel still has to write would be measured otherwise. Rounds alternate between the two, and which one goes
-first, because a machine that others use, too, is another one a minute later. A run is the quotient of the medians of its rounds.
-The policy is `os`: under `group` the disk's syncs decide, and they vary more than what is looked for here.
+There are two separate nodes. One holds 10 GB of unread records in the measured partition, flushed to disk so that
+kernel write-back is not measured. Rounds alternate between the nodes, as does the starting node, because the load on a
+shared machine changes by the minute. The result of a run is the ratio of the medians of its rounds. The flush policy is
+`os`: under `group`, disk syncs dominate, and they vary more than the effect being measured.
 """
 
 from __future__ import annotations
@@ -74,7 +74,7 @@ async def _compare(
                 all_tails[which].append(percentile(sorted(times_ms), 0.99))
         for figure, values in ((rate, all_rates), (p99, all_tails)):
             figure.runs.append(median(values["beside"][-ROUNDS:]) / median(values["alone"][-ROUNDS:]))
-    # Time of the processor is what others on the machine disturb least.
+    # CPU time is the measure least affected by other load on the machine.
     rate.remarks["node_cpu"] = rounded(cpu_s["beside"] / cpu_s["alone"])
     for figure, values in ((rate, all_rates), (p99, all_tails)):
         for which in nodes_of:
@@ -92,7 +92,7 @@ async def _rate(servers: str, records: int) -> float:
 
 @contextlib.asynccontextmanager
 async def _slow_readers(nodes: list[NodeProcess]) -> AsyncIterator[None]:
-    """Consumers that read a record now and then from the beginning, and a client that asks and never takes an answer."""
+    """Consumers that read slowly from the beginning, and a client that sends requests but never reads responses."""
     reading = [asyncio.create_task(_read_slowly(bootstrap(nodes))) for _ in range(SLOW_CONSUMERS)]
     async with Admin(bootstrap(nodes)) as admin:
         topic_id = (await admin.describe_topics([TOPIC]))[0].topic_id

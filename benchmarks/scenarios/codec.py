@@ -19,7 +19,9 @@ PROMISED_BY_CALLS = 1_500_000
 
 
 async def run(plan: Plan) -> list[Figure]:
-    """Both codecs. What the compiled one promises are records of 100 B: whole batches, and a call per record."""
+    """Measure both codecs. Targets apply to the compiled one with 100 B records, both in whole batches and with a call
+    per record.
+    """
     figures = []
     for codec in CODECS:
         with using(codec):
@@ -67,7 +69,7 @@ def _of_size(plan: Plan, codec: str, size: int, *, promised: bool) -> list[Figur
 
 
 def _rate(plan: Plan, name: str, count: int, one_batch: Callable[[], object], target: float | None) -> Figure:
-    """Records per second; each run works for a tenth of a second at least, so that one pause does not decide."""
+    """Records per second. Each run lasts at least 0.1 s, so that a single pause does not dominate."""
     figure = Figure(name=name, unit="records/s", target=target)
     for _ in range(plan.runs):
         batches = 0

@@ -15,7 +15,7 @@ from raftkafka.client import Consumer, Producer, TopicPartition
 LIMIT = "loopback_1024k_bytes_per_s"
 WAIT_MS = 5_000
 EACH = 100_000
-"""Records of one loop; the number of all is a multiple of it: a loop for more would wait for ever."""
+"""Records per loop. The total must be a multiple of it, or the last loop would wait forever."""
 
 
 async def run(plan: Plan) -> list[Figure]:
@@ -45,7 +45,7 @@ async def run(plan: Plan) -> list[Figure]:
 
 
 async def _by_codec(plan: Plan, servers: str, small: int, codec: str, limit: float | None) -> list[Figure]:
-    """What the codec of the client makes of it: values alone, records, and a step of `async for` per record."""
+    """Throughput per client codec: values only, records, and one `async for` step per record."""
     target = {"Python": 800_000, "compiled": 5_000_000}[codec]
     values = Figure(name=f"consume values, 100 B, {codec} codec", unit="records/s", limit=LIMIT, target=target)
     values.limit_value = limit / 100 if limit else None

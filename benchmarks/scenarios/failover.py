@@ -68,7 +68,7 @@ async def _kills(plan: Plan, *, leads_raft: bool) -> list[float]:
 
 
 async def _choose(nodes: list[NodeProcess], *, leads_raft: bool) -> tuple[NodeProcess, int]:
-    """A node that leads a partition and leads Raft or does not, as asked, with that partition."""
+    """Pick a partition leader that is or is not the Raft leader, as requested. Returns it with the partition."""
     controller = await raft_leader(nodes[0])
     seen = await metadata(nodes[0], TOPIC)
     for partition in seen.topics[0].partitions:
@@ -94,7 +94,7 @@ async def _kill(producer: Producer, victim: NodeProcess, partition: int) -> floa
         try:
             future = producer.send(TOPIC, VALUE, partition=partition)
         except RaftKafkaError:
-            return  # no room while nobody leads: the load goes on with the next one
+            return  # the buffer is full while there is no leader: skip this record
         future.add_done_callback(lambda done: on_done(sent_at, done))
 
     for _ in _paced(0.3):

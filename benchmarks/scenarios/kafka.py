@@ -1,6 +1,6 @@
-"""The same librdkafka program against a node of ours and against Apache Kafka, in turns, both with the page cache alone.
+"""Runs the same librdkafka program alternately against raftkafka and Apache Kafka, both using only the page cache.
 
-A figure is the quotient of the two, ours over Apache Kafka's; its remarks hold both medians.
+Each figure is the ratio of raftkafka to Apache Kafka; its remarks hold both medians.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ MILLION = 1_000_000
 
 
 class Broker(NamedTuple):
-    """`client` is what librdkafka has to be told beside the address."""
+    """`client` holds the librdkafka settings needed in addition to the address."""
 
     bootstrap: str
     pid: int
@@ -73,14 +73,14 @@ def _measures(plan: Plan) -> tuple[Measure, ...]:
 
 
 def measure(plan: Plan, brokers: tuple[Broker, Broker], measures: Sequence[Measure], scenario: str) -> list[Figure]:
-    """The first two are bulk produce and consume; what they take of the processor is a figure, too."""
+    """The first two measurements are bulk produce and consume; their CPU usage is reported too."""
     figures = []
     spent: list[list[float]] = [[], []]
     for at, each in enumerate(measures):
         found: list[list[float]] = [[], []]
         for turn in range(plan.runs):
             for side, broker in enumerate(brokers):
-                # A consumer reads what the measure before it has written.
+                # A consumer reads what the previous measurement wrote.
                 topic = f"t{at - (each.action == 'consume')}-{turn}"
                 if each.action != "consume":
                     program(broker, "create", topic, PARTITIONS if each.action == "spread" else 1)

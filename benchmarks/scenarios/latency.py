@@ -1,8 +1,8 @@
-"""End to end at a steady pace: from `send` until a consumer of the same process holds the record.
+"""End-to-end latency at a fixed rate: from `send` until a consumer in the same process receives the record.
 
-Records leave at a steady pace, whatever became of those before: a pause of the node counts for every record that it delays (no
-coordinated omission). The clock of a record starts with its `send`; the event loop's timers, which are a millisecond
-coarse, are not the node's to answer for, and how late they were is reported beside the figures.
+Sends do not wait for earlier records, so a pause of the node counts for every record that it delays (no coordinated
+omission). Timing starts at each `send`. The event loop's timers have a resolution of one millisecond; their delay is
+not caused by the node and is reported separately.
 """
 
 from __future__ import annotations

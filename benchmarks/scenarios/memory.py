@@ -1,4 +1,4 @@
-"""What a node holds: idle, and after two gigabytes went through it both ways."""
+"""Memory usage of a node: idle, and after two gigabytes have been produced and consumed."""
 
 from __future__ import annotations
 

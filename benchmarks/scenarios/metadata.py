@@ -1,8 +1,8 @@
-"""Ten thousand partitions on three nodes: creating them, a snapshot of them, and SIGKILL of a broker that leads a third.
+"""Ten thousand partitions on three nodes: creation, a snapshot, and SIGKILL of a broker that leads a third of them.
 
-The clock of the fail-over starts with the kill. It stops once when the controller has given every partition a leader that
-lives, and once for each partition of a sample that the dead node led, when a record sent after the kill is acknowledged.
-The loop's delay is the upper bound of the histogram bucket that the latest timer fell into, of all surviving nodes.
+Failover is timed from the kill to two points: when the controller has given every partition a live leader, and, for
+each sampled partition that the dead node led, when a record sent after the kill is acknowledged. Loop delay is the
+upper bound of the histogram bucket of the most delayed timer on any surviving node.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ SAMPLE = 100
 WITHIN_S = 240
 GIVE_UP_S = 30
 SNAPSHOT_ENTRIES = 20
-"""Small, so that the snapshot of the whole image is taken while somebody looks: so many entries follow the creation."""
+"""Entries written after the creation. Small, so that the full image is snapshotted during the measurement."""
 _BUCKET = re.compile(r'raftkafka_event_loop_delay_seconds_bucket\{le="([^"]+)"\} (\S+)')
 _SNAPSHOT = re.compile(r"took a snapshot at entry (\d+), (\d+) bytes of state, ([0-9.]+) ms")
 
@@ -85,7 +85,7 @@ async def _serves(nodes: list[NodeProcess], partitions: int) -> float:
 
 
 async def _follower(nodes: list[NodeProcess]) -> NodeProcess:
-    """A node that does not lead Raft: an election would only be measured along with it."""
+    """A node that does not lead Raft, so that the measurement does not include an election."""
     controller = await raft_leader(nodes[0])
     return next(node for number, node in enumerate(nodes, 1) if number != controller and number != 1)
 
@@ -96,7 +96,7 @@ async def _led_by(node: NodeProcess, broker: int) -> list[int]:
 
 
 async def _kill(survivors: list[NodeProcess], victim: NodeProcess, led: list[int]) -> tuple[float, list[float]]:
-    """Milliseconds until every partition has a living leader, and those until the first acknowledgements, sorted."""
+    """Milliseconds until every partition has a live leader, and the sorted times to the first acknowledgements."""
     sample = led[:: max(1, len(led) // SAMPLE)][:SAMPLE]
     async with Producer(bootstrap(survivors)) as producer:
         await asyncio.gather(*[producer.send(TOPIC, b"before", partition=each) for each in sample])
@@ -142,6 +142,6 @@ def _worst_ms(before: dict[float, float], after: dict[float, float]) -> float:
 
 
 def _snapshots_ms(node: NodeProcess) -> list[float]:
-    """What the node's log says of its snapshots: from the copy of the state to the file on the disk."""
+    """Snapshot durations from the node's log, from copying the state until the file is on disk."""
     log = (node.properties.parent / "node.log").read_text(errors="replace")
     return [float(found[2]) for found in _SNAPSHOT.findall(log)]

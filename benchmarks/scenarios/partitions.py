@@ -1,4 +1,4 @@
-"""20,000 partitions on one node: created, idle, stopped in order, started again, killed and started once more."""
+"""20,000 partitions on one node: creation, idling, clean shutdown, restart, kill, and another restart."""
 
 from __future__ import annotations
 
@@ -73,7 +73,7 @@ async def _write_everywhere(node: NodeProcess, topics: dict[str, int]) -> None:
 
 
 async def _measure_waits(node: NodeProcess, waits: list[float]) -> None:
-    """How long a small request waits for its answer, again and again: what holds the event loop holds every client."""
+    """Repeatedly time a small request: anything that blocks the event loop delays every client."""
     async with Admin(f"127.0.0.1:{node.port}") as admin:
         while True:
             began = time.monotonic()

@@ -1,4 +1,4 @@
-"""How much of everything a run does, and where."""
+"""The size and working directory of a benchmark run."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Producing in bulk: one client process, the batch interface, values of one size.
 
-The values differ from call to call in identity only: what is measured is the way of the bytes, not their making. The measured
-runs write to memory that is at hand (`pages`); one long run shows what comes after that.
+The values differ between calls only in identity: the benchmark measures moving the bytes, not generating them. The
+measured runs write to pre-faulted memory (`pages`); one long run shows the rate once that is used up.
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ async def _bulk(plan: Plan, nodes: list[NodeProcess], where: str, *, promised: b
 
 
 async def _sustained(plan: Plan, nodes: list[NodeProcess], where: str) -> Figure:
-    """Once, beyond the memory that is at hand: the host's pages and the disk's write-back decide."""
+    """One run that exceeds the pre-faulted memory, so host page faults and disk write-back dominate."""
     figure = Figure(name=f"produce 1 KiB, 2 GB at once, {where}", unit="MB/s", limit=SUSTAINED_LIMIT)
     figure.limit_value = plan.limits.get(SUSTAINED_LIMIT, 0) / 1e6 or None
     records = plan.number(SUSTAINED_RECORDS)
@@ -77,7 +77,7 @@ async def _sustained(plan: Plan, nodes: list[NodeProcess], where: str) -> Figure
 
 
 async def _by_codec(plan: Plan, nodes: list[NodeProcess]) -> list[Figure]:
-    """What the codec of the client makes of it, many values at once and a call per record."""
+    """Throughput per client codec, in bulk and with one call per record."""
     figures = []
     for codec in CODECS:
         bulk = Figure(name=f"produce 100 B, {codec} codec", unit="records/s")
@@ -105,7 +105,7 @@ async def _send_each(producer: Producer, topic: str, records: int) -> float:
         await producer.ready()
         for _ in range(step):
             last = producer.send(topic, value)
-        await asyncio.sleep(0)  # let it leave
+        await asyncio.sleep(0)  # let the sender run
     await last
     return time.perf_counter() - began
 

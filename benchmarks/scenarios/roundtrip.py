@@ -1,7 +1,7 @@
-"""One record per request: the next when the last is acknowledged, the price of a round trip; and with five under way.
+"""The cost of a round trip: one record per request, with one request in flight and with five.
 
-Beside each figure stands the CPU that it takes on either side, what was spent on busy polling included. The same on one core, where
-none of it sleeps, and without busy polling, where both sides do after every frame, tell what waking up costs on this machine.
+Each figure includes the CPU usage of both sides, busy polling included. Two variants show the cost of a wake-up on this
+machine: on one core, which never sleeps, and without busy polling, where both sides sleep after every frame.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ async def _measure(plan: Plan, figure: Figure, producer: Producer, node: NodePro
 
 @contextmanager
 def _one_core(*processes: int) -> Iterator[None]:
-    """All threads of these processes share one core meanwhile."""
+    """Pin all threads of these processes to one core for the duration of the block."""
     threads = [int(task.name) for each in processes for task in Path(f"/proc/{each}/task").iterdir()]
     cores = os.sched_getaffinity(0)
     try:
@@ -100,7 +100,7 @@ async def _asleep(plan: Plan, policy: str, requests: int) -> Figure:
 
 
 async def _side_by_side(plan: Plan, servers: str, policy: str, requests: int) -> Figure:
-    """Every record is a batch and a request of its own here too; the time of a round trip hides behind the others."""
+    """Each record is still its own batch and request, but the round trips overlap."""
     figure = Figure(
         name=f"requests of one record, {IN_FLIGHT} in flight, 1 node, {policy}",
         unit="requests/s",

@@ -1,9 +1,9 @@
-"""A scrape of a node with 1,000 partitions and 1,000 committed offsets, as Prometheus makes it: over one connection that is kept.
+"""Scrapes a node with 1,000 partitions and 1,000 committed offsets over one persistent connection, like Prometheus.
 
-Once of a node that has nothing else to do, once while records are sent and read at a steady pace by another process. A run's figure is the
-median, and the one that one in a hundred exceeds, of its scrapes: of the time until the answer is there, and of the processor time of the node's
-event loop, which other programs on the machine do not change. What others notice of a scrape is the longest that the event loop is
-held: the upper bound of the histogram bucket in which the latest timer of the quiet part fell.
+The node is measured idle, and while another process produces and consumes at a fixed rate. A run reports the median and
+99th percentile of the response time and of the event loop's CPU time, which other programs on the machine do not
+affect. The impact on clients is the longest time that the event loop is blocked: the upper bound of the histogram
+bucket of the most delayed timer in the idle phase.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ async def run(plan: Plan) -> list[Figure]:
 
 
 def _figures(of: str) -> list[Figure]:
-    """The processor time under load is not told: it would be that of the load."""
+    """CPU time is not reported under load, because it would measure the load."""
     return [
         _figure(f"{of}, median"),
         _figure(f"{of}, p99", target=None),
@@ -69,7 +69,7 @@ def _figure(name: str, *, target: float | None = PROMISED_MS) -> Figure:
 
 
 async def _times(node: NodeProcess, scrapes: int, figures: list[Figure]) -> int:
-    """One run of each figure; the size of a scrape."""
+    """Add one run to each figure and return the size of a scrape."""
     times_ms, processor_ms, size = await asyncio.to_thread(_scrapes, node, scrapes)
     values = [percentile(sorted(each), share) for each in (times_ms, processor_ms) for share in (0.5, 0.99)]
     for figure, value in zip(figures, values, strict=False):
@@ -90,7 +90,7 @@ def _scrapes(node: NodeProcess, count: int) -> tuple[list[float], list[float], i
             processor_ms.append(_loop_ms(node) - before_ms)
             if answer.status != 200:
                 raise RuntimeError(f"a scrape was answered with {answer.status}")
-            # A node that is scraped without a pause would be measured against itself.
+            # Without a pause, consecutive scrapes would interfere with each other.
             time.sleep(0.02)
     finally:
         connection.close()
@@ -116,7 +116,7 @@ def _counts(text: str) -> dict[str, float]:
 
 
 def _worst_ms(before: dict[str, float], after: dict[str, float]) -> float:
-    """The upper bound of the highest bucket that something fell into between the two."""
+    """The upper bound of the highest bucket that grew between `before` and `after`."""
     worst, below = 0.0, 0.0
     for bound, count in after.items():
         seen = count - before[bound]

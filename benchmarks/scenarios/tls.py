@@ -1,6 +1,7 @@
-"""The same librdkafka program over TLS 1.3 against a node of ours and against Apache Kafka, in turns; and how soon a connection is made.
+"""Runs the same librdkafka program over TLS 1.3 alternately against raftkafka and Apache Kafka, and times connection
+setup.
 
-A figure is the quotient of the two, ours over Apache Kafka's, as in `kafka`.
+Each figure is the ratio of raftkafka to Apache Kafka, as in `kafka`.
 """
 
 from __future__ import annotations

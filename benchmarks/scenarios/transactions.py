@@ -1,6 +1,7 @@
-"""Transactions of one librdkafka producer against a node of ours and against Apache Kafka, in turns, and what `read_committed` costs a consumer.
+"""Runs one transactional librdkafka producer alternately against raftkafka and Apache Kafka, and measures what
+`read_committed` costs a consumer.
 
-A figure is the quotient of the two, ours over Apache Kafka's, as in `kafka`; the last one compares two consumers of ours.
+Each figure is the ratio of raftkafka to Apache Kafka, as in `kafka`; the last one compares two consumers on raftkafka.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from benchmarks.scenarios.plan import Plan
 from tests.conformance.apache_kafka import MISSING, ApacheKafka
 
 RECORDS: Final = 1_000
-"""Of a large transaction."""
+"""Records in a large transaction."""
 
 
 async def run(plan: Plan) -> list[Figure]:

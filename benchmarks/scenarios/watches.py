@@ -1,8 +1,8 @@
-"""Fifty thousand watches of one ZooKeeper connection, and a change of the metadata that fires a thousand of them.
+"""Fifty thousand watches on one ZooKeeper connection, and a metadata change that fires a thousand of them.
 
-A topic with a thousand partitions is there, each state of which is watched by getData; the rest are watches of nodes that are not
-there, by exists: they take as much room, and 50,000 partitions on one node would be measured along with them. The change is the
-deletion of the topic through the port, by another connection; its clock starts when that is sent and stops with the last event.
+getData watches the state of each of a topic's thousand partitions. The rest are `exists` watches on missing znodes:
+they use as much memory, and 50,000 real partitions on one node would distort the measurement. Another connection
+deletes the topic through the ZooKeeper port; timing runs from that request to the last event.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ WATCHES = 50_000
 FIRED = 1_000
 TOPICS = "/brokers/topics"
 UNDER_WAY = 1_000
-"""Requests that are sent before their answers are waited for."""
+"""Maximum number of requests in flight."""
 GIVE_UP_S = 30.0
 SETTLE_S = 1.0
 
@@ -68,7 +68,7 @@ async def _one(directory: Path, fired: int, others: int, memory: Figure, setting
 
 
 async def _warm(watcher: _Client, node: NodeProcess, path: str) -> None:
-    """Until the last partition is there, and what is imported and allocated once has been."""
+    """Wait until the last partition exists and one-time imports and allocations are done."""
     deadline = time.monotonic() + GIVE_UP_S
     while isinstance((await watcher.ask([GetData(path=path, watch=False)]))[0], ErrorResult):
         if time.monotonic() > deadline:
@@ -79,7 +79,7 @@ async def _warm(watcher: _Client, node: NodeProcess, path: str) -> None:
 
 
 async def _fire(watcher: _Client, tool: _Client, paths: list[str]) -> float:
-    """Seconds until everybody who watches one of these paths has heard that it is gone."""
+    """Seconds until the deletion event has arrived for every one of these paths."""
     missing = set(paths)
     over = asyncio.Event()
 
@@ -112,7 +112,7 @@ class _Client(asyncio.Protocol):
         self._transport: asyncio.Transport | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = transport  # type: ignore[assignment]  # uvloop's are only shaped like asyncio.Transport
+        self._transport = transport  # type: ignore[assignment]  # uvloop's transports are duck-typed
 
     def connection_lost(self, exc: Exception | None) -> None:
         for each in self._waiting:
@@ -136,7 +136,7 @@ class _Client(asyncio.Protocol):
             raise RuntimeError("no session was opened")
 
     async def ask(self, requests: list[Request]) -> list[object]:
-        """Their answers."""
+        """Send the requests and return their responses."""
         answers: list[object] = []
         for at in range(0, len(requests), UNDER_WAY):
             part = requests[at : at + UNDER_WAY]

@@ -14,7 +14,7 @@ from typing import Final, Self
 STATUS_CHARS_MAX: Final = 400
 """systemd drops messages longer than 4096 bytes."""
 _PATH_BYTES_MAX: Final = 107
-"""What `sun_path` holds."""
+"""The capacity of `sun_path`."""
 
 
 class ServiceManager:

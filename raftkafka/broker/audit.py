@@ -31,7 +31,7 @@ def audit(event: str, context: RequestContext, **fields: object) -> None:
 
 
 def described(acl: AclBinding) -> dict[str, str]:
-    """An ACL in words."""
+    """An ACL in readable form."""
     return {
         "permission": AclPermission(acl.permission_type).name,
         "principal": acl.principal,

@@ -34,7 +34,7 @@ def _tell(task: asyncio.Task[Any]) -> None:
 
 
 class Tasks:
-    """Background tasks of one owner, which ends them together."""
+    """Background tasks that their owner stops together."""
 
     def __init__(self, name: str) -> None:
         self._name = name

@@ -22,7 +22,7 @@ _NONE: Final = ErrorCode.NONE
 
 
 class Dispatch:
-    """Called by connections. An answer that is ready is returned as it is, so that it costs no task."""
+    """Called by connections. A response that is ready is returned directly, without creating a task."""
 
     def __init__(self, routes: Routes, *, client_quotas: ClientQuotas, probe: Probe, now: Callable[[], float]) -> None:
         self._probe = probe

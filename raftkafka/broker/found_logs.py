@@ -33,7 +33,7 @@ NAMES_MAX: Final = 20
 
 
 class FoundLogs:
-    """Implements `registration.Disks`. `dirs` and `dir_of` belong to `LogDirs`."""
+    """Implements `registration.Disks`. `dirs` and `dir_of` are owned by `LogDirs`."""
 
     def __init__(
         self,

@@ -128,7 +128,7 @@ class IsrProposer:
                 answer = None
             if isinstance(answer, AlterPartitionResponse) and answer.error_code is ErrorCode.NONE:
                 if self._decided(proposals, answer):
-                    # The next fetch would propose the same again, as fast as the controller answers.
+                    # Without a delay, each fetch would repeat the proposal as fast as the controller responds.
                     await sleep(RETRY_S)
                 return
             await sleep(RETRY_S)

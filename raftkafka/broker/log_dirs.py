@@ -333,7 +333,7 @@ class LogDirs:
                 if opened.failed is not None:
                     break
 
-    # Duties
+    # Maintenance
 
     async def checkpoint_watermarks(self) -> None:
         await self._in_each(OpenLogDir.write_watermarks)
@@ -423,7 +423,7 @@ class LogDirs:
             async for partition in in_turns(opened.partitions.values()):
                 partition.log.expire_producers(now_ms=self._clock.now_ms(), expiration_ms=expiration_ms)
 
-    # The end
+    # Shutdown
 
     async def close(self, *, broker_epoch: BrokerEpoch) -> None:
         """Sync and close everything; a directory where that worked is marked as cleanly closed."""
@@ -456,7 +456,7 @@ class LogDirs:
             opened.space.close()
             opened.directory.close()
 
-    # Inside
+    # Internals
 
     def _online(self) -> list[OpenLogDir]:
         return [opened for opened in self._dirs if opened.failed is None]

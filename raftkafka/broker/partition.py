@@ -56,7 +56,7 @@ class PartitionCounters:
 
 
 class Partition:
-    """A replica of one partition. Public attributes are for reading; roles change through `lead` and `follow`."""
+    """A replica of one partition. Treat public attributes as read-only; roles change through `lead` and `follow`."""
 
     def __init__(
         self,
@@ -135,7 +135,7 @@ class Partition:
 
     @property
     def should_step_back(self) -> bool:
-        """True when this replica lacks space and others in the ISR do not need it."""
+        """True when this replica lacks space and is in an ISR that has other members."""
         state = self.state
         return self.lacks_space and state is not None and len(state.isr) > 1 and self._node_id in state.isr
 

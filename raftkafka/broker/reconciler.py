@@ -33,7 +33,7 @@ LOGS_PER_TURN = 8
 """Logs opened or deleted in one turn of the loop, at some milliseconds each."""
 
 ROLES_PER_TURN = 256
-"""Roles taken in one turn of the loop, a few milliseconds' work."""
+"""Role changes per loop iteration; together they take a few milliseconds."""
 
 OFFLINE_MAX = 1_000
 """Maximum offline replicas reported in one heartbeat."""

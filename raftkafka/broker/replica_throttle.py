@@ -60,7 +60,7 @@ class ReplicaThrottles:
         self.renew()
 
     def renew(self) -> None:
-        """The settings may have changed."""
+        """Reload the settings, which may have changed."""
         replica = self._live.replica
         rates = (replica.leader_throttled_rate, replica.follower_throttled_rate)
         if rates[0] != self._rates[0]:

@@ -47,7 +47,7 @@ class TopicDescriptions:
             return [await self._describe(topic, online) for topic in topics]
 
     def forget(self, topic_id: TopicId) -> None:
-        """The topic is gone."""
+        """Drop the description of a deleted topic."""
         self._known.pop(topic_id, None)
 
     def _up_to_date(self, topic: Topic, online: frozenset[NodeId]) -> _Description | None:

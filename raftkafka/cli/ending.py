@@ -27,7 +27,7 @@ def open_standard_streams() -> None:
     sys.stdout = sys.stdout or os.fdopen(1, "w", encoding="utf-8", closefd=False)
     sys.stderr = sys.stderr or os.fdopen(2, "w", encoding="utf-8", closefd=False)
     if isinstance(sys.stdout, io.TextIOWrapper) and sys.stdout.errors == "strict":
-        # A terminal that lacks a character shows its escape.
+        # Characters that the terminal cannot encode are printed as escapes.
         sys.stdout.reconfigure(errors="backslashreplace")
 
 

@@ -13,7 +13,7 @@ _OBEYED: Final = re.compile("[\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069\ud
 
 
 def json_text(value: object, *, ascii_only: bool = False) -> str:
-    """One line."""
+    """Serialize `value` as a single line of JSON."""
     if ascii_only:
         return _encode_ascii(value)
     return _OBEYED.sub(lambda found: f"\\u{ord(found[0]):04x}", _encode(value))

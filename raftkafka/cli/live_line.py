@@ -7,7 +7,7 @@ import sys
 
 
 class LiveLine:
-    """On stderr. `say` writes a line above it."""
+    """A status line on stderr. `say` prints a line above it."""
 
     def __init__(self) -> None:
         self.visible = sys.stderr.isatty()

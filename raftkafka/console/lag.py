@@ -34,7 +34,7 @@ class LagSample:
 
 
 class LagSamples:
-    """`told` gets the totals of all groups that were sampled."""
+    """`told` is called with the total lag of each sampled group."""
 
     def __init__(self, *, clients: Clients, clock: Clock, told: Callable[[int, Mapping[str, int]], None]) -> None:
         self._clients = clients
@@ -45,7 +45,7 @@ class LagSamples:
         self._sampling: asyncio.Task[None] | None = None
 
     def look(self) -> None:
-        """Somebody does."""
+        """Start sampling if needed, and keep sampling for the next UNTIL_S seconds."""
         loop = asyncio.get_running_loop()
         self._until = loop.time() + UNTIL_S
         if self._sampling is None or self._sampling.done():

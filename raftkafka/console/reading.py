@@ -84,7 +84,7 @@ class Reading:
 
     @property
     def places(self) -> dict[TopicPartition, int]:
-        """Where to continue."""
+        """The offsets at which the next request continues."""
         return {**self._starts, **{lane.partition: lane.place for lane in self._lanes}}
 
     async def read(self) -> None:

@@ -58,7 +58,7 @@ _CAN_REBALANCE: Final = (_S.STABLE, _S.COMPLETING_REBALANCE, _S.EMPTY)
 
 
 class ClassicMembership:
-    """Public attributes are for reading."""
+    """Treat public attributes as read-only."""
 
     def __init__(self, limits: GroupLimits) -> None:
         self.state = _S.EMPTY
@@ -290,7 +290,7 @@ class ClassicMembership:
         self.state = _S.DEAD
 
     def revive(self) -> None:
-        """The deletion was refused."""
+        """Restore the group after its deletion was refused."""
         self.state = _S.EMPTY
 
     def snapshot(self, assignments: dict[MemberId, bytes] | None = None) -> StoredGroup:
@@ -614,7 +614,7 @@ class ClassicMembership:
             member.sync = None
             self._is_due(member.deadline_s)
 
-    # Small things
+    # Helpers
 
     def _heard(self, member: Member, now: Now) -> None:
         member.deadline_s = now.loop_s + member.session_timeout_ms / 1000

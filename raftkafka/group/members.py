@@ -105,7 +105,7 @@ class Members:
 
     @property
     def joining(self) -> int:
-        """How many of them wait for the next generation."""
+        """The number of members waiting for the next generation."""
         return self._joining
 
     def begin_join(self, member: Member, ticket: Ticket) -> None:

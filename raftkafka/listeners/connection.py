@@ -133,7 +133,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._address = ""
         self._complaint = ""
         self._slots: deque[_Slot] = deque()
-        self._held_bytes = 0  # of answers that are ready, but behind one that is not
+        self._held_bytes = 0  # ready responses queued behind a pending one
         self._parts_waiting = 0
         self._out: list[Buffer] = []
         self._out_bytes = 0
@@ -544,7 +544,7 @@ class ServerConnection(asyncio.BufferedProtocol):
                 _LOG.error("a request of %s failed", self._context.client_address, exc_info=error)
             return
         if done.cancelled():
-            # The node is stopping, and the handler with it; the client hears that from the closed connection.
+            # The node is stopping, and so is the handler; closing the connection notifies the client.
             self.close()
             return
         error = done.exception()

@@ -134,7 +134,7 @@ class ListeningSocket(Generic[V]):
     def admit(self, visitor: V, address: str) -> bool:
         """Whether the connection from `address` is admitted. If so, the caller must call `left` when it closes."""
         if self._closing:
-            return False  # accepted before `close`, made after it
+            return False  # accepted before `close`, but set up after it
         total, mine = len(self._inside), self._per_address[address]
         if total >= self._limits.connections_max or mine >= self._limits.connections_per_ip_max:
             # A flood of connections must not flood the log.

@@ -171,7 +171,7 @@ class Draft:
         self.client_quotas = MappingProxyType(every)
 
     def change_acl(self, acl: AclBinding, *, there: bool) -> None:
-        """Add it, or remove one that exists."""
+        """Add an ACL, or remove an existing one."""
         if self._acls is None:
             self.acls = self._acls = dict(self.acls)
         if there:

@@ -58,7 +58,7 @@ class Log(Enum):
     """What is known of the log of a replica that stops being in sync."""
 
     INTACT = "intact"
-    """Everything that it has ever reported is there."""
+    """The log contains everything that the replica has ever reported."""
     DOUBTFUL = "doubtful"
     """It may lack records that it has reported: eligible only if no other replica is."""
     GONE = "gone"

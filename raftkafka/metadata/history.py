@@ -97,7 +97,7 @@ def remembered(history: tuple[Event, ...], event: Event, room: int) -> tuple[Eve
         return (*history, event)
     known = history[-room:]
     half = room // 2
-    # The last `half` events and the new one are of one leadership, so all of these are changes of its ISR.
+    # If the last `half` events and the new one share a leader epoch, they are all ISR changes.
     flaps = known[-half - 1].leader_epoch == known[-1].leader_epoch == event.leader_epoch
     gone = room - half if flaps else 0
     return (*known[:gone], *known[gone + 1 :], event)

@@ -218,7 +218,7 @@ class Image:
     """All access control lists, in the order in which they were added."""
     credentials: Mapping[CredentialKey, ScramCredential] = field(default_factory=lambda: _NO_CREDENTIALS)
     ip_rates: Mapping[str, float] = field(default_factory=lambda: _NO_RATES)
-    """Connections per second by address; the empty one stands for all others."""
+    """Connections per second by address; the empty address holds the default."""
 
     @staticmethod
     def empty() -> Image:

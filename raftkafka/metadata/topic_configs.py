@@ -41,7 +41,7 @@ class TopicConfig:
 
 
 def is_known(key: str) -> bool:
-    """True also for a key of Kafka that changes nothing here."""
+    """Also True for Kafka keys that have no effect here."""
     return key in TOPIC_CONFIGS or key in WITHOUT_EFFECT
 
 

@@ -16,7 +16,7 @@ from raftkafka.model.frozen import frozen
 _FOREIGN: Final = re.compile("[\udc80-\udcff]")
 _MARKS: Final = (
     (codecs.BOM_UTF8, "utf-8"),
-    # Before UTF-16, whose mark is the beginning of this one.
+    # Checked before UTF-16, whose byte-order mark is a prefix of this one.
     (codecs.BOM_UTF32_LE, "utf-32-le"),
     (codecs.BOM_UTF32_BE, "utf-32-be"),
     (codecs.BOM_UTF16_LE, "utf-16-le"),
@@ -59,7 +59,7 @@ def has_foreign_bytes(text: str) -> bool:
 
 
 def as_latin_1(text: str) -> str:
-    """The text with such bytes as characters of ISO 8859-1."""
+    """The text with its non-UTF-8 bytes decoded as ISO 8859-1."""
     return _FOREIGN.sub(lambda found: chr(ord(found[0]) - 0xDC00), text)
 
 

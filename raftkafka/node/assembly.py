@@ -135,7 +135,7 @@ def assemble(
 
     live = LiveSettings(settings, store)
     replicas = ReplicaTable()
-    # Lambdas stand for parts that are built below. They are called only after the start.
+    # Lambdas refer to parts that are built below. They are called only after startup.
     log_dirs = LogDirs(
         disk=disk,
         live=live,

@@ -103,7 +103,7 @@ class Node:
             return False, f"not registered yet: {self.parts.registration.last_error}"
         return True, "ready"
 
-    # Life
+    # Lifecycle
 
     async def start(self) -> None:
         """Bring the node up; it may still wait for other voters when this returns.
@@ -174,7 +174,7 @@ class Node:
         parts = self._parts
         for task in list(self._background):
             task.cancel()
-        # First, so that it decides nothing about the connections that close now.
+        # Stop the controller first, so that it does not react to the connections that close next.
         await parts.controller.stop()
         await self._stop_parts(parts)
         parts.log_dirs.drop()

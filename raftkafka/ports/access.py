@@ -52,7 +52,7 @@ class Sessions(Protocol):
 
     @property
     def cookie_name(self) -> str:
-        """Browsers send cookies to every port of a host, so each listener has a name of its own."""
+        """Browsers send cookies to every port of a host, so each listener uses its own cookie name."""
         ...
 
     def is_token(self, text: str, address: str) -> bool:

@@ -39,7 +39,7 @@ except ImportError:  # the module was not compiled for this interpreter
         """The values of the records in `section[at:end]`."""
         return None
 
-    def read_records(  # noqa: PLR0917 - as the compiled one
+    def read_records(  # noqa: PLR0917 - matches the compiled signature
         section: bytes | memoryview,
         at: int,
         end: int,

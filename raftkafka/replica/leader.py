@@ -259,7 +259,7 @@ class LeaderState:
         self._choose_in_sync()
         return self._advance()
 
-    # Inside
+    # Internals
 
     def _belongs(self, node_id: NodeId, now: float, is_eligible: Callable[[NodeId], bool]) -> bool:
         follower = self._followers.get(node_id)

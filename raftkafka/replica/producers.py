@@ -258,7 +258,7 @@ class ProducerTable:
     # Transactions
 
     def is_open(self, producer_id: int, epoch: int) -> bool:
-        """Whether the log has a part of the current transaction of the producer."""
+        """Whether the log contains records of the producer's current transaction."""
         entry = self.entries.get(producer_id)
         return entry is not None and entry.open_from >= 0 and entry.epoch == epoch
 

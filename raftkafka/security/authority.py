@@ -34,7 +34,7 @@ class Issued:
 
 
 def new_authority(name: str, now: datetime) -> Issued:
-    """Signs itself."""
+    """Create a self-signed certificate authority."""
     key = ec.generate_private_key(ec.SECP256R1())
     subject = _named(name)
     builder = _begun(subject, subject, key.public_key(), now, AUTHORITY_DAYS)

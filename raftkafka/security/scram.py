@@ -85,7 +85,7 @@ class ScramServer:
             raise ProtocolError("the SCRAM messages do not belong together")
         proof = _decoded(found["proof"])
         known, exchange = self._known, f"{self._exchange},{found['signed']}".encode()
-        # An unknown user costs the same time.
+        # An unknown user takes as long to check as a known one.
         stored_key = known.stored_key if known is not None else hmac.digest(self._cover, proof, self._mechanism.digest)
         client_key = _xor(proof, _hmac(self._mechanism, stored_key, exchange))
         proved = hmac.compare_digest(hashlib.new(self._mechanism.digest, client_key).digest(), stored_key)

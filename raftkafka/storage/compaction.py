@@ -146,7 +146,7 @@ class Compactor:
 
 
 class _Run:
-    """One cleaning."""
+    """One compaction run."""
 
     def __init__(self, log: Compactor, part: Cleanable, *, now_ms: int, pause: Pause, key_map_bytes: int) -> None:
         self._log = log

@@ -87,7 +87,7 @@ class Inventory:
     def remove(self, name: LogName) -> None:
         """Remove a permanently deleted log from the list."""
         if self.logs.pop(name, None) is not None and self._file is not None:
-            # A full disk keeps the line, and the next start drops it.
+            # If the disk is full, the line stays until the next start drops it.
             with suppress(DiskFullError):
                 self._file.append([_removed(name)])
 

@@ -528,7 +528,7 @@ class Log:
         """A record may supersede an older one only if it is durable and not in an open transaction."""
         return Offset(min(self.producers.stable_below(high_watermark), self.flushed_offset))
 
-    # Cutting
+    # Truncation
 
     def truncate_to(self, offset: Offset) -> None:
         """Remove everything from `offset` on; the log end becomes `offset`, or the start of the batch it lies in.

@@ -18,7 +18,7 @@ class Unloads(Protocol):
 
 
 class OpenSegments:
-    """One for a node, shared by its logs."""
+    """One instance per node, shared by its logs."""
 
     def __init__(self, limit: int = OPEN_MAX) -> None:
         self._limit = max(1, limit)

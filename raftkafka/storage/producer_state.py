@@ -245,7 +245,7 @@ class ProducerState:
             file.close()
         self._syncing = {}
 
-    # Cutting
+    # Truncation
 
     def newest_table(self, upto: int) -> ProducerTable:
         """The table of the newest whole snapshot at or below `upto`; empty, as of offset 0, without one."""

@@ -210,7 +210,7 @@ class Segment:
     def index_is_full(self, size_max_bytes: int) -> bool:
         """Whether either index is full. The time index reserves one entry for closing the segment."""
         index, time_index = self.index, self.time_index
-        # The time index has no more entries than the other one, and its entries are larger.
+        # The time index never has more entries than the offset index, but its entries are larger.
         if index is None or time_index is None or (len(index) + 2) * TIME_ENTRY_BYTES <= size_max_bytes:
             return False
         return (len(index) + 1) * OFFSET_ENTRY_BYTES > size_max_bytes or (

@@ -99,7 +99,7 @@ class Segments:
                 oldest.unload()
         self._open_segments.touch(segment)
 
-    # Growing
+    # Appending
 
     def append(self, records: Bytes, batches: Sequence[StoredBatch], *, now_ms: int) -> None:
         """Append with one write, to a new segment when the active one is full or old.
@@ -178,7 +178,7 @@ class Segments:
                     segment.unload()
         self._dirty = [segment for segment in self._dirty if segment.is_dirty]
 
-    # Cutting
+    # Truncation
 
     def cut(self, segment: Segment, position: int, next_offset: int) -> None:
         """Truncate `segment` at `position`, where `next_offset` begins, and make it the active segment.

@@ -81,7 +81,7 @@ class BlockingCluster:
         if error is None and self._ended.done():
             self._ended.result()
 
-    # As `Cluster`
+    # Same methods as `Cluster`
 
     @property
     def node_ids(self) -> tuple[int, ...]:

@@ -291,7 +291,7 @@ class Cluster:
             await self._of_nodes.advance(seconds)
             self._advanced_s += seconds
 
-    # Inside
+    # Internals
 
     @property
     def _of_nodes(self) -> Nodes:

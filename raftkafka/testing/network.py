@@ -14,7 +14,7 @@ from raftkafka.testing.proxies import Proxy
 
 
 class Network:
-    """Use it on one event loop. A cut stays through kills and restarts, until it is healed."""
+    """Use it on one event loop. A network partition survives kills and restarts until it is healed."""
 
     def __init__(self, ports: Mapping[int, NodePorts]) -> None:
         self._cuts: set[frozenset[int]] = set()

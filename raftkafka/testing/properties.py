@@ -37,7 +37,7 @@ OWN_KEYS: Final = frozenset(
 def node_properties(
     node_id: int, ports: Mapping[int, NodePorts], *, directory: Path, secret: Path, http: bool, given: Mapping[str, str]
 ) -> dict[str, str]:
-    """The `server.properties` of one node. `given` are the test's own keys, which go before the defaults here.
+    """The `server.properties` of one node. `given` are the test's own keys, which override the defaults here.
 
     Raises:
         ClusterError: `given` names a key that the cluster itself has to set.
@@ -57,7 +57,7 @@ def node_properties(
         "broker.session.timeout.ms": str(SESSION_TIMEOUT_MS),
         "broker.heartbeat.interval.ms": str(SESSION_TIMEOUT_MS // 6),
         "replica.lag.time.max.ms": str(SESSION_TIMEOUT_MS),
-        # Kafka waits 3 s for further members of a new group, and makes 50 partitions for the offsets of all.
+        # By default Kafka waits 3 s for more members of a new group, and creates 50 offsets partitions.
         "group.initial.rebalance.delay.ms": "0",
         "offsets.topic.num.partitions": "3",
         "transaction.state.log.num.partitions": "3",

@@ -16,7 +16,7 @@ from raftkafka.testing.ports import Door
 
 
 class Proxy:
-    """One port of one node. `is_cut` says of a node id whether its traffic is held up here."""
+    """Proxies one port of one node. `is_cut` returns whether traffic from a given node is blocked here."""
 
     def __init__(self, *, door: Door, identify: Identify, is_cut: Callable[[int], bool]) -> None:
         self.identify: Final = identify
@@ -40,7 +40,7 @@ class Proxy:
             relay.abort()
 
     def refresh(self) -> None:
-        """The cuts have changed."""
+        """Apply a change in the network partitions."""
         for relay in list(self._relays):
             relay.refresh()
 

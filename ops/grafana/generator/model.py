@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Final, Literal
 
 COLUMNS: Final = 24
-"""Of Grafana's grid."""
+"""The width of Grafana's grid."""
 
 Unit = Literal["short", "none", "s", "bytes", "binBps", "percentunit", "cps", "reqps", "ops", "dateTimeFromNow", "bool"]
 """Grafana's ids: `s` seconds, `binBps` bytes a second, `cps` counts a second (records), `percentunit` a share of 1."""
@@ -71,7 +71,7 @@ def stat(
     width: int = 4,
     no_data: str | None = None,
 ) -> Panel:
-    """One number, now."""
+    """A panel that shows one current value."""
     return Panel(
         title=title,
         unit=unit,

@@ -138,7 +138,7 @@ class RaftConsensus:
         self._running = False
         self._failure: BaseException | None = None
 
-    # Life
+    # Lifecycle
 
     async def start(self) -> None:
         """Bind the controller listener, load the Raft files and join the cluster.

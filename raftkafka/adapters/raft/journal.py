@@ -85,7 +85,7 @@ class Journal:
         self.is_new = False
         """There was no journal before this start."""
 
-    # Life
+    # Lifecycle
 
     async def open(self) -> None:
         """Load the journal, truncate a torn tail, and sync the rest, which may not be durable after a crash.
@@ -242,7 +242,7 @@ class Journal:
         if names:
             self._obsolete = [name for name in self._obsolete if name not in names]
 
-    # Bytes
+    # Segment files
 
     def _begin_segment(self) -> None:
         """Start a new segment that contains the whole journal. On a full disk, keep using the old segment.

@@ -26,7 +26,7 @@ Entry = tuple[bytes, int, int]
 """An entry of the library's log: command (the first byte is its type), index, term."""
 
 ENTRIES_MAX: Final = 4_096
-"""In one message."""
+"""Maximum number of entries per message."""
 
 COMMAND_REGULAR: Final = 0
 COMMAND_NO_OP: Final = 1

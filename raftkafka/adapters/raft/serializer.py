@@ -119,7 +119,7 @@ class SnapshotSerializer:
         if self._writing is not None:
             await asyncio.wait([self._writing])
 
-    # Taking one
+    # Taking a snapshot
 
     def serialize(self, content: tuple[object, Entry, Entry, object], id_: int) -> None:
         _, last, previous, _ = content
@@ -174,7 +174,7 @@ class SnapshotSerializer:
             return SERIALIZER_STATE.SERIALIZING, self._writing_id
         return SERIALIZER_STATE.NOT_SERIALIZING, None
 
-    # Loading one
+    # Loading a snapshot
 
     def deserialize(self) -> tuple[None, Entry, Entry, None]:
         """Restore the state machine. The library swallows exceptions from here, so a failure stops the node first."""

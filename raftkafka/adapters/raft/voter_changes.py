@@ -110,7 +110,7 @@ class VoterChanges:
             raise ApiError(ErrorCode.DUPLICATE_VOTER, f"node {voter.node_id} is a voter already: remove it first")
         return tuple(sorted((*self._book.current, voter), key=lambda each: each.node_id))
 
-    # Making it
+    # Making the change
 
     def under_way(self) -> bool:
         """Whether this leader has appended a set that is not committed yet."""
@@ -118,7 +118,7 @@ class VoterChanges:
         return core is not None and core.is_leader and self._book.index > core.commit_index
 
     def append(self, voters: VoterSet, outcome: Outcome) -> None:
-        """Append the entry, in this turn.
+        """Append the entry in the current loop iteration.
 
         Raises:
             ApiError, NotLeaderError: the conditions do not hold; nothing was appended.

@@ -141,7 +141,9 @@ class CallerNames:
         return self._store.address(node_id, listener)
 
     def why_missing(self, name: str, operation: int) -> ErrorCode:
-        """A client without the right does not learn whether there is such a topic. Clients ask again while the node has not read the metadata."""
+        """Hides from unauthorized clients whether the topic exists. Until the node has read the metadata, clients get a
+        retriable error.
+        """
         if not self._is_current() or self._authorizer.allows(self._context, operation, AclResourceType.TOPIC, name):
             return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
         return ErrorCode.TOPIC_AUTHORIZATION_FAILED

@@ -21,7 +21,7 @@ from raftkafka.model.errors import ApiError, ErrorCode, InvariantViolationError
 NOT_READY: Final = "this broker has not read the metadata yet"
 LOOK_S: Final = 0.01
 METADATA_WAIT_S: Final = 10.0
-"""How long a request waits for a node that has just started to learn the rights."""
+"""How long a request waits for a newly started node to load the ACLs."""
 
 
 class AuthorizedDispatch:

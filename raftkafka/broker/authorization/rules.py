@@ -90,7 +90,7 @@ def on_cluster(operation: AclOperation, refusal: Callable[[Any, ErrorCode, str],
 
 
 def on_group(operation: AclOperation) -> Rule:
-    """For requests about one group whose response has an error of its own."""
+    """For single-group requests whose response has a top-level error code."""
 
     def check(access: Access, request: Any, proceed: Proceed) -> Outcome:
         code = access.why_not(operation, AclResourceType.GROUP, request.group_id)

@@ -34,7 +34,7 @@ _produce_rows: Final = topic_rows(AclOperation.WRITE, ProducePartitionResponse)
 
 
 def check_produce(access: Access, request: Produce, proceed: Proceed) -> Outcome:
-    """Records of a transaction need the right to its id as well."""
+    """Transactional records also need permission on the transactional id."""
     if request.transactional_id is not None:
         code = access.why_not(AclOperation.WRITE, AclResourceType.TRANSACTIONAL_ID, request.transactional_id)
         if code is not _NONE:

@@ -33,7 +33,7 @@ def _why_not(access: Access, transactional_id: str) -> ErrorCode:
 
 
 def check_add_partitions(access: Access, request: AddPartitionsToTxn, proceed: Proceed) -> Outcome:
-    """One topic without the right refuses the whole request."""
+    """One unauthorized topic fails the whole request."""
     code = _why_not(access, request.transactional_id)
     refused = {
         each.name: access.why_not(AclOperation.WRITE, AclResourceType.TOPIC, each.name) for each in request.topics

@@ -59,7 +59,7 @@ from raftkafka.ports.clock import Clock
 _log = logging.getLogger("raftkafka.groups")
 
 RECORDS_PER_BATCH: Final = 500
-"""Tombstones in one append when many are written."""
+"""Maximum number of tombstones per append."""
 
 LOAD_RETRY_S: Final = 1.0
 GROUPS_PER_TURN: Final = 100
@@ -116,7 +116,7 @@ class GroupShard:
 
     @property
     def rebalances(self) -> int:
-        """Generations decided here."""
+        """The number of generations that this shard has started."""
         return self._rebalances_of_forgotten + sum(group.membership.rebalances for group in self._groups.values())
 
     # Loading and closing
@@ -460,7 +460,7 @@ class GroupShard:
             elif record.value is None and self._groups.get(group.group_id) is group:
                 self._forget(group)
 
-    # Small things
+    # Helpers
 
     def _made(self, group_id: GroupId) -> Group:
         group = self._groups[group_id] = Group(group_id, self._limits)

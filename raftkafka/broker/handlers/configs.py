@@ -102,7 +102,7 @@ class ConfigsHandler:
         return replace(resource, configs=(*resource.configs, *gone))
 
     def list_resources(self, context: RequestContext, request: ListConfigResources) -> ListConfigResourcesResponse:
-        """Every topic and broker has configs. Groups and the metrics of clients have none here."""
+        """Lists topics and brokers. Groups and client metrics have no configs here."""
         wanted = request.resource_types or _LISTED
         if not set(wanted) <= set(_LISTED):
             return ListConfigResourcesResponse(error_code=ErrorCode.UNSUPPORTED_VERSION)

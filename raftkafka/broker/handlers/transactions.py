@@ -73,7 +73,7 @@ class TransactionsHandler:
         )
 
     async def add_offsets(self, _: RequestContext, request: AddOffsetsToTxn) -> AddOffsetsToTxnResponse:
-        """The transaction will write to the partition of the group."""
+        """Add the group's `__consumer_offsets` partition to the transaction."""
         try:
             # A producer looks up the group coordinator only after this request, so the topic may not exist yet.
             await self._groups.topic.require(request.group_id)

@@ -31,13 +31,13 @@ from raftkafka.transaction.transaction import Place, Transaction, TransactionSta
 
 RETRY_S: Final = 0.05
 PURPOSE: Final = "markers"
-"""A connection of its own: requests that wait for the end of a transaction must not hold up its markers."""
+"""Markers use a separate connection, so that requests waiting for a transaction to end cannot block them."""
 MARKERS_MAX: Final = 1_000
-"""In one request."""
+"""Maximum number of markers per request."""
 REMEMBERED_MAX: Final = 100_000
 """How many markers are remembered to detect duplicates by their number."""
 _ENDED: Final = frozenset({ErrorCode.NONE, ErrorCode.TRANSACTION_COORDINATOR_FENCED})
-"""The partition needs no marker of this coordinator any more."""
+"""Results after which the partition no longer needs a marker from this coordinator."""
 
 
 class OnMarked(Protocol):

@@ -35,7 +35,7 @@ STORE_TIMEOUT_S: Final = 10.0
 CONCURRENT_WAIT_S: Final = 1.0
 """How long a request waits for the end of the last transaction before it is refused."""
 TRANSACTIONS_MAX: Final = 100_000
-"""Transactional ids of one partition."""
+"""Maximum number of transactional ids per partition."""
 
 
 class LoadedTransactions:
@@ -82,7 +82,7 @@ class TransactionShard:
         self._underway: set[str] = set()
         """Ids with a record that is appended and not committed yet."""
         self._changed: dict[str, asyncio.Future[None]] = {}
-        """By id: done at the next change of the transaction."""
+        """Futures by transactional id; each completes when its transaction next changes."""
         self._deadlines = Deadlines(lambda: self._tasks.start(self._abort_overdue()))
         self._decisions = 0
         """Outcomes that this shard has sent."""
@@ -141,7 +141,7 @@ class TransactionShard:
     async def begin(
         self, transactional_id: str, *, timeout_ms: int, asked: tuple[int, int]
     ) -> tuple[ErrorCode, Transaction | None]:
-        """InitProducerId; the transaction has the producer's id and epoch."""
+        """Handle InitProducerId. The returned transaction carries the producer's id and epoch."""
         if transactional_id not in self._transactions and len(self._transactions) >= TRANSACTIONS_MAX:
             return ErrorCode.COORDINATOR_NOT_AVAILABLE, None
         return await self._decide(

@@ -23,7 +23,7 @@ class Watch(IntFlag):
     DATA = 1
     """One-shot; set by getData, or by exists even on a missing node."""
     CHILDREN = 2
-    """Once, by getChildren."""
+    """A one-time watch, set by getChildren."""
     PERSISTENT = 4
     RECURSIVE = 8
 
@@ -64,7 +64,7 @@ class WatchTable(Generic[_W]):
 
     @property
     def watched(self) -> int:
-        """Paths."""
+        """The number of watched paths."""
         return len(self._by_path)
 
     def count_of(self, watcher: _W) -> int:
@@ -97,7 +97,7 @@ class WatchTable(Generic[_W]):
         return True
 
     def forget(self, watcher: _W) -> None:
-        """The connection is gone."""
+        """Remove all watches of a closed connection."""
         for path in tuple(self._by_watcher.get(watcher, ())):
             self._drop(watcher, path, int(_OF_TYPE[WatcherType.ANY]))
 

@@ -27,7 +27,7 @@ _TOPIC_WAIT_S: Final = 1.0
 _RECORDS_PER_POLL: Final = 5_000
 
 Part = tuple[TopicPartition, int, int, Sequence[Any]]
-"""Partition, offset of the first item, offset to read on at, items: values or records."""
+"""Partition, offset of the first item, next offset to read, and the items (values or records)."""
 Write = Callable[[bytes], Awaitable[None]]
 
 

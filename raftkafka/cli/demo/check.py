@@ -27,7 +27,7 @@ class PartitionVerdict:
 
     @property
     def equal(self) -> bool:
-        """Every acknowledged line was read where it was acknowledged."""
+        """Whether every acknowledged line was read back at its acknowledged offset."""
         return self.in_order and self.lines_in == self.lines_out and self.sha256_in == self.sha256_out
 
 

@@ -1,4 +1,4 @@
-"""The history of a group in words. Layer 5, pure."""
+"""Formats the history of a group as text. Layer 5, pure."""
 
 from __future__ import annotations
 

@@ -82,7 +82,7 @@ def read_offsets(file: Path, group_id: str) -> dict[TopicPartition, int]:
 
 
 def write_offsets(group_id: str, offsets: Iterable[tuple[TopicPartition, int]], *, with_group: bool) -> str:
-    """What `read_offsets` reads."""
+    """The inverse of `read_offsets`."""
     text = io.StringIO()
     writer = csv.writer(text, lineterminator="\n")
     for each, offset in offsets:

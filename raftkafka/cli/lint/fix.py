@@ -176,7 +176,7 @@ def _issue(directory: Path, certified: Sequence[tuple[int, str]]) -> None:
 
 
 def _keep(path: str) -> str:
-    """Copy a file to a name that is free."""
+    """Back up a file under an unused name."""
     name, number = f"{path}.orig", 1
     while os.path.lexists(name):
         number += 1

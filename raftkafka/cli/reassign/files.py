@@ -123,7 +123,7 @@ def state_of(
 
 
 def describe_state(partition: TopicPartition, state: MoveState, now: Replicas, target: Replicas) -> str:
-    """A sentence in Kafka's words."""
+    """Describe the state in one sentence, with Kafka's wording."""
     match state:
         case MoveState.COMPLETED:
             return f"Reassignment of partition {partition} is completed."

@@ -71,7 +71,7 @@ async def _show(command: str, servers: str, config_file: str | None, arguments: 
 
 
 def endpoints(brokers: Sequence[DescribedBroker]) -> str:
-    """Kafka's columns."""
+    """Uses the same columns as Kafka's tool."""
     host = max([len(each.host) for each in brokers], default=0)
     rack = max([10, *(len(each.rack or "null") for each in brokers)])
     rows = [("ID", "HOST", "PORT", "RACK", "STATE", "ENDPOINT_TYPE")] + [

@@ -72,7 +72,7 @@ def refuse_zookeeper(parsed: Parsed) -> None:
 
 
 def instead_of_zookeeper(parsed: Parsed) -> str:
-    """What to write."""
+    """The hint that tells the user what to pass instead of --zookeeper."""
     hosts = parsed.many("zookeeper")[-1].partition("/")[0].replace(" ", "")
     servers = ",".join(f"{_host_of(host)}:9092" for host in hosts.split(",") if host) or "localhost:9092"
     return f"write --bootstrap-server {servers} in place of --zookeeper {hosts}"

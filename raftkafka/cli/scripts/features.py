@@ -96,7 +96,7 @@ async def _describe(arguments: argparse.Namespace) -> int:
 
 
 async def _change(command: str, levels: dict[str, int], arguments: argparse.Namespace) -> int:
-    """One feature after the other, since each has an outcome of its own."""
+    """Update the features one at a time, since each has its own result."""
     from raftkafka.cli.scripts.admin import admin_at
     from raftkafka.model.errors import ApiError
 

@@ -74,7 +74,7 @@ class Parsed:
         return self.text(name) if self.has(name) else self.text(older)
 
     def needed(self, name: str) -> str:
-        """The value of an option that `check_required` has seen."""
+        """The value of an option that `check_required` has verified is present."""
         value = self.text(name)
         assert value is not None, f"--{name} was not checked"
         return value

@@ -30,7 +30,7 @@ _MODULES: Final = {
     "TopicCommand": "topics",
     "TransactionsCommand": "transactions",
 }
-"""The last parts of the classes' names: their packages have changed between releases."""
+"""Keyed by unqualified class name, because the packages have changed between releases."""
 _FLAGS: Final = ("-loggc",)
 _WITH_VALUE: Final = ("-name",)
 

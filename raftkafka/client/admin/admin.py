@@ -437,7 +437,7 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
         stamps = {tp: TimestampMs(timestamp) for tp, timestamp in targets.items()}
         return await list_offsets(self._router, stamps, timeout_s=self._timeout_s)
 
-    # Asking
+    # Requests
 
     @property
     def _timeout_ms(self) -> int:

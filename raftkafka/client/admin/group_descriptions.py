@@ -41,7 +41,7 @@ class GroupDescription:
 
 
 def described(group: DescribedGroup, coordinator: NodeId, software: Mapping[str, str]) -> GroupDescription:
-    """`software` by member."""
+    """`software` is keyed by member."""
     consumers = group.protocol_type == PROTOCOL_TYPE
     return GroupDescription(
         group_id=group.group_id,

@@ -178,7 +178,7 @@ class Groups:
             for each in partitions
         }
 
-    # Asking
+    # Requests
 
     def _coordinator(self, group_id: str) -> Coordinator:
         return Coordinator(

@@ -17,7 +17,7 @@ class ToEarliest:
 
 @frozen
 class ToLatest:
-    """The end."""
+    """The log end."""
 
 
 @frozen

@@ -134,7 +134,7 @@ async def all_partitions(
 async def _open_in(
     admin: Admin, partitions: Iterable[TopicPartition], broker_id: int | None
 ) -> dict[tuple[TopicPartition, int], ActiveProducer]:
-    """By partition and first offset."""
+    """Keyed by partition and first offset."""
     wanted = sorted(partitions)
     return {
         (place, each.current_txn_start_offset): each

@@ -1,4 +1,4 @@
-"""The history of a partition in words. Layer 3, pure."""
+"""Formats the history of a partition as text. Layer 3, pure."""
 
 from __future__ import annotations
 
@@ -107,7 +107,7 @@ def changes(before: PartitionEvent | None, event: PartitionEvent) -> Iterator[st
 
 
 def cause_words(event: PartitionEvent) -> str:
-    """Why it happened."""
+    """The cause of the event, as text."""
     return _WORDS.get(known_cause(event.cause), _UNKNOWN).format(node=event.node_id)
 
 

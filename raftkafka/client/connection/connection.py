@@ -422,7 +422,7 @@ class Connection(asyncio.BufferedProtocol):
             self._pending.popleft().end(answer.response)
         return consumed, needed
 
-    # The end of requests and of the connection
+    # Completing requests and closing the connection
 
     def _arm(self, deadline: float) -> None:
         if self._timer is not None:

@@ -28,7 +28,7 @@ from raftkafka.model.ids import LeaderEpoch, NodeId, PartitionIndex, TopicId
 _log = logging.getLogger("raftkafka.client")
 
 CONTROL: Final = "control"
-"""The purpose of requests that are answered at once."""
+"""The connection purpose for requests that the broker answers immediately."""
 
 METADATA_TIMEOUT_S: Final = 2.0
 REFRESH_BACKOFF: Final = Backoff(first_s=0.02, max_s=0.2)
@@ -58,7 +58,7 @@ class Router:
         self._missing = MissingPartitions(self.view)
         self._pool = ChannelPool(
             connect=connect,
-            on_close=self.request_update,  # a leader may have died: look at once
+            on_close=self.request_update,  # a leader may have died: refresh now
             is_advertised=lambda address: address not in self._bootstrap,
         )
         self._random = random

@@ -36,7 +36,7 @@ class PartitionFetch:
         self.buffered = Buffered(topic_partition)
         self.fetch_offset = -1
         self.high_watermark = -1
-        """With `read_committed` the last stable offset."""
+        """With `read_committed`, this is the last stable offset."""
         self.began_at = -1
         """The offset of the last seek or reset; -1 if reading resumed at a committed offset."""
         self.generation = 0

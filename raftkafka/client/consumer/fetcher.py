@@ -144,7 +144,7 @@ class Fetcher:
             if state.error is None:
                 self.fail(state, error)
 
-    # Asking
+    # Requests
 
     def _pump(self) -> None:
         self._pumping = False
@@ -446,6 +446,6 @@ class Fetcher:
             state.reset(reset_to)
 
     def found(self) -> None:
-        """Positions have been set."""
+        """Called after positions have been set."""
         self.arrived.set()
         self.wake()

@@ -64,7 +64,7 @@ class Appender(Generic[_Filling]):
 
     __slots__ = ("_batch_bytes", "_delivery", "_now_ms", "_partition", "_room", "_sticky", "_waiting")
 
-    def __init__(  # noqa: PLR0917 - as the compiled one
+    def __init__(  # noqa: PLR0917 - matches the compiled signature
         self,
         waiting: deque[_Filling],
         room: Room,

@@ -74,7 +74,7 @@ class AwaitingMetadata:
             self._timer = self._loop.call_at(deadline, self._expire)
 
     def look(self) -> None:
-        """The view of the cluster has changed."""
+        """Recheck the waiting records after a metadata update."""
         for topic in list(self._queues):
             outcome = self._settle(topic, False)
             if isinstance(outcome, ApiError):

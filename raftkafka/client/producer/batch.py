@@ -132,7 +132,7 @@ class ProducerBatch(Filling):
 
 @frozen_tuple
 class Delivered(NamedTuple):
-    """An answer that acknowledges a flight."""
+    """A response that acknowledges an in-flight batch."""
 
     base_offset: int
     log_append_time_ms: int
@@ -148,7 +148,7 @@ class Failed(NamedTuple):
 
     @property
     def may_pass(self) -> bool:
-        """True when another try may succeed without a change."""
+        """True when the error is retriable."""
         return not isinstance(self.error, ApiError) or self.error.code.retriable
 
 

@@ -14,7 +14,9 @@ from raftkafka.model.errors import ApiError, ErrorCode
 
 
 class Deadlines:
-    """One timer for all queues. Deadlines rise within a queue, and a new batch has a later one than all that wait."""
+    """One timer for all queues. Deadlines increase within a queue, and a new batch has a later deadline than all
+    waiting batches.
+    """
 
     def __init__(self, *, accumulator: Accumulator, cause: Callable[[], BaseException | None]) -> None:
         self._accumulator = accumulator

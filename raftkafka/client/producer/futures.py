@@ -53,7 +53,7 @@ class Outcome:
             future.set_result(self._metadata(index))
         else:
             if self._unseen is not None:
-                self._unseen.exception()  # somebody looks
+                self._unseen.exception()  # mark the exception as retrieved
             future.set_exception(self._error)
 
     def succeed(
@@ -79,7 +79,9 @@ class Outcome:
                 futures[index].set_result(self._metadata(index))
 
     def fail(self, error: ApiError, count: int, *, reported: bool = False) -> None:
-        """`reported`: the application learns of it in another way, so asyncio need not warn about futures that it ignores."""
+        """`reported`: the application gets the error another way, so asyncio need not warn about unretrieved
+        exceptions.
+        """
         self._done = True
         self._error = error
         futures, self.futures = self.futures, {}

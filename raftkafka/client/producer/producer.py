@@ -450,7 +450,7 @@ class Producer(Transactional):
             raise self._why_not(topic)
         return route.partitions
 
-    # Taking
+    # Accepting records
 
     def _check_running(self) -> None:
         if not self._running:

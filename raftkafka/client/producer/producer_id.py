@@ -32,7 +32,7 @@ class Numbering:
         self.epoch = 0
         """The first epoch of each partition under this id."""
         self.is_used = False
-        """Batches have been numbered with it."""
+        """Whether any batch has been numbered under this id."""
         self.refusal: ApiError | None = None
         """A permanent error that fails all waiting batches."""
         self.last_error: RaftKafkaError | None = None

@@ -58,7 +58,7 @@ class Transactions(Numbering):
     ) -> None:
         super().__init__()
         self.number = 0
-        """Counts the transactions: a record that was taken in one of them must not become part of another."""
+        """The transaction counter: a record accepted in one transaction must not become part of another."""
         self._id = transactional_id
         self._accumulator = accumulator
         self._flush = flush
@@ -78,7 +78,7 @@ class Transactions(Numbering):
 
     @property
     def is_open(self) -> bool:
-        """Whether records may be taken."""
+        """Whether records may be accepted."""
         return self._phase is _Phase.OPEN and self.refusal is None
 
     def check_open(self, number: int | None = None) -> None:

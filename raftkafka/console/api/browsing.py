@@ -119,7 +119,7 @@ Given = Literal["earliest", "latest"] | tuple[Literal["offset", "timestamp"], in
 
 
 def _given(text: str) -> Given:
-    """What `from` says."""
+    """Parse the `from` parameter."""
     if text == "earliest":
         return "earliest"
     if text == "latest":

@@ -103,7 +103,7 @@ class Lag:
 
 @frozen
 class ResetTo:
-    """One of these."""
+    """The target of a reset; set one of the fields."""
 
     earliest: bool | None = None
     latest: bool | None = None
@@ -199,7 +199,7 @@ async def reset_group(call: Call[NoQuery, Reset]) -> ResetOffsets:
             raise unknown_partition(topic.name, number)
     partitions = [TopicPartition(topic.name, number) for number in dict.fromkeys(numbers)]
     admin = await context.admin()
-    await _check_known(context, name)  # a typing error must not make a new group
+    await _check_known(context, name)  # a typo must not create a group
     before = await admin.list_consumer_group_offsets(name, partitions)
     after = await admin.reset_consumer_group_offsets(name, partitions, _reset(wanted.to), dry_run=wanted.dry_run)
     return ResetOffsets(

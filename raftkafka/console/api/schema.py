@@ -93,7 +93,7 @@ def _is_required(field: Field[Any]) -> bool:
     return field.default is MISSING and field.default_factory is MISSING
 
 
-# From outside
+# Parsing input
 
 
 def parse(kind: type[_T], value: object, where: str = "body") -> _T:
@@ -240,7 +240,7 @@ def _short(name: str) -> str:
     return ascii(name if len(name) <= 60 else f"{name[:60]}...")
 
 
-# To outside
+# Serializing output
 
 
 def as_json(value: object) -> object:

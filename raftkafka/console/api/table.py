@@ -1,4 +1,4 @@
-"""The one table of routes. Layer 4."""
+"""The route table. Layer 4."""
 
 from __future__ import annotations
 

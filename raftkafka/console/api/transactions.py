@@ -22,7 +22,7 @@ from raftkafka.model.rights import AclOperation, AclResourceType
 from raftkafka.model.topics import TRANSACTIONS_TOPIC
 
 TRANSACTIONS_MAX: Final = 500
-"""In one answer."""
+"""Maximum number of transactions per response."""
 DESCRIBED_MAX: Final = 100
 """How many open transactions are described in detail; each costs a request to its coordinator."""
 OPEN_STATES: Final = frozenset({"Ongoing", "PrepareCommit", "PrepareAbort"})

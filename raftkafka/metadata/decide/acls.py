@@ -33,7 +33,7 @@ from raftkafka.model.rights import (
 )
 
 CREATIONS_MAX: Final = 10_000
-"""In one request."""
+"""Maximum number of ACL creations per request."""
 
 
 def decide_create_acls(image: Image, request: CreateAcls) -> Decision:

@@ -109,7 +109,7 @@ def decide_register(image: Image, request: BrokerRegistration, *, alive: bool) -
 
 
 def _recoveries(image: Image, request: BrokerRegistration) -> Iterator[RecoverReplica]:
-    """The lost logs that have come back with their disk, where the cluster has waited for them."""
+    """Lost logs that the cluster was waiting for and that have reappeared with their disk."""
     held = {TopicIdPartition(logs.topic_id, each) for logs in request.held or () for each in logs.partitions}
     for key, partition in _recoverable(image, request.broker_id):
         if key in held:

@@ -180,7 +180,7 @@ def _listed(before: str, value: str, operation: AlterOperation) -> str:
 
 
 def _still_there(image: Image, answer: AlteredResource) -> AlteredResource:
-    """The answer, unless the topic was deleted or the broker forgotten first."""
+    """Return `answer`, or an error if the topic was deleted or the broker unregistered first."""
     if answer.error_code is not ErrorCode.NONE:
         return answer
     if answer.resource_type == ResourceType.TOPIC and answer.resource_name not in image.topic_ids:

@@ -151,7 +151,7 @@ def _to_preferred(key: TopicIdPartition, partition: PartitionState) -> ChangePar
 def _answer(
     image: Image, answer: ElectedPartition, command: ChangePartition | ElectUncleanLeader | None
 ) -> ElectedPartition:
-    """The answer, unless something else was committed first."""
+    """Return the response, or an error if a conflicting change was committed first."""
     if command is None:
         return answer
     partition = image.partition(TopicIdPartition(command.topic_id, command.partition))

@@ -147,7 +147,7 @@ class _Growth:
 
 
 def _grown(image: Image, answer: GrownTopic, command: AddPartitions | None) -> GrownTopic:
-    """The answer, unless something else was committed first."""
+    """Return `answer`, or an error if a conflicting change was committed first."""
     if command is None:
         return answer
     topic = image.topics.get(command.topic_id)

@@ -120,7 +120,7 @@ def _command(
 
 
 def _answer(image: Image, answer: ReassignedPartition, command: ReassignPartition | None) -> ReassignedPartition:
-    """The answer, unless something else was committed first."""
+    """Return `answer`, or an error if a conflicting change was committed first."""
     if command is None:
         return answer
     topic = image.topics.get(command.topic_id)

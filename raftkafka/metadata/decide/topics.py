@@ -238,7 +238,7 @@ def _valid_configs(topic: NewTopic) -> dict[str, str]:
 
 
 def _created(image: Image, answer: CreatedTopic) -> CreatedTopic:
-    """The answer, unless another topic of that name was committed first."""
+    """Return `answer`, or an error if another topic of that name was committed first."""
     if answer.error_code is not ErrorCode.NONE or answer.topic_id in image.topics:
         return answer
     if answer.name in image.topic_ids:

@@ -104,7 +104,7 @@ def reassignment(moves: Mapping[tuple[str, int], tuple[NodeId, ...]]) -> bytes:
 
 
 def sanitized(name: str) -> str:
-    """A user or client id as the name of a node (`Sanitizer.sanitize`); the empty one stands for all."""
+    """Encode a user or client id as a znode name (`Sanitizer.sanitize`); the empty name means the default."""
     if not name:
         return DEFAULT
     if not name.strip("."):
@@ -114,7 +114,7 @@ def sanitized(name: str) -> str:
 
 
 def unsanitized(name: str) -> str:
-    """The user or client id that a node is about (`Sanitizer.desanitize`)."""
+    """Decode a znode name into a user or client id (`Sanitizer.desanitize`)."""
     return "" if name == DEFAULT else unquote_plus(name)
 
 

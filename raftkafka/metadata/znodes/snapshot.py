@@ -32,7 +32,7 @@ def pieces(znodes: Znodes, array_header: Callable[[int], bytes]) -> Iterator[byt
 
 
 def unpacked(packed: Any) -> Znodes:
-    """What `pieces` was given, from the decoded value; raises ValueError or TypeError for anything else."""
+    """The inverse of `pieces`, given the decoded value. Raises ValueError or TypeError for invalid input."""
     sessions, nodes = packed
     return indexed(
         SortedMap(_nodes(nodes)),

@@ -78,7 +78,7 @@ class Znode:
 
 @frozen
 class Session:
-    """`node_id` is the broker that its client is connected to, `attached` the entry that has put it there."""
+    """`node_id` is the broker that the client is connected to; `attached` is the entry that attached the session to it."""
 
     session_id: int
     password: bytes = field(repr=False)

@@ -33,7 +33,7 @@ class Keys(Protocol):
 
 
 def with_roles(settings: Settings, keys: Keys) -> Settings:
-    """The settings after these keys have had their effect."""
+    """The settings with these keys applied."""
     controllers = {name.upper() for name in keys.parsed("controller.listener.names", parsers.names) or ()}
     settings, protocols = _with_security(settings, keys, controllers)
     settings = _without_controllers(settings, keys, controllers)
@@ -69,7 +69,7 @@ def _with_security(
 
 
 def _without_controllers(settings: Settings, keys: Keys, controllers: set[str]) -> Settings:
-    """KRaft files list the controller's listener among the others; take it out from there."""
+    """Remove the controller listener, which KRaft files list among the other listeners."""
     own = [each for each in settings.listeners if each.name in controllers]
     if not own or settings.controller_listener is not None:
         return settings

@@ -20,7 +20,7 @@ NO_TTL: Final = -1
 
 @frozen
 class Create:
-    """create, create2, createContainer and createTTL. The path comes before a sequential node's number."""
+    """create, create2, createContainer and createTTL. For a sequential node, the number is appended to the path."""
 
     path: str
     data: bytes | None

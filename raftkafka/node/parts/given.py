@@ -26,7 +26,7 @@ class Given:
     now: Callable[[], float]
     """The event loop's clock, in seconds."""
     random: Random
-    """Everything random comes from here, so that a simulated seed has one history."""
+    """The only source of randomness, so that a simulation seed always gives the same history."""
     probe: PrometheusProbe
     store: MetadataStore
     busy_poll: BusyPoll | None

@@ -54,7 +54,7 @@ def build_listeners(
     )
     more: Mapping[str, Any] = {}
     if security.authorizer is not None:
-        # Loaded only where clients have rights.
+        # Imported only when authorization is enabled.
         from raftkafka.broker.authorization.authorizer import CallerNames, Latched
         from raftkafka.broker.authorization.dispatch import AuthorizedDispatch
 

@@ -41,7 +41,7 @@ def build_replication(
     isr = IsrProposer(
         node_id=settings.node_id,
         broker_epoch=lambda: registration.broker_epoch,
-        is_eligible=lambda each: store.image.is_active(each),  # noqa: PLW0108 - the image of that moment
+        is_eligible=lambda each: store.image.is_active(each),  # noqa: PLW0108 - reads the current image
         channel=raft.channel,
         probe=given.probe,
         timeout_s=given.timeout_s,

@@ -1,6 +1,6 @@
-"""TLS, logins and rights, as far as the settings ask for them. Layer 5.
+"""Builds TLS, authentication and authorization, if the settings enable them. Layer 5.
 
-What a node does not use is not loaded: a library for certificates takes longer than the rest of the start.
+Unused features are not imported: loading the certificate library takes longer than the rest of startup.
 """
 
 from __future__ import annotations

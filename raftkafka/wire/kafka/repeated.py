@@ -51,7 +51,7 @@ class KafkaIncoming(Incoming):
 
 
 class RepeatedRequests:
-    """Of one connection."""
+    """One instance per connection."""
 
     def __init__(self, names: TopicNames) -> None:
         self._names = names

@@ -21,7 +21,7 @@ from raftkafka.model.shape import Field, Shape, array, decode_error, malformed
 from raftkafka.wire.native.codec import Buffer, without_records
 
 REMEMBERED_PARTITIONS_MIN: Final = 16
-"""Smaller topics are written as fast as they are looked up."""
+"""Smaller topics are not cached: encoding them is as fast as a lookup."""
 REMEMBERED_BYTES_MAX: Final = 16 << 20
 
 _FRAME: Final = struct.Struct(">II")

@@ -38,7 +38,7 @@ def read_create(reader: Reader) -> Create:
 
 
 def read_create2(reader: Reader) -> Create:
-    """create2 and createContainer: ZooKeeper goes by the mode in both."""
+    """create2 and createContainer: in both, ZooKeeper takes the node type from the mode."""
     return _read_create_as(reader, with_stat=True, with_ttl=False)
 
 

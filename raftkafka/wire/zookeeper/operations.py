@@ -1,4 +1,4 @@
-"""The one table of operations. Layer 2."""
+"""The table of operations. Layer 2."""
 
 from __future__ import annotations
 

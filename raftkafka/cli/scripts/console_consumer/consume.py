@@ -134,7 +134,7 @@ class Following:
                 raise UsageError(f"Topic {self._topic} has no partition {self._partition}")
         self._consumer.assign(partitions)
         if self._start is None:
-            return  # auto.offset.reset says where
+            return  # auto.offset.reset sets the position
         for each in partitions:
             if self._start.isdecimal():
                 self._consumer.seek(each, int(self._start))

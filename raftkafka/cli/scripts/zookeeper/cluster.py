@@ -13,7 +13,7 @@ from raftkafka.cli.scripts.zookeeper.session import Client, NoNodeError, Zookeep
 TOPICS: Final = "/brokers/topics"
 
 Assignment = dict[str, list[int]]
-"""The replicas by the partition's number, which JSON has as text."""
+"""Replicas by partition number (a string in JSON)."""
 
 
 def live_brokers(client: Client) -> list[int]:
@@ -81,7 +81,7 @@ def placed(racks: Mapping[int, str | None], partitions: int, factor: int) -> lis
     for number in range(partitions):
         first = (start + number) % len(nodes)
         others = nodes[first + 1 :] + nodes[:first]
-        # Another shift each time round, so that the followers of one leader are not always the same.
+        # The shift changes on each pass, so that a leader does not always get the same followers.
         turn = (shift + number // len(nodes)) % max(1, len(others))
         others = others[turn:] + others[:turn]
         chosen = [nodes[first]]

@@ -213,7 +213,7 @@ class Participation:
         await tell(self._listener.on_partitions_assigned, new)
 
     def _decoded(self, assignment: bytes) -> list[TopicPartition]:
-        """Raises ProtocolError; the next poll joins again then."""
+        """Raises ProtocolError, in which case the next poll rejoins the group."""
         if not assignment:
             return []  # the leader did not know of this member
         try:
@@ -254,7 +254,7 @@ class Participation:
             if buffered.position >= 0
         }
 
-    # The end
+    # Shutdown
 
     async def unsubscribe(self) -> None:
         """Auto-commit if enabled, call the listener, and leave the group."""

@@ -18,7 +18,7 @@ JOIN_PURPOSE: Final = "join"
 
 
 class Coordinator(KeyCoordinator):
-    """Of one group."""
+    """The coordinator of one group."""
 
     def __init__(
         self, *, router: Router, group_id: GroupId, backoff: Backoff, random: Random, request_timeout_s: float

@@ -36,7 +36,7 @@ class Leading:
         self._broker_racks: dict[NodeId, str] = {}
         """Includes brokers that are down, so that a restart moves no partitions."""
         self._placed: ReplicaRacks | None = None
-        """Where replicas were when this member assigned by racks."""
+        """The replica racks at the time of this member's rack-aware assignment."""
 
     def resign(self) -> None:
         """Stop acting as the group leader."""

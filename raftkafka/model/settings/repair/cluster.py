@@ -122,7 +122,7 @@ def _is_exposed(node: Node) -> bool:
     if (node.draft.value(_TRUST) or "").lower() == "true":
         return False
     if is_loopback(node.address):
-        # Its listeners will be bound there, but Raft listens at the address that the voters have.
+        # Its listeners will bind to loopback, but Raft listens at the address in the voter list.
         return not node.joins and not node.controllers and not all(is_loopback(each.host) for each in node.quorum)
     return node.joins or not all(is_loopback(each.host) for each in [*node.listeners, *node.controllers, *node.quorum])
 
@@ -153,7 +153,9 @@ def _write_secret(node: Node, known: Known, *, neighbours: int) -> None:
 
 
 def _voters(nodes: Sequence[Node]) -> list[Node]:
-    """The controllers of a KRaft cluster, else the first nodes; an even number survives no more failures than one fewer."""
+    """The controllers of a KRaft cluster, or else the first nodes. An even count tolerates no more failures than the
+    odd count below it.
+    """
     chosen = [node for node in nodes if "controller" in node.roles]
     if not chosen:
         ordered = sorted(nodes, key=lambda node: node.node_id)[:VOTERS_MAX]

@@ -28,7 +28,7 @@ class _Machine:
         self._directories: set[str] = set()
 
     def port(self, host: str, wanted: int) -> int:
-        """The port, or the next one that is free for this host; a listener on every interface takes it for all."""
+        """`wanted`, or the next free port on this host. A wildcard listener occupies its port for all hosts."""
         host = {"localhost": "127.0.0.1", "0.0.0.0": "", "::": ""}.get(host, host)
         while wanted in self._ports and ({host, ""} & self._ports[wanted] or not host):
             wanted += 1

@@ -76,7 +76,7 @@ def _spread_near(topics: Sequence[_Topic], nearness: Nearness) -> None:
     """Assign rack-local partitions, keeping co-partitioned topics aligned."""
 
     def may_take(member_id: str, partition: TopicPartition) -> bool:
-        # A member without a rack is as far from one replica as from another.
+        # For a member without a rack, all replicas are equally near.
         return member_id not in nearness.rack_of or nearness.is_near(member_id, partition)
 
     alike: dict[tuple[tuple[str, ...], int], list[_Topic]] = {}

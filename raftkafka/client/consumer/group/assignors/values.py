@@ -82,7 +82,7 @@ class Memoryless:
         return None
 
     def assigned(self, partitions: Sequence[TopicPartition], generation: int) -> None:
-        """Nothing to remember."""
+        """Does nothing: this assignor keeps no state."""
 
 
 def in_order(members: Sequence[Member]) -> list[Member]:
