@@ -35,7 +35,7 @@ async def test_configs_and_quotas_are_set_shown_and_deleted(single):
     assert len(rk("describe", "--topic", "t", "--all").stdout.splitlines()) > 20
     assert rk(
         "set", "retention.ms=5000", "cleanup.policy+=compact", "--topic", "t", "--validate-only"
-    ).stdout.startswith("Could be: Set retention.ms=5000")
+    ).stdout.startswith("Dry run: Set retention.ms=5000")
     rk("set", "retention.ms=5000", "cleanup.policy+=compact", "--topic", "t")
     lines = rk("describe", "--topic", "t").stdout.splitlines()
     assert [line.split() for line in lines] == [

@@ -7,6 +7,7 @@ need not be the controller's.
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
@@ -225,5 +226,5 @@ class Eligibility(RuleBasedStateMachine):
         check(self.cluster.image)
 
 
-TestEligibility = Eligibility.TestCase
+TestEligibility = pytest.mark.timeout(600)(Eligibility.TestCase)
 TestEligibility.settings = settings(max_examples=examples(150), stateful_step_count=40, deadline=None)
