@@ -40,6 +40,7 @@ def fill(bootstrap: str, topic: str) -> None:
         producer.produce(topic, f"{number}", f"k{number}", partition=number % PARTITIONS)
     assert producer.flush(30) == 0
     reader = Consumer({"bootstrap.servers": bootstrap, "group.id": "billing", "enable.auto.commit": False})
+    reader.committed([TopicPartition(topic, 0)], timeout=60)  # waits for the coordinator; a commit gives up sooner
     reader.commit(offsets=[TopicPartition(topic, number, RECORDS) for number in range(PARTITIONS)], asynchronous=False)
     reader.close()
 

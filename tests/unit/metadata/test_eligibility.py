@@ -71,6 +71,7 @@ class Eligibility(RuleBasedStateMachine):
         before, eligible = self.partition, self.eligible
         change()
         after = self.partition
+        self.empty.discard(after.leader)  # a leader creates its log
         if after.leader not in (NO_NODE, before.leader) and after.leader not in eligible:
             assert self.unclean
             self.truncate(self.has[after.leader])
