@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import subprocess
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
@@ -40,8 +41,16 @@ def fill(bootstrap: str, topic: str) -> None:
         producer.produce(topic, f"{number}", f"k{number}", partition=number % PARTITIONS)
     assert producer.flush(30) == 0
     reader = Consumer({"bootstrap.servers": bootstrap, "group.id": "billing", "enable.auto.commit": False})
-    reader.committed([TopicPartition(topic, 0)], timeout=60)  # waits for the coordinator; a commit gives up sooner
-    reader.commit(offsets=[TopicPartition(topic, number, RECORDS) for number in range(PARTITIONS)], asynchronous=False)
+    offsets = [TopicPartition(topic, number, RECORDS) for number in range(PARTITIONS)]
+    deadline = time.monotonic() + PATIENCE_S
+    while True:
+        try:
+            reader.commit(offsets=offsets, asynchronous=False)
+            break
+        except KafkaException as error:
+            # librdkafka gives up while a new cluster still opens the logs of its offsets topic.
+            if "COORD" not in error.args[0].name() or time.monotonic() > deadline:
+                raise
     reader.close()
 
 
