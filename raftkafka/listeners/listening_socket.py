@@ -13,6 +13,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from typing import Final, Generic, Protocol, TypeVar
 
+from raftkafka._accepting import stop_accepting
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.model.errors import StartupError
 from raftkafka.model.settings.values import Listener
@@ -118,7 +119,7 @@ class ListeningSocket(Generic[V]):
         if self._server is None:
             return
         self._closing = True
-        self._server.close()
+        await stop_accepting(self._server)
         for visitor in self:
             visitor.close()
         self._empty.clear()

@@ -20,6 +20,7 @@ from random import Random
 from ssl import SSLContext, SSLError
 from typing import Final, cast
 
+from raftkafka._accepting import stop_accepting
 from raftkafka.adapters.raft.address_check import answers
 from raftkafka.adapters.raft.link import Link
 from raftkafka.adapters.raft.log_limit import LimitedLog
@@ -153,9 +154,9 @@ class Network:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
         self._dialling = {}
-        if self._server is not None:
-            self._server.close()
-            self._server = None
+        server, self._server = self._server, None
+        if server is not None:
+            await stop_accepting(server)
 
     def send(self, node_id: NodeId, message: Message) -> bool:
         """Return False if there is no link. True does not guarantee delivery."""

@@ -15,6 +15,7 @@ from starlette.types import Message, Receive, Scope, Send
 from uvicorn.config import Config
 from uvicorn.server import ServerState
 
+from raftkafka._accepting import stop_accepting
 from raftkafka.listeners.http.connection import HttpConnection, Refusal, error_body, plain_headers
 from raftkafka.listeners.http.limits import HttpLimits
 from raftkafka.listeners.log_limit import LimitedLog
@@ -105,7 +106,7 @@ class HttpServer:
         if server is None:
             return
         self._stopping = True
-        server.close()
+        await stop_accepting(server)
         for connection in [*self._state.connections, *self._refusals]:
             assert isinstance(connection, HttpConnection | Refusal)
             connection.cut()
