@@ -1,1 +1,1 @@
-"""The dashboards for Grafana, as values: a panel is a title, a unit, queries, and what to do when it looks bad."""
+"""Defines the Grafana dashboards. Each panel has a title, a unit, queries and advice on bad values."""

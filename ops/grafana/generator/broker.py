@@ -17,10 +17,10 @@ from ops.grafana.generator.model import (
 )
 
 _STATE: Final = Row(
-    title="What it is",
+    title="Overview",
     panels=(
         stat(
-            "Answers",
+            "Reachable",
             'up{job="raftkafka", cluster="$cluster", instance="$node"}',
             "0 means that the node cannot be scraped. It is down, stuck or unreachable.",
             "node-down",
@@ -65,7 +65,7 @@ _STATE: Final = Row(
     ),
 )
 _REQUESTS: Final = Row(
-    title="What it serves",
+    title="Requests and replication",
     panels=(
         Panel(
             title="Requests, by API",
@@ -125,7 +125,7 @@ _REQUESTS: Final = Row(
             no_data="no errors",
         ),
         Panel(
-            title="Requests of Kafka clients",
+            title="Requests from Kafka clients",
             unit="reqps",
             queries={
                 "{{api}}": 'rate(raftkafka_kafka_requests_total{cluster="$cluster", instance="$node"}[$__rate_interval])',
@@ -135,7 +135,7 @@ _REQUESTS: Final = Row(
             no_data="no Kafka clients",
         ),
         Panel(
-            title="Requests that wait",
+            title="Waiting requests",
             unit="short",
             queries={
                 "waiting": 'raftkafka_waiting_requests{cluster="$cluster", instance="$node"}',
@@ -149,7 +149,7 @@ _REQUESTS: Final = Row(
             unit="short",
             queries={
                 "{{listener}}": 'raftkafka_connections{cluster="$cluster", instance="$node"}',
-                "{{listener}}, of Kafka clients": 'raftkafka_kafka_connections{cluster="$cluster", instance="$node"}',
+                "{{listener}}, Kafka clients": 'raftkafka_kafka_connections{cluster="$cluster", instance="$node"}',
             },
             description="Steady growth suggests that a client leaks connections.",
             runbook="event-loop-stalls",
@@ -181,7 +181,7 @@ _REQUESTS: Final = Row(
             queries={
                 "{{listener}}": 'rate(raftkafka_login_failures_total{cluster="$cluster", instance="$node"}[$__rate_interval])',
             },
-            description="Clients with a wrong password, an invalid token or an unknown mechanism. The audit log names user and address.",
+            description="Clients with a wrong password, an invalid token or an unknown mechanism. The audit log names the user and address.",
             runbook="certificate-expiring",
             no_data="none",
         ),
@@ -196,7 +196,7 @@ _REQUESTS: Final = Row(
             no_data="nothing throttled",
         ),
         Panel(
-            title="Requests beyond a quota",
+            title="Throttled requests",
             unit="reqps",
             queries={
                 "{{quota}}": 'rate(raftkafka_quota_throttles_total{cluster="$cluster", instance="$node"}[$__rate_interval])',
@@ -209,8 +209,8 @@ _REQUESTS: Final = Row(
             title="ISR changes as leader",
             unit="cps",
             queries={
-                "replicas left": 'rate(raftkafka_isr_shrinks_total{cluster="$cluster", instance="$node"}[$__rate_interval])',
-                "replicas joined": 'rate(raftkafka_isr_expands_total{cluster="$cluster", instance="$node"}[$__rate_interval])',
+                "shrinks": 'rate(raftkafka_isr_shrinks_total{cluster="$cluster", instance="$node"}[$__rate_interval])',
+                "expansions": 'rate(raftkafka_isr_expands_total{cluster="$cluster", instance="$node"}[$__rate_interval])',
             },
             description="Constant changes mean that a follower cannot keep up with this node.",
             runbook="under-replicated",

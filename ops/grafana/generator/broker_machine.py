@@ -14,7 +14,7 @@ MACHINE: Final = Row(
             unit="s",
             queries={
                 "partition logs": 'raftkafka:log_sync_seconds:p99_5m{cluster="$cluster", instance="$node"}',
-                "Raft's journal": 'raftkafka:raft_sync_seconds:p99_5m{cluster="$cluster", instance="$node"}',
+                "Raft journal": 'raftkafka:raft_sync_seconds:p99_5m{cluster="$cluster", instance="$node"}',
             },
             description="If both are high, the disk is slow. If only log syncs are high, the write load is too heavy."
             " An alert fires above 250 ms.",
@@ -54,13 +54,13 @@ MACHINE: Final = Row(
             steps=bad_from(5),
         ),
         Panel(
-            title="Processor",
+            title="CPU usage",
             unit="percentunit",
             queries={
                 "of one core": "rate(process_cpu_seconds_total"
                 '{job="raftkafka", cluster="$cluster", instance="$node"}[$__rate_interval])',
             },
-            description="A node mostly uses one core. If usage stays near 1, move leaders away or add nodes.",
+            description="A node mostly uses one core. If usage stays near 100%, move leaders away or add nodes.",
             runbook="event-loop-stalls",
         ),
         Panel(
@@ -80,14 +80,14 @@ MACHINE: Final = Row(
                 "limit": 'process_max_fds{job="raftkafka", cluster="$cluster", instance="$node"}',
             },
             description="At the limit, new connections fail. Raise LimitNOFILE in the unit or find the client that "
-            "opens them.",
+            "opens too many.",
             runbook="event-loop-stalls",
         ),
         Panel(
             title="Log directories: free and used space",
             unit="bytes",
             queries={
-                "{{directory}} left": 'raftkafka_log_directory_free_bytes{cluster="$cluster", instance="$node"}',
+                "{{directory}} free": 'raftkafka_log_directory_free_bytes{cluster="$cluster", instance="$node"}',
                 "{{directory}} logs": 'raftkafka_log_directory_size_bytes{cluster="$cluster", instance="$node"}',
                 "{{directory}} capacity": 'raftkafka_log_directory_capacity_bytes{cluster="$cluster", instance="$node"}',
             },
@@ -107,26 +107,27 @@ MACHINE: Final = Row(
             maximum=1,
         ),
         Panel(
-            title="Spans of traces",
+            title="Trace spans",
             unit="cps",
             queries={
                 "exported": 'rate(raftkafka_trace_spans_exported_total{cluster="$cluster", instance="$node"}[$__rate_interval])',
                 "dropped: {{reason}}": "rate(raftkafka_trace_spans_dropped_total"
                 '{cluster="$cluster", instance="$node"}[$__rate_interval])',
             },
-            description="Collector drops mean that the collector is down or refuses spans. Queue drops mean that the "
-            "sampling rate is too high. Neither delays the node.",
+            description="The reason `collector` means that the collector is down or refuses spans. "
+            "The reason `queue` means that the sampling rate is too high. "
+            "Dropped spans do not delay the node.",
             runbook="README",
             no_data="no otel.traces.exporter",
         ),
         stat(
-            "Partitions without series",
+            "Partitions without metrics",
             'raftkafka_partitions_without_series{cluster="$cluster", instance="$node"}',
             "Replicas beyond the first 2000 work normally but are missing from the topic panels.",
             "README",
         ),
         stat(
-            "Clock, less Prometheus'",
+            "Clock offset from Prometheus",
             'raftkafka:clock_offset:seconds{cluster="$cluster", instance="$node"}',
             "If this differs from other nodes by more than half a second, check NTP.",
             "clock-skew",
@@ -193,10 +194,10 @@ ZOOKEEPER: Final = Row(
             no_data=_NO_PORT,
         ),
         Panel(
-            title="Stored nodes",
+            title="Stored znodes",
             unit="short",
             queries={
-                "nodes": 'raftkafka_zookeeper_nodes{cluster="$cluster", instance="$node"}',
+                "znodes": 'raftkafka_zookeeper_nodes{cluster="$cluster", instance="$node"}',
                 "ephemeral": 'raftkafka_zookeeper_ephemeral_nodes{cluster="$cluster", instance="$node"}',
             },
             description="Steady growth suggests that a tool never deletes its znodes.",
@@ -215,7 +216,7 @@ ZOOKEEPER: Final = Row(
             runbook="event-loop-stalls",
         ),
         Panel(
-            title="Size of the tree",
+            title="Size of the znode tree",
             unit="bytes",
             queries={
                 "stored": 'raftkafka_zookeeper_tree_bytes{cluster="$cluster", instance="$node"}',

@@ -16,7 +16,7 @@ from ops.grafana.generator.model import (
 )
 
 _HEALTH: Final = Row(
-    title="Is it whole?",
+    title="Cluster health",
     panels=(
         stat(
             "Nodes down",
@@ -172,7 +172,7 @@ _TRAFFIC: Final = Row(
     ),
 )
 _BROKERS: Final = Row(
-    title="Which broker stands out?",
+    title="Broker comparison",
     panels=(
         Panel(
             title="Leaders",
@@ -190,7 +190,7 @@ _BROKERS: Final = Row(
             queries={
                 "{{instance}}": 'raftkafka_under_replicated_partitions{cluster="$cluster"}',
             },
-            description="If all brokers but one report missing replicas, that broker is lagging. If only one does, "
+            description="If only one broker is at 0, that broker is lagging. If only one broker is above 0, "
             "its followers cannot reach it.",
             runbook="under-replicated",
             steps=bad_from(1),
@@ -216,7 +216,7 @@ _BROKERS: Final = Row(
             runbook="event-loop-stalls",
         ),
         Panel(
-            title="Partitions off their preferred leader",
+            title="Partitions with a non-preferred leader",
             unit="short",
             queries={
                 "partitions": 'max(raftkafka_cluster_partitions_off_preferred_leader{cluster="$cluster"})',
@@ -226,7 +226,7 @@ _BROKERS: Final = Row(
             runbook="under-replicated",
         ),
         Panel(
-            title="Disk left",
+            title="Free disk space",
             unit="percentunit",
             queries={
                 "{{instance}}": 'min by (instance) (raftkafka_log_directory_free_bytes{cluster="$cluster"} '
@@ -264,7 +264,7 @@ _BROKERS: Final = Row(
             queries={
                 "{{instance}}": 'raftkafka:clock_offset:seconds{cluster="$cluster"}',
             },
-            description="Offsets shorter than a scrape are noise. If one node differs from the others, check its NTP.",
+            description="Offsets below the scrape duration are noise. If one node stands out, check its NTP.",
             runbook="clock-skew",
             signed=True,
         ),

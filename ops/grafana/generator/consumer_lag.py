@@ -8,16 +8,16 @@ from ops.grafana.generator.model import CLUSTER, Dashboard, Panel, Row, Variable
 from ops.grafana.generator.transactions import TRANSACTIONS
 
 _CHOSEN: Final = 'cluster="$cluster", group=~"$group", topic=~"$topic"'
-_NOBODY: Final = "nothing committed"
+_NO_COMMITS: Final = "no committed offsets"
 _LAG: Final = Row(
-    title="Who is behind?",
+    title="Current lag",
     panels=(
         stat(
             "Records behind",
             f"sum(raftkafka:group_topic_lag:records{{{_CHOSEN}}})",
             "Total lag of the selected groups. High lag is a problem only if it keeps growing.",
             "consumer-lag-growing",
-            no_data=_NOBODY,
+            no_data=_NO_COMMITS,
         ),
         stat(
             "Groups behind",
@@ -33,14 +33,14 @@ _LAG: Final = Row(
             "consumer-lag-growing",
         ),
         stat(
-            "Groups being loaded",
+            "Offset partitions loading",
             'sum(raftkafka_group_partitions_loading{cluster="$cluster"})',
             "Partitions of __consumer_offsets that are loading. A long load suggests a slow disk or very many commits.",
             "slow-sync",
             steps=bad_from(1),
         ),
         stat(
-            "Offsets without series",
+            "Offsets without metrics",
             'sum(raftkafka_group_offsets_without_series{cluster="$cluster"})',
             "The dashboard omits offsets beyond the first 2000 per coordinator. Delete unused groups.",
             "consumer-lag-growing",
@@ -64,7 +64,7 @@ _LAG: Final = Row(
             runbook="consumer-lag-growing",
             width=12,
             height=9,
-            no_data=_NOBODY,
+            no_data=_NO_COMMITS,
         ),
         Panel(
             title="Lag, the ten worst partitions",
@@ -77,12 +77,12 @@ _LAG: Final = Row(
             runbook="consumer-lag-growing",
             width=12,
             height=9,
-            no_data=_NOBODY,
+            no_data=_NO_COMMITS,
         ),
     ),
 )
 _PACE: Final = Row(
-    title="Will it catch up?",
+    title="Consumer progress",
     panels=(
         Panel(
             title="Records read and written per second",
@@ -96,7 +96,7 @@ _PACE: Final = Row(
             "per partition. If it is 0, run `rk why group`.",
             runbook="consumer-lag-growing",
             signed=True,
-            no_data=_NOBODY,
+            no_data=_NO_COMMITS,
         ),
         Panel(
             title="Seconds until caught up",
@@ -108,7 +108,7 @@ _PACE: Final = Row(
             description="Estimated from the last ten minutes, for groups that are catching up. If it exceeds the "
             "retention, records may be deleted unread.",
             runbook="consumer-lag-growing",
-            no_data="nobody catches up",
+            no_data="no group is catching up",
         ),
         Panel(
             title="Distance from the log start",
@@ -122,7 +122,7 @@ _PACE: Final = Row(
             "0, increase retention. Below 0, records were deleted unread.",
             runbook="consumer-lag-growing",
             signed=True,
-            no_data=_NOBODY,
+            no_data=_NO_COMMITS,
         ),
     ),
 )

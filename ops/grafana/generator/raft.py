@@ -7,7 +7,7 @@ from typing import Final
 from ops.grafana.generator.model import CLUSTER, Dashboard, Panel, Row, bad_below, bad_from, stat
 
 _LEADER: Final = Row(
-    title="Is there a controller?",
+    title="Controller and quorum",
     panels=(
         stat(
             "Controller",
@@ -32,7 +32,7 @@ _LEADER: Final = Row(
             unit="none",
         ),
         stat(
-            "Leaders in ten minutes",
+            "Leader changes in ten minutes",
             'max(increase(raftkafka_raft_leader_changes_total{cluster="$cluster"}[10m]))',
             "Each election delays metadata changes. Above three, look for a stalling node or packet loss.",
             "election-storm",
@@ -75,7 +75,7 @@ _LEADER: Final = Row(
             stacked=True,
         ),
         Panel(
-            title="Silence of the leader",
+            title="Time since last leader contact",
             unit="s",
             queries={
                 "{{instance}}": 'raftkafka_raft_leader_silence_seconds{cluster="$cluster"}',
@@ -88,7 +88,7 @@ _LEADER: Final = Row(
     ),
 )
 _LOG: Final = Row(
-    title="Do they follow?",
+    title="Follower progress",
     panels=(
         Panel(
             title="Entries committed per second",
@@ -130,7 +130,7 @@ _LOG: Final = Row(
             runbook="node-down",
         ),
         Panel(
-            title="Links between nodes",
+            title="Connections between nodes",
             unit="short",
             queries={
                 "to node {{peer}}": 'sum by (peer) (raftkafka_raft_peer_connected{cluster="$cluster"})',
@@ -155,7 +155,7 @@ _COST: Final = Row(
     title="Commit latency",
     panels=(
         Panel(
-            title="From proposal to result",
+            title="Time to commit a metadata change",
             unit="s",
             queries={
                 "p99": 'raftkafka:raft_commit_seconds:p99_5m{cluster="$cluster"}',
@@ -165,7 +165,7 @@ _COST: Final = Row(
             description="A commit should take one sync plus a few milliseconds. A failover needs one or two commits. "
             "If they are slow, check syncs and event loops.",
             runbook="slow-sync",
-            no_data="nothing decided",
+            no_data="no commits",
         ),
         Panel(
             title="Journal sync time, p99",
@@ -177,7 +177,7 @@ _COST: Final = Row(
             "disk.",
             runbook="slow-sync",
             steps=bad_from(0.25),
-            no_data="nothing synced",
+            no_data="no syncs",
         ),
         Panel(
             title="Event loop delay, p99",

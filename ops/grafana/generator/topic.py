@@ -7,7 +7,7 @@ from typing import Final
 from ops.grafana.generator.model import CLUSTER, Dashboard, Panel, Row, Variable, bad_from, stat
 
 _STATE: Final = Row(
-    title="What it is",
+    title="Overview",
     panels=(
         stat(
             "Partitions",
@@ -17,7 +17,7 @@ _STATE: Final = Row(
             "node-down",
         ),
         stat(
-            "Replicas of a partition",
+            "Replication factor",
             'max(raftkafka_partition_replicas{cluster="$cluster", topic="$topic"})',
             "With one replica, a restart interrupts the topic and a disk failure loses it. `rk reassign` adds "
             "replicas.",
@@ -38,14 +38,14 @@ _STATE: Final = Row(
             steps=bad_from(1),
         ),
         stat(
-            "Refuse acks=all",
+            "Partitions that refuse acks=all",
             'sum(raftkafka_partition_under_min_isr{cluster="$cluster", topic="$topic"})',
             "Partitions with fewer replicas in sync than min.insync.replicas.",
             "under-min-isr",
             steps=bad_from(1),
         ),
         stat(
-            "Records kept",
+            "Records retained",
             'sum(max by (partition) (raftkafka_partition_high_watermark{cluster="$cluster", topic="$topic"}) '
             '- max by (partition) (raftkafka_partition_log_start_offset{cluster="$cluster", topic="$topic"}))',
             "Offsets between the log start and the high watermark. A compacted topic has fewer records. Shorten "
@@ -93,7 +93,7 @@ _TRAFFIC: Final = Row(
             stacked=True,
         ),
         Panel(
-            title="Led by",
+            title="Leaders, by broker",
             unit="short",
             queries={
                 "{{instance}}": 'sum by (instance) (raftkafka_partition_is_leader{cluster="$cluster", topic="$topic"})',
@@ -102,7 +102,7 @@ _TRAFFIC: Final = Row(
             runbook="under-replicated",
         ),
         Panel(
-            title="Waiting for followers",
+            title="Records waiting for followers",
             unit="short",
             queries={
                 "{{partition}}": 'max by (partition) (raftkafka_partition_log_end_offset{cluster="$cluster", topic="$topic"} '
@@ -124,7 +124,7 @@ _TRAFFIC: Final = Row(
     ),
 )
 _KEPT: Final = Row(
-    title="What is kept",
+    title="Storage and retention",
     panels=(
         Panel(
             title="Size on disk, by partition",
@@ -159,7 +159,7 @@ _KEPT: Final = Row(
             runbook="disk-filling",
         ),
         Panel(
-            title="Lag of its groups",
+            title="Consumer lag, by group",
             unit="short",
             queries={
                 "{{group}}": 'raftkafka:group_topic_lag:records{cluster="$cluster", topic="$topic"}',
@@ -168,7 +168,7 @@ _KEPT: Final = Row(
             "stuck.",
             runbook="consumer-lag-growing",
             width=24,
-            no_data="no group has committed here",
+            no_data="no committed offsets",
         ),
     ),
 )

@@ -8,7 +8,7 @@ from ops.grafana.generator.model import Panel, Row, bad_from, stat
 
 _RUNBOOK: Final = "hanging-transaction"
 TRANSACTIONS: Final = Row(
-    title="Do transactions hold consumers back?",
+    title="Transactions",
     panels=(
         stat(
             "Partitions with a hanging transaction",
