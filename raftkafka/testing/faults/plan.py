@@ -64,7 +64,7 @@ class Rule:
         if self.effect == "hold":
             return f"holds {self.topic}"
         words = [
-            f"{self.effect}s {self.api.__name__}",
+            f"{'rejects' if self.effect == 'fail' else 'delays'} {self.api.__name__}",
             self.topic and f"for {self.topic}",
             self.client_id and f"from {self.client_id}",
             f"with {self.error.name}" if self.effect == "fail" else f"by {self.delay_ms:g} ms",

@@ -17,7 +17,7 @@ def test_it_follows_a_record_from_producer_to_consumer(broker, any_client, consu
     story = broker.story()
     pytest.LineMatcher(story.splitlines()).fnmatch_lines(
         [
-            "* the test fails Produce with NOT_ENOUGH_REPLICAS (times=1)",
+            "* the test rejects Produce with NOT_ENOUGH_REPLICAS (times=1)",
             "* client * connects to node 1*",
             "* node 1 refuses Produce for t from client *: NOT_ENOUGH_REPLICAS (injected by the test)",
             "* writes to t",
