@@ -113,8 +113,8 @@ class PrometheusProbe:
     def kafka_connections(self, listener: str, change: int) -> None:
         self._kafka_connections[listener] += change
 
-    def kafka_request(self, api: str) -> None:
-        self._kafka_requests[api] += 1
+    def kafka_request(self, api: str, count: int) -> None:
+        self._kafka_requests[api] += count
 
     def malformed_frame(self, listener: str) -> None:
         self._malformed[listener] += 1

@@ -41,19 +41,35 @@ class Dispatch:
             raise ApiError(ErrorCode.UNSUPPORTED_VERSION, f"{type(request).__name__} is not served here")
         api, handler = row
         if context.kafka_version >= 0:
-            self._probe.kafka_request(api)
+            self._probe.kafka_request(api, context.requests)
         began = self._now()
         if self._quotas.active and not context.is_node:
             outcome: Outcome = self._quotas.timed(context, partial(self._metered, context, request, handler))
         else:
             outcome = handler(context, request)
-        if not hasattr(outcome, "__await__"):
+        if context.requests > 1:
+            if inspect.iscoroutine(outcome):  # a throttled response
+                outcome = asyncio.ensure_future(outcome)
+            self._count_merged(api, began, context.requests, outcome)
+        elif not hasattr(outcome, "__await__"):
             self._probe.request(api, error_of(outcome), self._now() - began)
         elif isinstance(outcome, asyncio.Future):
             outcome.add_done_callback(partial(self._answered_later, api, began))
         elif inspect.iscoroutine(outcome):
             return self._awaited(api, began, outcome)
         return outcome
+
+    def _count_merged(self, api: str, began: float, requests: int, outcome: Any) -> None:
+        """Count each row of a merged Produce as the request that it was."""
+        if isinstance(outcome, asyncio.Future):
+            if not outcome.done():
+                outcome.add_done_callback(partial(self._count_merged, api, began, requests))
+            elif not outcome.cancelled() and outcome.exception() is None:
+                self._count_merged(api, began, requests, outcome.result())
+            return
+        seconds = self._now() - began
+        for code in [_NONE] * requests if outcome is None else [row.error_code for row in outcome.partitions]:
+            self._probe.request(api, code, seconds)
 
     def _metered(
         self, context: RequestContext, request: Request, handler: Callable[[RequestContext, Any], Outcome]

@@ -95,6 +95,8 @@ class ConnectionSurroundings:
     arrivals: Arrivals | None
     on_closed: Callable[[RequestContext, str], None] | None
     """Called with the reason for which the node closed the connection, or with an empty string."""
+    merges_produce: bool
+    """Whether small pipelined Produce requests of a Kafka client may reach the dispatch as one."""
 
 
 class _Slot:
@@ -135,6 +137,8 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._slots: deque[_Slot] = deque()
         self._held_bytes = 0  # ready responses queued behind a pending one
         self._parts_waiting = 0
+        self._unanswered = 0
+        self._merging: KafkaSession | None = None
         self._out: list[Buffer] = []
         self._out_bytes = 0
         self._admitted = False
@@ -267,7 +271,7 @@ class ServerConnection(asyncio.BufferedProtocol):
             self._writing_paused
             or self._muted is not None
             or self._logging_in
-            or len(self._slots) >= self._settings.in_flight_max
+            or self._unanswered >= self._settings.in_flight_max
             or self._parts_waiting >= PARTS_WAITING_MAX
             or self._held_bytes + self._out_bytes >= self._settings.unsent_max_bytes
             or (
@@ -288,6 +292,8 @@ class ServerConnection(asyncio.BufferedProtocol):
             if left <= 0 or self._full():
                 stalled = True
                 break
+            if self._merging is not None:
+                self._merging.merge_max = self._settings.in_flight_max - self._unanswered
             try:
                 received = self._session.receive(ring.unread(), limit=1)
             except ProtocolError as error:
@@ -318,6 +324,8 @@ class ServerConnection(asyncio.BufferedProtocol):
             self._session = KafkaSession(
                 request_max_bytes=request_max_bytes, names=names, listener=self._around.listener
             )
+            if self._around.merges_produce:
+                self._merging = self._session
             self._context.software = ("", "")
             self._speaks_kafka = True
             self._around.probe.kafka_connections(self._around.listener, 1)
@@ -358,6 +366,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         if incoming.client_id != self._context.client_id:
             self._context.client_id = incoming.client_id
         self._context.kafka_version = incoming.kafka_version
+        self._context.requests = incoming.requests
         if not around.authentication_required:
             self._established = True
         request = incoming.request
@@ -508,6 +517,7 @@ class ServerConnection(asyncio.BufferedProtocol):
     def _append(self, slot: _Slot) -> None:
         self._slots.append(slot)
         self._parts_waiting += slot.parts
+        self._unanswered += slot.incoming.requests
 
     def _ready(self, incoming: Incoming, response: Response | ApiError) -> None:
         if self._slots:
@@ -592,6 +602,7 @@ class ServerConnection(asyncio.BufferedProtocol):
             self._held_bytes -= slot.bytes
             self._out_bytes += slot.bytes
             self._parts_waiting -= slot.parts
+            self._unanswered -= slot.incoming.requests
             out.extend(frame)
         if not out or self._transport is None:
             return

@@ -49,6 +49,7 @@ class BrokerServer:
         names_for: Callable[[RequestContext], TopicNames] | None = None,
         arrivals: Arrivals | None = None,
         on_closed: Callable[[RequestContext, str], None] | None = None,
+        merges_produce: bool = False,
     ) -> None:
         self._arrivals = arrivals
         self._tls = tls
@@ -74,6 +75,7 @@ class BrokerServer:
             on_refused_login=on_refused_login,
             names_for=names_for,
             on_closed=on_closed,
+            merges_produce=merges_produce,
             # With TLS the rate limit delays the handshake, which is the expensive step.
             arrivals=arrivals if tls is None else None,
         )

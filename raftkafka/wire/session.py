@@ -62,6 +62,8 @@ class Incoming:
 
     __slots__ = ("api", "api_key", "client_id", "correlation_id", "error", "parts", "request", "version")
     kafka_version = -1
+    requests = 1
+    """How many of the client's requests were merged into this one."""
 
     def __init__(  # noqa: PLR0917 - positional, because it is made for every request
         self,

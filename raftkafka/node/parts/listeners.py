@@ -93,6 +93,8 @@ def build_listeners(
                 on_refused_login=login_refused,
                 arrivals=_arrivals(given, listener),
                 on_closed=None if interceptor is None else interceptor.closed,
+                # Injected faults and spans apply to each request as the client sent it.
+                merges_produce=interceptor is None and tracing is None,
                 **more,
             )
             for listener in settings.listeners

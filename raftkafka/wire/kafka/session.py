@@ -14,7 +14,7 @@ from typing import Final
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import ApiVersions
 from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchResponse
-from raftkafka.model.api.produce import ProduceResponse
+from raftkafka.model.api.produce import Produce, ProduceResponse
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslAuthenticateResponse
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.features import (
@@ -30,7 +30,9 @@ from raftkafka.wire.kafka import fetch, produce
 from raftkafka.wire.kafka.api import TopicNames, request_reader, response_writer
 from raftkafka.wire.kafka.apis import API_VERSIONS, API_VERSIONS_HIGH, APIS, FETCH, PRODUCE, VERSIONS
 from raftkafka.wire.kafka.cursor import Cursor
-from raftkafka.wire.kafka.repeated import KafkaIncoming, RepeatedRequests
+from raftkafka.wire.kafka.incoming import KafkaIncoming, MergedProduce
+from raftkafka.wire.kafka.repeated_fetch import RepeatedFetch
+from raftkafka.wire.kafka.repeated_produce import RepeatedProduce
 from raftkafka.wire.native.codec import Buffer
 from raftkafka.wire.session import Incoming, Received
 
@@ -56,9 +58,12 @@ class KafkaSession:
         self.rows_max = ELEMENTS_MAX
         self.bare_tokens = False
         """True while SASL messages are exchanged without request and response headers."""
+        self.merge_max = 1
+        """How many Produce requests the next `receive` may merge; see `repeated_produce`."""
         self._names = names
         self._listener = listener
-        self._repeated = RepeatedRequests(names)
+        self._produces = RepeatedProduce(names)
+        self._fetches = RepeatedFetch(names)
 
     def receive(self, view: memoryview, *, limit: int = 1_000_000) -> Received:
         """As `wire.session.ServerSession.receive`."""
@@ -69,8 +74,11 @@ class KafkaSession:
             # The fast path for one whole request that repeats an earlier one.
             end = 4 + int.from_bytes(view[:4], "big")
             if _FRAME.size <= end <= size and end <= self.request_max_bytes:
-                repeated = self._repeated.find(view[:end], view[5])
-                if repeated is not None:
+                if view[5] == PRODUCE:
+                    within = view if size <= self.request_max_bytes else view[: self.request_max_bytes]
+                    if (received := self._produces.find(within, end, self.merge_max)) is not None:
+                        return received
+                elif (repeated := self._fetches.find(view[:end])) is not None:
                     return Received([repeated], end, 0)
         while len(requests) < limit and size - consumed >= 4:
             length = int.from_bytes(view[consumed : consumed + 4], "big")
@@ -125,7 +133,10 @@ class KafkaSession:
             if isinstance(request, Fetch) and len(request.partitions) < sum(len(each.partitions) for each in asked):
                 request = _without_unknown(request, version)
             incoming = KafkaIncoming(correlation_id, key, version, client_id, request, asked)
-            self._repeated.remember(frame, incoming)
+            if isinstance(request, Produce):
+                self._produces.remember(frame, incoming, request)
+            elif isinstance(request, Fetch):
+                self._fetches.remember(frame, incoming, request)
             return incoming
         api = APIS[key]
         given = self._reader(frame, at, version, flexible=api.is_flexible(version))
@@ -164,9 +175,26 @@ class KafkaSession:
             return False
         return error is not ErrorCode.NONE or any(topic.topic_id is None or topic.refused for topic in incoming.asked)
 
+    def _encode_merged(self, incoming: MergedProduce, response: Response | ApiError) -> list[Buffer]:
+        """A frame for each merged request, all in one buffer."""
+        asked, version = incoming.asked, incoming.version
+        if isinstance(response, ApiError):
+            response = produce.refused(asked * incoming.requests, response.code)
+        assert isinstance(response, ProduceResponse)
+        tags = b"\0" if version >= produce.FLEXIBLE else b""
+        frames: list[Buffer] = []
+        for correlation_id, row in zip(incoming.correlation_ids, response.partitions, strict=True):
+            one = ProduceResponse(partitions=(row,), throttle_time_ms=response.throttle_time_ms)
+            frames += produce.write_one(correlation_id, asked, one, version, None) or _frame(
+                correlation_id, tags, [produce.write(asked, one, version, self._address)]
+            )
+        return [b"".join(frames)]
+
     def encode_response(self, incoming: Incoming, response: Response | ApiError) -> list[Buffer]:
         """The frame that answers `incoming`; records are not copied."""
         assert isinstance(incoming, KafkaIncoming)
+        if type(incoming) is MergedProduce:
+            return self._encode_merged(incoming, response)
         key, version = incoming.api_key, incoming.version
         if incoming.asked is _BARE:
             # A bare token cannot carry an error, so the connection closes instead.

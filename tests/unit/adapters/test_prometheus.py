@@ -149,7 +149,7 @@ def test_events(probe: PrometheusProbe) -> None:
     probe.connection_opened("PLAINTEXT")
     probe.connection_closed("PLAINTEXT")
     probe.kafka_connections("PLAINTEXT", 1)
-    probe.kafka_request("FETCH")
+    probe.kafka_request("FETCH", 1)
     probe.malformed_frame("PLAINTEXT")
     probe.log_sync(0.002, 5)
     probe.raft_commit(0.003)

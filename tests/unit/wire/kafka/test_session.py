@@ -271,7 +271,7 @@ def test_repeated_produce(version):
     first = one_at_a_time(server, framed(asked_to_produce(version, names=("orders",))))
     for records in (SENT, b"x" * 300, b"", b"y" * 20_000):
         again = both(server, asked_to_produce(version, records=records, names=("orders",)))
-        assert again.asked is first.asked  # found, not read
+        assert again.asked[0] is first.asked[0]  # found, not read
     assert both(server, asked_to_produce(version, acks=1, names=("orders",))).request.acks == 1
     assert both(server, asked_to_produce(version)).asked is not first.asked
 

@@ -1,0 +1,39 @@
+"""A decoded Kafka request, with the details that are needed to encode its response. Layer 2."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from raftkafka.model.api import Request
+from raftkafka.wire.session import Incoming
+
+
+class KafkaIncoming(Incoming):
+    """`asked` is the request in Kafka's form, which is needed to encode the response."""
+
+    __slots__ = ("asked", "kafka_version")
+
+    def __init__(  # noqa: PLR0917 - positional, because it is made for every request
+        self, correlation_id: int, api_key: int, version: int, client_id: str, request: Request, asked: Any
+    ) -> None:
+        self.correlation_id = correlation_id
+        self.api_key = api_key
+        self.version = self.kafka_version = version
+        self.client_id = client_id
+        self.request = request
+        self.error = None
+        self.api = None
+        self.asked = asked
+        parts = getattr(request, "partitions", None) or getattr(request, "topics", None)
+        self.parts = len(parts) if parts else 1
+
+
+class MergedProduce(KafkaIncoming):
+    """Several Produce requests for one partition. `request` has a row for each of the `correlation_ids`."""
+
+    __slots__ = ("correlation_ids", "requests")
+
+    def __init__(self, correlation_ids: list[int], version: int, client_id: str, request: Request, asked: Any) -> None:
+        super().__init__(correlation_ids[0], 0, version, client_id, request, asked)
+        self.correlation_ids = correlation_ids
+        self.requests = len(correlation_ids)
