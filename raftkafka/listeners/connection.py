@@ -11,28 +11,20 @@ import logging
 import sys
 from asyncio.tasks import sleep
 from collections import deque
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Protocol, cast
+from typing import TYPE_CHECKING, Any, Final, cast
 
-from raftkafka.listeners.arrivals import Arrivals
 from raftkafka.listeners.authentication import ConnectionAuthentication
-from raftkafka.listeners.held_bytes import LIGHT_BYTES, HeldBytes
-from raftkafka.listeners.log_limit import LimitedLog
+from raftkafka.listeners.held_bytes import LIGHT_BYTES
 from raftkafka.listeners.receive_ring import ReceiveRing
 from raftkafka.listeners.request_order import WRITES, is_same_api
+from raftkafka.listeners.surroundings import ConnectionSurroundings
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import ApiVersions
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslAuthenticateResponse, SaslHandshake
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
-from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import NodeId
-from raftkafka.model.settings.values import NetworkSettings
-from raftkafka.ports.logins import Logins
-from raftkafka.ports.probe import Probe
-from raftkafka.wire.busy_poll import BusyPoll
-from raftkafka.wire.kafka.api import TopicNames
 from raftkafka.wire.native.codec import Buffer
 from raftkafka.wire.native.versions import API_VERSIONS_RESPONSE
 from raftkafka.wire.opening import speaks_kafka
@@ -52,51 +44,6 @@ more memory than on the wire.
 """
 
 _ANSWERED_HERE: Final = frozenset({ApiVersions.api_key, SaslHandshake.api_key, SaslAuthenticate.api_key})
-
-
-class Dispatch(Protocol):
-    """The broker as the listeners see it. It must not keep views of a Produce request after it returns.
-
-    It returns a response, an awaitable of one, or None for acks=0. An `ApiError` becomes an error response. An
-    awaitable with a method `hear` delivers its response by callback, which saves a loop iteration; such an awaitable
-    never fails.
-    """
-
-    def __call__(self, context: RequestContext, request: Request) -> Response | Awaitable[Response] | None: ...
-
-
-@frozen
-class ConnectionSurroundings:
-    """The state that all connections of a listener share."""
-
-    listener: str
-    dispatch: Dispatch
-    settings: NetworkSettings
-    node_id: NodeId
-    cluster_secret: bytes
-    cluster_id: Callable[[], str]
-    probe: Probe
-    authentication_required: bool
-    admit: Callable[[ServerConnection, str], bool]
-    gone: Callable[[ServerConnection, str], None]
-    names: TopicNames | None
-    """For Kafka's protocol, which names topics; None where only the native protocol is spoken."""
-    held: HeldBytes
-    complaints: LimitedLog
-    busy_poll: BusyPoll | None
-    principal_of: Callable[[asyncio.Transport], str | None] | None
-    """With TLS: the user that the certificate of a client names; None refuses the connection."""
-    logins: Logins | None
-    """None where clients do not log in."""
-    on_refused_login: Callable[[RequestContext, str, str], None]
-    """Called with the claimed user name and the mechanism."""
-    names_for: Callable[[RequestContext], TopicNames] | None
-    """Restricts `names` to the topics that a client may see. None without an authorizer."""
-    arrivals: Arrivals | None
-    on_closed: Callable[[RequestContext, str], None] | None
-    """Called with the reason for which the node closed the connection, or with an empty string."""
-    merges_produce: bool
-    """Whether small pipelined Produce requests of a Kafka client may reach the dispatch as one."""
 
 
 class _Slot:
@@ -119,7 +66,9 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._loop = asyncio.get_running_loop()
         self._busy_poll = surroundings.busy_poll
         self._ring = ReceiveRing(self._settings.receive_ring_bytes)
-        self._session: ServerSession | KafkaSession = ServerSession(request_max_bytes=_first_max_bytes(surroundings))
+        self._session: ServerSession | KafkaSession = ServerSession(
+            request_max_bytes=surroundings.first_request_max_bytes
+        )
         self._context = RequestContext(listener=surroundings.listener, client_address="")
         self._authentication = ConnectionAuthentication(
             context=self._context,
@@ -629,16 +578,6 @@ class ServerConnection(asyncio.BufferedProtocol):
             self.abort()
             return
         self._timer = self._loop.call_later(left_s, self._on_timer)
-
-
-def _first_max_bytes(surroundings: ConnectionSurroundings) -> int:
-    """The largest request before a login, where one is needed."""
-    settings = surroundings.settings
-    if surroundings.logins is not None:
-        return min(settings.sasl_receive_max_bytes, settings.request_max_bytes)
-    if surroundings.authentication_required:
-        return settings.unauthenticated_request_max_bytes
-    return settings.request_max_bytes
 
 
 def _size(frame: list[Buffer]) -> int:

@@ -10,10 +10,11 @@ from collections.abc import Callable
 from typing import Final
 
 from raftkafka.listeners.arrivals import Arrivals
-from raftkafka.listeners.connection import ConnectionSurroundings, Dispatch, ServerConnection
+from raftkafka.listeners.connection import ServerConnection
 from raftkafka.listeners.held_bytes import HELD_MAX_BYTES, HeldBytes
 from raftkafka.listeners.listening_socket import ListeningSocket
 from raftkafka.listeners.log_limit import LimitedLog
+from raftkafka.listeners.surroundings import ConnectionSurroundings, Dispatch
 from raftkafka.model.context import RequestContext
 from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import Listener, NetworkSettings

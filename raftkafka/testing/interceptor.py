@@ -11,7 +11,7 @@ from collections.abc import Awaitable
 from typing import Any
 
 from raftkafka.broker.services import Outcome, Services
-from raftkafka.listeners.connection import Dispatch
+from raftkafka.listeners.surroundings import Dispatch
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.fetch import Fetch

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Protocol
 
 from raftkafka.broker.services import Services
-from raftkafka.listeners.connection import Dispatch
+from raftkafka.listeners.surroundings import Dispatch
 from raftkafka.model.context import RequestContext
 
 

@@ -14,8 +14,8 @@ from raftkafka.broker.dispatch import Dispatch
 from raftkafka.broker.handlers import all_routes
 from raftkafka.broker.services import Services
 from raftkafka.listeners.arrivals import Arrivals
-from raftkafka.listeners.connection import Dispatch as AnyDispatch
 from raftkafka.listeners.server import BrokerServer
+from raftkafka.listeners.surroundings import Dispatch as AnyDispatch
 from raftkafka.metadata.ip_rates import EVERY_ADDRESS
 from raftkafka.model.context import RequestContext
 from raftkafka.model.ids import TopicId

@@ -15,7 +15,7 @@ from typing import Any, Final
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partial_refusals import after, refuse_rows
 from raftkafka.broker.services import Outcome
-from raftkafka.listeners.connection import Dispatch
+from raftkafka.listeners.surroundings import Dispatch
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.fetch import Fetch, FetchResponse

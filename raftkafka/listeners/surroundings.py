@@ -1,0 +1,78 @@
+"""The interface between a client connection and the rest of its node. Layer 4."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from typing import TYPE_CHECKING, Protocol
+
+from raftkafka.listeners.arrivals import Arrivals
+from raftkafka.listeners.held_bytes import HeldBytes
+from raftkafka.listeners.log_limit import LimitedLog
+from raftkafka.model.api import Request, Response
+from raftkafka.model.context import RequestContext
+from raftkafka.model.frozen import frozen
+from raftkafka.model.ids import NodeId
+from raftkafka.model.settings.values import NetworkSettings
+from raftkafka.ports.logins import Logins
+from raftkafka.ports.probe import Probe
+from raftkafka.wire.busy_poll import BusyPoll
+from raftkafka.wire.kafka.api import TopicNames
+
+if TYPE_CHECKING:
+    from raftkafka.listeners.connection import ServerConnection
+
+
+class Dispatch(Protocol):
+    """The broker as the listeners see it. It must not keep views of a Produce request after it returns.
+
+    It returns a response, an awaitable of one, or None for acks=0. An `ApiError` becomes an error response. An
+    awaitable with a method `hear` delivers its response by callback, which saves a loop iteration; such an awaitable
+    never fails.
+    """
+
+    def __call__(self, context: RequestContext, request: Request) -> Response | Awaitable[Response] | None: ...
+
+
+@frozen
+class ConnectionSurroundings:
+    """The state that all connections of a listener share."""
+
+    listener: str
+    dispatch: Dispatch
+    settings: NetworkSettings
+    node_id: NodeId
+    cluster_secret: bytes
+    cluster_id: Callable[[], str]
+    probe: Probe
+    authentication_required: bool
+    admit: Callable[[ServerConnection, str], bool]
+    gone: Callable[[ServerConnection, str], None]
+    names: TopicNames | None
+    """For Kafka's protocol, which names topics; None where only the native protocol is spoken."""
+    held: HeldBytes
+    complaints: LimitedLog
+    busy_poll: BusyPoll | None
+    principal_of: Callable[[asyncio.Transport], str | None] | None
+    """With TLS: the user that the certificate of a client names; None refuses the connection."""
+    logins: Logins | None
+    """None where clients do not log in."""
+    on_refused_login: Callable[[RequestContext, str, str], None]
+    """Called with the claimed user name and the mechanism."""
+    names_for: Callable[[RequestContext], TopicNames] | None
+    """Restricts `names` to the topics that a client may see. None without an authorizer."""
+    arrivals: Arrivals | None
+    on_closed: Callable[[RequestContext, str], None] | None
+    """Called with the reason for which the node closed the connection, or with an empty string."""
+    merges_produce: bool
+    """Whether small pipelined Produce requests of a Kafka client may reach the dispatch as one."""
+
+    @property
+    def first_request_max_bytes(self) -> int:
+        """The largest request before a login, where one is needed."""
+        settings = self.settings
+        if self.logins is not None:
+            return min(settings.sasl_receive_max_bytes, settings.request_max_bytes)
+        if self.authentication_required:
+            return settings.unauthenticated_request_max_bytes
+        return settings.request_max_bytes
