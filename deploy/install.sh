@@ -62,9 +62,9 @@ case $from in
       sort -z | xargs -0 sha256sum | sha256sum | cut -c1-8) ;;
   registry)
     [[ $version ]] || fail "--from registry needs --version"
-    [[ $version =~ ^[0-9A-Za-z.+!-]+$ ]] || fail "--version: '$version' is none"
+    [[ $version =~ ^[0-9A-Za-z.+!-]+$ ]] || fail "--version: '$version' is not a version number"
     id=$version ;;
-  *) fail "--from: '$from' is none of archive, checkout, registry" ;;
+  *) fail "--from: '$from' is not one of archive, checkout, registry" ;;
 esac
 
 # The interpreter. Units run with ProtectHome=yes, so they cannot use one in a home directory (pyenv, uv).

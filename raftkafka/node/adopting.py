@@ -138,9 +138,9 @@ class _Node:
         """
         if running := self._others.running(log.topic, log.partition):
             raise StartupError(
-                f"{log.name} has replicas on nodes {_listed(running)} as well, and they run: an empty replica would lead, and this "
-                "log would be cut to it. Create the topic with one replica and add the others later, or stop these nodes and take the log "
-                "over on each of them"
+                f"{log.name} also has replicas on the running nodes {_listed(running)}. An empty replica would lead and "
+                "truncate this log. Create the topic with one replica and add the others later, or stop these nodes and adopt "
+                "the log on each of them"
             )
         for transaction in unfinished(log) if log.topic == TRANSACTIONS_TOPIC else ():
             for place in sorted(transaction.partitions):

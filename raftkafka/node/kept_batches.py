@@ -87,7 +87,7 @@ class KeptBatches:
             raise StartupError(
                 f"{log.segments[found.segment].path}: at {found.position}: offset {header.base_offset} was written in a "
                 f"transaction that is still open: take over all partitions of {TRANSACTIONS_TOPIC} in the same call, and it ends here; or start "
-                "Kafka, let the transaction end (kafka-transactions.sh abort), stop Kafka in order and try again"
+                "Kafka, let the transaction end (kafka-transactions.sh abort), stop Kafka cleanly and try again"
             )
         self.hanging.setdefault(header.producer_id, header.base_offset)
 

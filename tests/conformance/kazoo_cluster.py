@@ -28,7 +28,7 @@ from kazoo.testing import harness  # noqa: E402 - it needs those
 NODES = 3
 _COUNTS_OBJECTS = "counts objects of the test process, in which this plugin starts the nodes; see docs/zookeeper.md"
 NOT_FOR_US = {
-    "TestSSLClient": "the port has no TLS",
+    "TestSSLClient": "this cluster runs without TLS",
     "TestReconfig": "reconfig is not served: voters are changed by rk cluster",
     "TestReadOnlyMode::test_read_only": "a node without a quorum serves nobody, read-only clients neither",
     "KazooTreeCacheTests::test_close": _COUNTS_OBJECTS,

@@ -200,11 +200,11 @@ def test_an_interpreter_that_does_not_fit(tmp_path: Path) -> None:
 
 @needs_systemd
 def test_words_that_mean_nothing() -> None:
-    assert "is none of archive" in one_line(script("install.sh", "--dry-run", "--from", "nowhere"), "install.sh")
+    assert "is not one of archive" in one_line(script("install.sh", "--dry-run", "--from", "nowhere"), "install.sh")
     assert "needs a value" in one_line(script("install.sh", "--dry-run", "--from"), "install.sh")
     assert "needs --version" in one_line(script("install.sh", "--dry-run", "--from", "registry"), "install.sh")
     wrong = script("install.sh", "--dry-run", "--from", "registry", "--version", "1; rm x")
-    assert "is none" in one_line(wrong, "install.sh")
+    assert "is not a version number" in one_line(wrong, "install.sh")
     assert "no wheels" in one_line(script("install.sh", "--dry-run", "--from", "archive"), "install.sh")
 
 

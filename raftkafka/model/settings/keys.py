@@ -657,7 +657,7 @@ KEYS: Final = (
         "max.connection.creation.rate",
         "network.connection_creation_rate",
         _COUNT,
-        "maximum new connections per second on each listener",
+        "maximum new connections per second on each listener; if there are several, the inter-broker listener is exempt",
     ),
     _row("max.connections", "network.connections_max", _COUNT, "maximum number of connections to this node"),
     _row(

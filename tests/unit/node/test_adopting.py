@@ -304,7 +304,7 @@ async def test_replicas_that_run_elsewhere_would_win(node: Node, kafka: Path, mo
     monkeypatch.setattr(
         adopting.OtherReplicas, "running", lambda _, *partition: [2, 3] if partition == ("t", 0) else []
     )
-    await refused(node, segments(kafka, WHOLE), "replicas on nodes 2, 3 as well, and they run")
+    await refused(node, segments(kafka, WHOLE), "replicas on the running nodes 2, 3")
     await node.adopt(segments(kafka, WHOLE, name="t-1"))
 
 
