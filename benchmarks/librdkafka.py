@@ -46,9 +46,14 @@ def produce(servers: str, topic: str, count: int, size: int) -> float:
     return count / (time.perf_counter() - began)
 
 
-def consume(servers: str, topic: str, count: int) -> float:
-    """Records per second from the start of the topic."""
-    client = Consumer({"bootstrap.servers": servers, "group.id": "bench", "enable.auto.commit": False, **QUIET})
+def consume(servers: str, topic: str, count: int, backoff_ms: int = 1_000) -> float:
+    """Records per second from the start of the topic.
+
+    librdkafka stops fetching for `backoff_ms` whenever its queue is full. With the default of a second, the result
+    mostly counts these pauses, and a faster broker causes more of them.
+    """
+    settings = {"group.id": "bench", "enable.auto.commit": False, "fetch.queue.backoff.ms": backoff_ms}
+    client = Consumer({"bootstrap.servers": servers, **settings, **QUIET})
     client.list_topics(topic)
     client.assign([TopicPartition(topic, 0, 0)])
     began, left = time.perf_counter(), count

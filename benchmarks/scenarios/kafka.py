@@ -60,8 +60,10 @@ def _measures(plan: Plan) -> tuple[Measure, ...]:
     return (
         Measure("produce 100 B", "records/s", "produce", (small, 100), 1.0),
         Measure("consume 100 B", "records/s", "consume", (small,), 1.0),
+        Measure("consume 100 B, fetch.queue.backoff.ms=10", "records/s", "consume", (small, 10), 1.0),
         Measure("produce 1 KiB", "records/s", "produce", (large, 1_024), 1.0),
         Measure("consume 1 KiB", "records/s", "consume", (large,), 1.0),
+        Measure("consume 1 KiB, fetch.queue.backoff.ms=10", "records/s", "consume", (large, 10), 1.0),
         Measure("one at a time", "records/s", "one_by_one", (few,), 1.5),
         Measure("one record per request, 8 producers", "requests/s", "requests", (4 * few, 8), 1.0),
         Measure("one record per request, 64 producers", "requests/s", "requests", (4 * few, 64), 1.0),
@@ -76,12 +78,15 @@ def measure(plan: Plan, brokers: tuple[Broker, Broker], measures: Sequence[Measu
     """The first two measurements are bulk produce and consume; their CPU usage is reported too."""
     figures = []
     spent: list[list[float]] = [[], []]
+    written = 0
     for at, each in enumerate(measures):
+        if each.action != "consume":
+            written = at
         found: list[list[float]] = [[], []]
         for turn in range(plan.runs):
             for side, broker in enumerate(brokers):
-                # A consumer reads what the previous measurement wrote.
-                topic = f"t{at - (each.action == 'consume')}-{turn}"
+                # A consumer reads what the last producer wrote.
+                topic = f"t{written}-{turn}"
                 if each.action != "consume":
                     program(broker, "create", topic, PARTITIONS if each.action == "spread" else 1)
                 before = _cpu_s(broker.pid)

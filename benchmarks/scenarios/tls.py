@@ -45,7 +45,9 @@ def _measures(plan: Plan) -> tuple[Measure, ...]:
     return (
         Measure("produce 100 B", "records/s", "produce", (small, 100), 0.8),
         Measure("consume 100 B", "records/s", "consume", (small,), 0.8),
+        Measure("consume 100 B, fetch.queue.backoff.ms=10", "records/s", "consume", (small, 10), 0.8),
         Measure("produce 1 KiB", "records/s", "produce", (large, 1_024), 0.8),
         Measure("consume 1 KiB", "records/s", "consume", (large,), 0.8),
+        Measure("consume 1 KiB, fetch.queue.backoff.ms=10", "records/s", "consume", (large, 10), 0.8),
         Measure("handshakes, one after the other", "connections/s", "handshakes", (few,), 1.0),
     )
