@@ -24,6 +24,7 @@ _BINARY_BYTES_MIN: Final = 8
 _ROUNDS: Final = 5
 _LETTERS: Final = bytes(ord("a") + each % 26 for each in range(256))
 _CONTROL: Final = re.compile(r"[\x00-\x08\x0e-\x1f]")
+_INTEGER: Final = re.compile(r"0|-?[1-9][0-9]{0,63}")
 _FIELD_NAME: Final = re.compile(r"(?!(?:\D*\d){4})[$@]?[^\W\d][\w.-]{0,63}")
 """Other names in a JSON object are probably data, such as mail addresses or ids."""
 _SCHEMA_PREFIX_BYTES: Final = 5
@@ -48,7 +49,8 @@ class Mask:
         except UnicodeDecodeError:
             return self._binary(content)
         try:
-            return prefix + json.dumps(self._json(json.loads(text)), separators=(",", ":")).encode()
+            document = json.loads(text, parse_float=self._float, parse_constant=self._float)
+            return prefix + json.dumps(self._json(document), separators=(",", ":")).encode()
         except (ValueError, RecursionError):
             return self._binary(content) if prefix or _CONTROL.search(text) else self._text(content)
 
@@ -61,6 +63,8 @@ class Mask:
                 }
             case list():
                 return [self._json(each) for each in value]
+            case str() if _INTEGER.fullmatch(value):
+                return str(self._json(int(value)))  # the same pseudonym as a record key with these digits
             case str() if value:
                 return self._text(value.encode(errors="surrogatepass")).decode()
             case bool():
@@ -69,9 +73,11 @@ class Mask:
                 return self._permuted(value, 31) if value >= 0 else ~self._permuted(~value, 31)
             case int():
                 return self._number(b"i%d" % value, 63)
-            case float():
-                return self._number(b"f%r" % value, 40) / 100
         return value
+
+    def _float(self, literal: str) -> float:
+        """Hash the text, not the value: the hexadecimal ids 12e45678 and 9e123456 both parse as infinity."""
+        return self._number(b"f" + literal.encode(), 40) / 100
 
     def _text(self, content: bytes) -> bytes:
         return self._hash(b"t" + content, max(len(content), _TEXT_CHARS_MIN)).translate(_LETTERS)

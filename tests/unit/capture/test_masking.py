@@ -29,6 +29,14 @@ def test_short_keys_stay_distinct():
     assert len(set(map(masked, keys))) == len(keys)
 
 
+def test_ids_that_parse_as_the_same_float_stay_distinct():
+    assert len({masked(each) for each in (b"12e45678", b"9e123456", b"1.1", b"1.10")}) == 4
+
+
+def test_a_numeric_key_still_matches_the_same_id_in_a_string():
+    assert json.loads(masked(b'{"id":"12345"}'))["id"].encode() == masked(b"12345") != b"12345"
+
+
 def test_lengths_stay():
     assert [len(masked(each)) for each in (bytes(4), bytes(8), b"x" * 500)] == [4, 8, 500]
 
