@@ -40,17 +40,19 @@ class Dispatch:
         if row is None:
             raise ApiError(ErrorCode.UNSUPPORTED_VERSION, f"{type(request).__name__} is not served here")
         api, handler = row
+        # Other requests may be dispatched late, when the context already describes a newer one.
+        requests = context.requests if type(request) is Produce else 1
         if context.kafka_version >= 0:
-            self._probe.kafka_request(api, context.requests)
+            self._probe.kafka_request(api, requests)
         began = self._now()
         if self._quotas.active and not context.is_node:
             outcome: Outcome = self._quotas.timed(context, partial(self._metered, context, request, handler))
         else:
             outcome = handler(context, request)
-        if context.requests > 1:
+        if requests > 1:
             if inspect.iscoroutine(outcome):  # a throttled response
                 outcome = asyncio.ensure_future(outcome)
-            self._count_merged(api, began, context.requests, outcome)
+            self._count_merged(api, began, requests, outcome)
         elif not hasattr(outcome, "__await__"):
             self._probe.request(api, error_of(outcome), self._now() - began)
         elif isinstance(outcome, asyncio.Future):

@@ -391,8 +391,8 @@ def answer_repetitions_at_once() -> contextlib.AbstractContextManager[None]:
             return append
 
         def hasty(original: Any) -> Any:
-            def await_commit(self: PendingProduce, partition: Any, position: int) -> None:
-                original(self, partition, position)
+            def await_commit(self: PendingProduce, partition: Any, position: int, end: int) -> None:
+                original(self, partition, position, end)
                 if partition.repeats:
                     partition.waiting_commits.discard(self._open[position][1])
                     asyncio.get_running_loop().call_soon(self._done, position, ErrorCode.NONE)

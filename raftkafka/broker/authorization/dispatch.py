@@ -65,14 +65,15 @@ class AuthorizedDispatch:
         if isinstance(request, Produce):
             # The node leads nothing yet, and the records are valid only until this returns.
             raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, NOT_READY)
-        return self._once_current(context, request)
+        return self._once_current(context, request, context.kafka_version)
 
-    async def _once_current(self, context: RequestContext, request: Request) -> Response:
+    async def _once_current(self, context: RequestContext, request: Request, kafka_version: int) -> Response:
         until = asyncio.get_running_loop().time() + METADATA_WAIT_S
         while not self._is_current():
             if asyncio.get_running_loop().time() >= until:
                 raise ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, NOT_READY)
             await sleep(LOOK_S)
+        context.kafka_version = kafka_version  # later requests have overwritten it
         outcome = self(context, request)
         assert outcome is not None, "only Produce has no answer"
         return await cast(Awaitable[Response], outcome) if hasattr(outcome, "__await__") else outcome

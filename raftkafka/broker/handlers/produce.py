@@ -59,7 +59,7 @@ class ProduceHandler:
                 )
             )
         responses: list[ProducePartitionResponse] = []
-        uncommitted: list[tuple[int, Partition]] = []
+        uncommitted: list[tuple[int, Partition, Offset]] = []
         for position, wanted in enumerate(request.partitions):
             try:
                 partition = self._replicas.require(wanted.topic_id, wanted.partition)
@@ -68,15 +68,15 @@ class ProduceHandler:
                 responses.append(self._refusal(TopicIdPartition(wanted.topic_id, wanted.partition), error))
                 continue
             if acks == ALL and partition.high_watermark < partition.log.log_end_offset:
-                uncommitted.append((position, partition))
+                uncommitted.append((position, partition, partition.log.log_end_offset))
         if acks == 0:
             context.unanswered = next((each.error_code for each in responses if each.error_code), ErrorCode.NONE)
             return None
         if not uncommitted:
             return ProduceResponse(partitions=tuple(responses))
         pending = PendingProduce(responses, self._has_lease)
-        for position, partition in uncommitted:
-            pending.await_commit(partition, position)
+        for position, partition, end in uncommitted:
+            pending.await_commit(partition, position, end)
         return pending.start(max(0, request.timeout_ms) / 1000)
 
     def _append(self, partition: Partition, wanted: ProducePartition, acks: int) -> ProducePartitionResponse:
@@ -151,9 +151,9 @@ class PendingProduce:
         self._future: ProduceAnswer | None = None
         self._timer: asyncio.TimerHandle | None = None
 
-    def await_commit(self, partition: Partition, position: int) -> None:
-        """Wait for the high watermark to reach the current log end of `partition`. It must still be below it."""
-        wait = CommitWait(Offset(partition.log.log_end_offset - 1), partial(self._done, position))
+    def await_commit(self, partition: Partition, position: int, end: Offset) -> None:
+        """Wait for the high watermark of `partition` to reach `end`. It must still be below it."""
+        wait = CommitWait(Offset(end - 1), partial(self._done, position))
         self._open[position] = (partition, wait)
         partition.waiting_commits.add(wait)
 

@@ -133,6 +133,13 @@ async def test_a_time_out_names_only_what_is_not_committed_and_the_batch_stays(w
     assert shared.high_watermark == 1
 
 
+async def test_each_row_of_one_partition_waits_only_for_its_own_records(world, shared):
+    waiting = world.send(shared, shared, timeout_ms=500)
+    await world.until(lambda: shared.log.flushed_offset == 2)
+    follower_has(world, shared, 1)
+    assert [each.error_code for each in (await waiting).partitions] == [ErrorCode.NONE, ErrorCode.REQUEST_TIMED_OUT]
+
+
 async def test_a_lost_leadership_keeps_its_code_when_the_rest_times_out(world, shared):
     other = await world.leading("other", 1, 2)
     waiting = world.send(shared, other, timeout_ms=500)
