@@ -19,6 +19,7 @@ from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartitionRespo
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_NODE, NO_OFFSET, Offset
 from raftkafka.replica.fetch_session import NO_SESSION
+from raftkafka.storage.reading import ReadResult
 
 MIN_BYTES_MAX: Final = 1 << 20
 """Caps `min_bytes`, which bounds the cost of rereading a delayed fetch at every wake-up."""
@@ -28,7 +29,7 @@ RESPONSE_MAX_BYTES: Final = 55 << 20
 
 
 class FetchRequest:
-    """A fetch in progress."""
+    """A fetch in progress. `offsets` and `size_bytes` count what it has read."""
 
     __slots__ = (
         "_answers",
@@ -45,6 +46,8 @@ class FetchRequest:
         "_throttle",
         "_turns",
         "_whole",
+        "offsets",
+        "size_bytes",
     )
 
     def __init__(
@@ -64,6 +67,12 @@ class FetchRequest:
         self._full = False
         self._future: asyncio.Future[FetchResponse] | None = None
         self._delayed: DelayedFetch | None = None
+        self.offsets = self.size_bytes = 0
+
+    @property
+    def leaves_backlog(self) -> bool:
+        """Whether a partition has more records than fit into the response."""
+        return self._full
 
     def attempt(self) -> bool:
         """Read the due partitions. True if the response is ready: it has enough bytes, an error, or an update for a
@@ -75,7 +84,7 @@ class FetchRequest:
         answers = self._answers = {}
         self._cold = []
         self._full = False
-        total = 0
+        total = self.offsets = self.size_bytes = 0
         urgent = False
         for row in list(session.due):
             response, count = self._one(row, budget, first=total == 0)
@@ -129,14 +138,19 @@ class FetchRequest:
         if read is None:
             self._cold.append((row, partition, max_bytes))
             return respond(partition, wanted, b""), max_bytes
-        # The response is full, so waiting would not add to it.
-        self._full = self._full or read.next_offset < end
+        self._count(read, end)
         if not len(read.records) and read.next_offset < end:
             # The next batch exceeds the remaining budget. The row stays due and comes first in the next response, where
             # it gets one batch of any size.
             return None, 0
         aborted = aborted_in(partition, wanted.fetch_offset, read.next_offset) if self._committed else ()
         return respond(partition, wanted, read.records, aborted=aborted), len(read.records)
+
+    def _count(self, read: ReadResult, end: Offset) -> None:
+        self.offsets += read.next_offset - read.first_offset
+        self.size_bytes += len(read.records)
+        # The response is full, so waiting would not add to it.
+        self._full = self._full or read.next_offset < end
 
     def _end_of(self, partition: Partition) -> Offset:
         return partition.last_stable_offset if self._committed else partition.high_watermark
@@ -231,6 +245,7 @@ class FetchRequest:
                 responses[places[row]] = respond(partition, wanted, read.records, aborted=aborted)
                 partition.counters.bytes_out += len(read.records)
                 self._count_throttled(partition, len(read.records))
+                self._count(read, end)
                 first = False
             except ApiError as error:
                 responses[places[row]] = self._reader.refusal(wanted, error.code)

@@ -8,6 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from raftkafka.model.consumer_pace import ConsumerPace
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId
 
@@ -37,6 +38,8 @@ class RequestContext:
     """The first error of a request that has no response (acks=0). The connection resets it."""
     throttled_s: float = 0.0
     """Set by a handler. The connection stops reading for this long and resets the field (KIP-219)."""
+    pace: ConsumerPace | None = None
+    """Set while a librdkafka consumer reads a backlog."""
 
     @property
     def is_node(self) -> bool:

@@ -17,6 +17,7 @@ from raftkafka.broker.purgatory import Turns
 from raftkafka.broker.replica_selector import RackAwareReplicaSelector
 from raftkafka.broker.services import Routes, Services
 from raftkafka.model.api.fetch import Fetch, FetchResponse
+from raftkafka.model.consumer_pace import ConsumerPace, is_librdkafka
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_NODE, TopicIdPartition
@@ -28,7 +29,8 @@ LOOK_AT_ALL_S: Final = 0.25
 
 
 class FetchHandler:
-    def __init__(self, *, reader: FetchReader, sessions: FetchSessions) -> None:
+    def __init__(self, *, reader: FetchReader, sessions: FetchSessions, paces: bool = True) -> None:
+        self._paces = paces
         self.reader = reader
         self._sessions = sessions
         self._now = asyncio.get_running_loop().time
@@ -51,9 +53,27 @@ class FetchHandler:
             session.looked_at = now
             self._look_at_all(session, request)
         read = FetchRequest(self.reader, request, session, whole=whole, turns=self._turns)
-        if read.attempt() or request.max_wait_ms <= 0:
-            return read.answer()
-        return read.wait()
+        if not read.attempt() and request.max_wait_ms > 0:
+            context.pace = None
+            return read.wait()
+        answer = read.answer()
+        if self._paces and context.kafka_version >= 0 and is_librdkafka(context.software[0]):
+            if isinstance(answer, FetchResponse):
+                self._pace(context, read, now)
+            else:
+                answer.add_done_callback(lambda _: self._pace(context, read, now))
+        return answer
+
+    def _pace(self, context: RequestContext, read: FetchRequest, asked_at: float) -> None:
+        """Delay the connection's next request if the consumer's queue would otherwise fill up."""
+        if not read.leaves_backlog:
+            context.pace = None
+            return
+        now = self._now()
+        if context.pace is None:
+            context.pace = ConsumerPace(now)
+        delay_s = context.pace.delay_s(records=read.offsets, size_bytes=read.size_bytes, asked_at=asked_at, now=now)
+        context.throttled_s = max(context.throttled_s, delay_s)
 
     def _why_no_replica(self, context: RequestContext, request: Fetch) -> ErrorCode:
         """Only an authenticated node may fetch as a replica, and only as itself in its present incarnation (KIP-903)."""
@@ -125,4 +145,4 @@ def routes(services: Services) -> Routes:
         random=services.random,
         hurries=settings.replica_selector is not ReplicaSelector.LEADER,
     )
-    return {Fetch: FetchHandler(reader=reader, sessions=sessions)}
+    return {Fetch: FetchHandler(reader=reader, sessions=sessions, paces=settings.network.fetch_pacing)}

@@ -679,6 +679,13 @@ KEYS: Final = (
         "timeout for the handshake of a new connection",
     ),
     _row(
+        "fetch.pacing.enable",
+        "network.fetch_pacing",
+        parsers.boolean,
+        "send a backlog to a librdkafka consumer at the speed of its application, so that the client does not pause on a full queue",
+        ours=True,
+    ),
+    _row(
         "socket.busy.poll.us",
         "network.busy_poll_us",
         integer(0, 10_000),

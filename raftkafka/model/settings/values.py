@@ -143,6 +143,7 @@ class NetworkSettings:
     reauth_max_ms: int = 0  # connections.max.reauth.ms; 0: sessions do not expire
     connection_creation_rate: int = (1 << 31) - 1  # max.connection.creation.rate, per second and listener
     busy_poll_us: int = 200  # socket.busy.poll.us (ours); 0: sleep at once
+    fetch_pacing: bool = True  # fetch.pacing.enable (ours)
 
 
 @frozen

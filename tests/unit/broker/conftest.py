@@ -495,6 +495,7 @@ class World:
     ):
         """A fetch of one partition, by a consumer or by the node `follower`."""
         key = getattr(partition, "topic_partition", partition)
+        context = fields.pop("context", None) or RequestContext(listener="PLAINTEXT", client_address="test")
         row = {
             name: fields.pop(name)
             for name in (
@@ -514,7 +515,6 @@ class World:
             partitions=(FetchPartition(topic_id=key.topic_id, partition=key.partition, fetch_offset=offset, **row),),
             **{"max_wait_ms": 0, **fields},
         )
-        context = RequestContext(listener="PLAINTEXT", client_address="test")
         context.node_id = NodeId(follower if node is None else node)
         return self.fetch(context, request)
 

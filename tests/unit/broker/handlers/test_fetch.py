@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 
 from raftkafka.broker.purgatory import WAIT_MAX_S
+from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import CorruptionError, ErrorCode, InvariantViolationError, StorageError
 from raftkafka.model.ids import LeaderEpoch, NodeId, PartitionIndex, TopicId, TopicIdPartition
 
@@ -220,6 +221,30 @@ async def test_what_is_not_in_the_page_cache_is_read_off_the_loop(world, orders,
     assert asyncio.isfuture(answer)
     assert len(only(await answer).records) > 0
     assert orders.counters.bytes_out > 0
+
+
+@pytest.mark.parametrize("cold", [False, True])
+@pytest.mark.parametrize(
+    ("software", "paced"), [("librdkafka", True), ("confluent-kafka-go", True), ("apache-kafka-java", False)]
+)
+async def test_librdkafka_is_paced_from_its_pause_until_it_has_caught_up(
+    world, orders, monkeypatch, *, software, paced, cold
+):
+    monkeypatch.setattr("raftkafka.model.consumer_pace.QUEUE_RECORDS", 1)
+    for _ in range(6):
+        await world.send(orders)
+    if cold:
+        monkeypatch.setattr(orders.log, "read", lambda *args, **kwargs: None)
+    context = RequestContext(listener="PLAINTEXT", client_address="test", kafka_version=16, software=(software, "1"))
+    delayed = []
+    for offset in range(6):
+        await asyncio.sleep(1 if offset == 3 else 0.05)
+        context.throttled_s = 0
+        answer = world.ask(orders, offset, max_bytes=1, context=context)
+        assert (await answer if cold else answer).throttle_time_ms == 0
+        delayed.append(context.throttled_s > 0)
+    assert delayed == [False, False, False, paced, paced, False]
+    assert context.pace is None
 
 
 async def test_a_woken_fetch_may_be_cold_too(world, orders, monkeypatch):
