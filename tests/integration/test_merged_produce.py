@@ -8,10 +8,10 @@ import time
 import urllib.request
 
 import pytest
-from kafka.record.memory_records import MemoryRecordsBuilder
 
 from raftkafka.client import Admin
 from raftkafka.model.errors import ErrorCode
+from raftkafka.record.build import encode_values
 from tests.integration.test_quotas import quota
 from tests.kafka_messages import REQUESTS, built, response_class
 
@@ -23,10 +23,7 @@ DAMAGED = 5
 
 
 def request(number, acks):
-    builder = MemoryRecordsBuilder(magic=2, compression_type=0, batch_size=1_000)
-    builder.append(int(time.time() * 1_000), None, b"order %d" % number)
-    builder.close()
-    records = bytes(builder.buffer())
+    records = bytes(encode_values([b"order %d" % number], timestamp_ms=int(time.time() * 1_000)))
     if number == DAMAGED and acks:
         records = records.replace(b"order", b"other")
     topics = [{"name": "orders", "partition_data": [{"index": 0, "records": records}]}]

@@ -58,7 +58,7 @@ async def test_every_api_but_the_connections_own_is_served(dispatch):
 
 
 async def test_a_late_request_is_not_mistaken_for_a_merged_produce(world, dispatch):
-    dispatch(RequestContext(listener="PLAINTEXT", client_address="test", requests=5), DescribeCluster())
+    await dispatch(RequestContext(listener="PLAINTEXT", client_address="test", requests=5), DescribeCluster())
     assert len(world.requests) == 1
 
 
