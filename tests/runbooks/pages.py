@@ -2,7 +2,7 @@
 
 A block marked `console` holds commands, `$ ` in front (`> ` continues one), and what they print: `...` stands for anything, lines may be
 left out, and what is there has to come in that order. A command ends with 0, or as a comment behind it says: `# exits with 1`;
-`# until it exits with 0` repeats it. `systemctl` works on the cluster's processes, `journalctl` shows what they have logged.
+`# repeat until it succeeds` repeats it. `systemctl` works on the cluster's processes, `journalctl` shows what they have logged.
 Comments of the page of the form `<!-- test: kill 3 -->` break and mend the cluster in between. What stands between
 `<!-- test: for 1 2 3 -->` and `<!-- test: end -->` is done for each of these nodes, with the names of that node.
 """
@@ -30,7 +30,7 @@ from tests.clusters import ROOT, Cluster, eventually
 RUNBOOKS: Final = ROOT / "ops" / "runbooks"
 _STEPS: Final = re.compile(r"<!-- test: (?P<step>[^>]+) -->|^```console\n(?P<block>.*?)^```", re.DOTALL | re.MULTILINE)
 _EXITS: Final = re.compile(r"# exits with (\d+)$")
-_UNTIL: Final = re.compile(r"# until it exits with 0$")
+_UNTIL: Final = re.compile(r"# repeat until it succeeds$")
 _UNIT: Final = re.compile(r"raftkafka@(\d+)(?:\.service)?")
 COMMAND_TIMEOUT_S: Final = 60.0
 
