@@ -2,7 +2,12 @@
 
 from __future__ import annotations
 
+import time
+from contextlib import suppress
+
 import pytest
+from confluent_kafka import KafkaException
+from confluent_kafka.admin import AdminClient
 
 from raftkafka.cli.certs import issue_into
 from tests.captures import Brokers, RoundTrips
@@ -10,6 +15,18 @@ from tests.conformance import old_kafka
 from tests.conformance.apache_kafka import MISSING, ApacheKafka
 
 pytestmark = [pytest.mark.skipif(MISSING is not None, reason=str(MISSING)), pytest.mark.timeout(600)]
+
+
+def wait_for_controller(bootstrap):
+    """Kafka 2.4 accepts clients before it knows the controller, and an admin request sent that early times out."""
+    admin, deadline = AdminClient({"bootstrap.servers": bootstrap}), time.monotonic() + 120
+    while True:
+        with suppress(KafkaException):
+            metadata = admin.list_topics(timeout=5)
+            if metadata.controller_id in metadata.brokers:
+                return
+        assert time.monotonic() < deadline, "Kafka has no controller"
+        time.sleep(0.1)
 
 
 class TestKafka44(RoundTrips):
@@ -29,6 +46,7 @@ class TestKafka24(RoundTrips):
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(old_kafka, "JARS", old_kafka.JARS.with_name("kafka-2.4"))
             with kafka.running():
+                wait_for_controller(kafka.bootstrap)
                 yield Brokers(kafka.bootstrap)
 
     @pytest.mark.parametrize(
