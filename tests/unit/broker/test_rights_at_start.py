@@ -11,10 +11,11 @@ from raftkafka.broker.authorization.authorizer import CallerNames, Latched
 from raftkafka.broker.authorization.dispatch import METADATA_WAIT_S, AuthorizedDispatch
 from raftkafka.model.api.cluster import ApiVersions, ApiVersionsResponse, DescribeQuorum
 from raftkafka.model.api.produce import Produce
+from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.rights import AclOperation
 
-CLIENT = SimpleNamespace(is_node=False, principal="ann", client_host="10.0.0.1")
+CLIENT = RequestContext(listener="SSL", client_address="10.0.0.1:1", principal="ann", client_host="10.0.0.1")
 
 
 class World:
@@ -59,7 +60,7 @@ async def test_what_needs_no_right_does_not_wait() -> None:
 
 
 async def test_super_users_do_not_wait() -> None:
-    root = SimpleNamespace(is_node=False, principal="root", client_host="10.0.0.1")
+    root = RequestContext(listener="SSL", client_address="10.0.0.1:1", principal="root", client_host="10.0.0.1")
     with pytest.raises(ApiError) as refused:  # the rights of this world come later
         World().dispatch(root, DescribeQuorum())
     assert refused.value.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED
