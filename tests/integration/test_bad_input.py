@@ -184,7 +184,7 @@ async def test_offsets_that_are_not_there(single: Cluster) -> None:
 
 async def test_a_client_that_poses_as_a_node(cluster: Cluster) -> None:
     await cluster.create_topic("t")
-    topic = await cluster.topic("t")
+    topic = await cluster.has_leaders("t")
     before = topic.partitions
     for node_id in cluster.node_ids:
         connection = await Connection.open(HOST, cluster.place(node_id).ports.client, client_id="impostor")

@@ -132,7 +132,7 @@ async def test_a_stalled_leader_acknowledges_nothing_when_it_wakes(cluster: Clus
 
 async def test_too_few_in_sync_replicas_acknowledge_nothing(cluster: Cluster) -> None:
     await cluster.create_topic("t")
-    [partition] = (await cluster.topic("t")).partitions
+    [partition] = (await cluster.has_leaders("t")).partitions
     async with cluster.load("t") as load:
         await load.more()
         # The one that is left has no majority of the voters, and no second in-sync replica.

@@ -54,9 +54,14 @@ async def test_every_start_order_forms_the_cluster(new_cluster: ClusterFactory, 
 
 async def test_three_at_once(shared_cluster: Cluster) -> None:
     async with Admin(shared_cluster.bootstrap) as admin:
-        described = await admin.describe_cluster()
+
+        async def all_unfenced() -> bool:
+            """The node that answers may learn of it later than the one that has become ready."""
+            described = await admin.describe_cluster()
+            return {int(broker.node_id) for broker in described.brokers if not broker.fenced} == {1, 2, 3}
+
+        await shared_cluster.eventually(all_unfenced, "all three brokers are unfenced")
         quorum = await admin.describe_quorum()
-    assert {int(broker.node_id) for broker in described.brokers if not broker.fenced} == {1, 2, 3}
     assert {int(voter.node_id) for voter in quorum.voters if voter.connected} == {1, 2, 3}
     assert quorum.leader_id in {1, 2, 3}
 

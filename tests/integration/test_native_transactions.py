@@ -188,7 +188,7 @@ async def test_a_transaction_that_is_open_for_too_long_is_aborted(new_cluster: C
     cluster.start()
     await cluster.ready()
     await cluster.create_topic("orders")
-    async with writer(cluster, transaction_timeout_ms=300) as producer:
+    async with writer(cluster, transaction_timeout_ms=1_000) as producer:
         await producer.begin_transaction()
         await producer.send_and_wait("orders", b"late")
         partition = TopicPartition("orders", 0)

@@ -26,8 +26,15 @@ FIRST = TopicPartition("t", 0)
 
 
 async def moved(cluster: Cluster) -> bool:
+    """The controller lists the moves, but any node may describe the topic, so all of them must have caught up."""
     async with Admin(cluster.bootstrap) as admin:
-        return not await admin.list_partition_reassignments()
+        if await admin.list_partition_reassignments():
+            return False
+    views = []
+    for place in cluster.places:
+        async with Admin(place.address) as admin:
+            views.append(await admin.describe_topics(["t"]))
+    return all(each == views[0] for each in views)
 
 
 async def test_a_partition_moves_under_load_and_leaves_nothing_behind(cluster: Cluster) -> None:
@@ -35,7 +42,7 @@ async def test_a_partition_moves_under_load_and_leaves_nothing_behind(cluster: C
     async with cluster.load("t") as load:
         await load.more(100)
         for _ in range(3):
-            [state] = (await cluster.topic("t")).partitions
+            [state] = (await cluster.has_leaders("t")).partitions
             (other,) = set(cluster.node_ids) - {int(each) for each in state.replica_nodes}
             leader, follower = state.replica_nodes
             async with Admin(cluster.bootstrap) as admin:
