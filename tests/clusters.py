@@ -291,7 +291,27 @@ class Cluster:
             return True
 
         await eventually(made, f"topic {name} is made")
-        await self.has_leaders(name)
+        await self._replicas_have_logs(name)
+
+    async def _replicas_have_logs(self, name: str) -> None:
+        """Each running broker learns of a new topic, and opens its logs, some time after the controller has responded."""
+
+        async def opened() -> bool:
+            topic = await self.has_leaders(name)
+            running = {each for each in self._processes if self.is_running(each) and each not in self.paused}
+            wanted = {(node, each.partition) for each in topic.partitions for node in running & set(each.isr_nodes)}
+            with contextlib.suppress(RaftKafkaError):
+                async with Admin(self.bootstrap) as admin:
+                    described = await admin.describe_log_dirs({node for node, _ in wanted}, topics=[name])
+                return wanted <= {
+                    (broker, log.partition)
+                    for broker, directories in described.items()
+                    for directory in directories
+                    for log in directory.partitions
+                }
+            return False
+
+        await eventually(opened, f"the replicas of {name} have opened their logs")
 
     async def topic(self, name: str) -> TopicMetadata:
         async with Admin(self.bootstrap) as admin:

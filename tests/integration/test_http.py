@@ -369,7 +369,14 @@ async def test_the_timeline_tells_of_a_broker_that_died(cluster: Cluster) -> Non
 async def test_bad_input_changes_nothing(single: Cluster) -> None:
     await single.create_topic("t", partitions=1, replicas=1)
     browser = await browser_of(single)
-    before = await browser.get("/topics?internal=true")
+
+    async def topics() -> list[tuple[Any, ...]]:
+        """Rates are left out, because they change from null to 0 with time."""
+        listed = (await browser.get("/topics"))["topics"]
+        return [(each["name"], each["id"], each["partitions"], each["records"], each["size_bytes"]) for each in listed]
+
+    before = await topics()
+    assert [name for name, *_ in before] == ["t"]
     new = {"name": "evil"}
     for headers, status in (
         ({"Host": "evil.example"}, 421),
@@ -433,7 +440,7 @@ async def test_bad_input_changes_nothing(single: Cluster) -> None:
         ("POST", "/topics/none/messages", 400),
     ):
         assert (await browser.ask(method, path))[0] == status, (method, path)
-    assert await browser.get("/topics?internal=true") == before
+    assert await topics() == before
     assert (await browser.ask("HEAD", "/topics"))[0] == 200
 
 
