@@ -223,8 +223,12 @@ class GroupShard:
             request.member_id, request.group_instance_id, request.generation_id, now=self._now()
         )
 
-    def leave(self, request: LeaveGroup) -> LeaveGroupResponse:
+    def leave(self, request: LeaveGroup) -> LeaveGroupResponse | asyncio.Future[LeaveGroupResponse]:
+        """When the last member leaves, the response waits until the empty group is committed. Otherwise the next
+        coordinator could restore that member, and the member's successor would wait for its session to expire.
+        """
         group = self._groups.get(request.group_id)
+        had_members = group is not None and bool(group.membership.members)
         left: list[LeftMember] = []
         for each in request.members:
             error = ErrorCode.UNKNOWN_MEMBER_ID
@@ -236,7 +240,19 @@ class GroupShard:
             left.append(
                 LeftMember(member_id=each.member_id, group_instance_id=each.group_instance_id, error_code=error)
             )
-        return LeaveGroupResponse(members=tuple(left))
+        response = LeaveGroupResponse(members=tuple(left))
+        if not had_members or group is None or group.membership.members:
+            return response
+        answer: asyncio.Future[LeaveGroupResponse] = self._loop.create_future()
+
+        def settle(_: ErrorCode) -> None:
+            # The members have left even if the commit fails, and clients do not retry.
+            if not answer.done():
+                answer.set_result(response)
+
+        self.log.when_committed(settle)
+        self._bound(answer, lambda: settle(ErrorCode.COORDINATOR_NOT_AVAILABLE))
+        return answer
 
     # Offsets
 

@@ -69,7 +69,9 @@ class MembershipHandler:
             loading = error.code is ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
             return HeartbeatResponse(error_code=ErrorCode.NONE if loading else error.code)
 
-    def leave(self, context: RequestContext, request: LeaveGroup) -> LeaveGroupResponse:
+    def leave(
+        self, context: RequestContext, request: LeaveGroup
+    ) -> LeaveGroupResponse | asyncio.Future[LeaveGroupResponse]:
         try:
             check_group_id(request.group_id)
             return self._coordinator.shard_of(request.group_id).leave(request)

@@ -422,6 +422,22 @@ async def test_an_assignment_is_answered_once_it_is_on_disk(world, broker):
     world.disk.gate.set()
 
 
+@pytest.mark.parametrize("disk_recovers", [True, False])
+async def test_the_last_member_has_left_once_the_empty_group_is_on_disk(world, broker, disk_recovers):
+    member = await broker.formed()
+    world.disk.gate.clear()
+    answer = broker.members.leave(CONTEXT, LeaveGroup(group_id="g", members=(LeavingMember(member_id=member),)))
+    await asyncio.sleep(0.1)
+    assert not answer.done()
+    if disk_recovers:
+        world.disk.gate.set()
+    await asyncio.sleep(1)
+    assert answer.done() == disk_recovers
+    assert [each.error_code for each in (await answer).members] == [E.NONE]
+    assert broker.state() == "Empty"
+    world.disk.gate.set()
+
+
 async def test_leaving_and_deleting_a_group_leaves_tombstones(world, pair):
     member = await pair.formed()
     await pair.committed(5, generation_id=1, member_id=member)
@@ -429,7 +445,7 @@ async def test_leaving_and_deleting_a_group_leaves_tombstones(world, pair):
     answer = await pair.groups.delete(CONTEXT, request)
     assert [each.error_code for each in answer.results] == [E.NON_EMPTY_GROUP, E.GROUP_ID_NOT_FOUND]
     leave = LeaveGroup(group_id="g", members=(LeavingMember(member_id=member), LeavingMember(member_id="x")))
-    left = pair.members.leave(CONTEXT, leave)
+    left = await pair.members.leave(CONTEXT, leave)
     assert [each.error_code for each in left.members] == [E.NONE, E.UNKNOWN_MEMBER_ID]
     assert (await pair.groups.delete(CONTEXT, request)).results[0].error_code is E.NONE
     assert pair.state() == "Dead"
