@@ -493,7 +493,7 @@ class ClassicMembership:
         if here and (leader is None or leader.join is None):
             self.leader = here[0].member_id
         self.generation = GenerationId(self.generation + 1)
-        without = "".join(f", without {each.member_id} who did not join in time" for each in late)
+        without = "".join(f", without {each.member_id}, which did not join in time" for each in late)
         if not self.members:
             self.leader = None
             self.protocol = None

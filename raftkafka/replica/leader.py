@@ -1,4 +1,4 @@
-"""The leader's view of one partition: how far its followers are, who is in sync, and what is committed.
+"""The leader's view of one partition: how far its followers are, which are in sync, and what is committed.
 
 Layer 1, pure. Invariants kept here:
 - I5: the set that the high watermark waits for contains the committed ISR, and the ISR that is proposed but not committed

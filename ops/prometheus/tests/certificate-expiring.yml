@@ -5,7 +5,7 @@ rule_files:
 evaluation_interval: 15s
 
 tests:
-  - name: a certificate has thirteen days left, then it is issued anew
+  - name: a certificate has thirteen days left, then it is renewed
     interval: 15s
     input_series:
       - series: 'raftkafka_certificate_expiry_timestamp_seconds{cluster="main", instance="n1:9644", job="raftkafka", listener="SASL_SSL"}'

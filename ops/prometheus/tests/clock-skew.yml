@@ -36,7 +36,7 @@ tests:
       - expr: count by (alertname) (ALERTS{alertname="RaftKafkaClockSkew", alertstate="firing"})
         eval_time: 10m
         exp_samples: []
-  - name: a node alone has nobody to differ from
+  - name: a single node has no other clock to differ from
     interval: 15s
     input_series:
       - series: 'raftkafka_clock_seconds{cluster="main", instance="n1:9644", job="raftkafka"}'

@@ -42,7 +42,7 @@ class AuthorizedDispatch:
     ) -> None:
         missing = [name_of(each) for each in routes if each not in RULES]
         if missing:
-            raise InvariantViolationError(f"no rule says who may ask for {', '.join(missing)}")
+            raise InvariantViolationError(f"these APIs have no authorization rule: {', '.join(missing)}")
         self._dispatch = dispatch
         self._authorizer = authorizer
         self._store = store
