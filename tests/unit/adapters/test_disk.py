@@ -77,7 +77,7 @@ def nowait(monkeypatch):
 
 @pytest.mark.usefixtures("nowait")
 def test_a_file_that_does_not_know_nowait_is_read_all_the_same_and_the_others_as_before(disk, root, monkeypatch):
-    """It is a matter of each file: log directories may be on different file systems."""
+    """Support is tracked per file: log directories may be on different file systems."""
     files = [disk.open(f"{root}/{name}", create=True) for name in ("here", "elsewhere")]
     for file in files:
         file.append([b"abc"])
@@ -243,7 +243,7 @@ def test_names_move_and_go(disk, root):
 
 
 def test_a_partial_write_is_cut_off_again(disk, root, monkeypatch):
-    """A filling disk takes a part, then refuses."""
+    """A nearly full disk accepts part of the write, then refuses."""
     file = disk.open(f"{root}/f", create=True)
     file.append([b"kept"])
     write, calls = os.write, []
@@ -290,7 +290,7 @@ def test_a_failing_device_is_a_storage_error(disk, root, monkeypatch):
 
 
 def test_a_sync_that_meets_a_full_disk_has_failed(disk, root, monkeypatch):
-    """Whoever waits for space and tries again would take it for done."""
+    """A caller that waited for space and retried would wrongly treat the data as synced."""
 
     def full(*_):
         raise OSError(errno.ENOSPC, "No space left on device")
@@ -306,7 +306,7 @@ def test_a_sync_that_meets_a_full_disk_has_failed(disk, root, monkeypatch):
 
 
 async def test_a_file_that_somebody_removed_cannot_be_synced(disk, root):
-    """Its bytes reach the device, and nobody will ever find them there."""
+    """The bytes reach the device, but can never be found again."""
     file = disk.open(f"{root}/file", create=True)
     file.append([b"abc"])
     os.unlink(f"{root}/file")

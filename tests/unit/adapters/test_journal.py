@@ -1,4 +1,4 @@
-"""Records reach the journal with their fields, whatever is in them; a journal that is slow or away holds nobody up."""
+"""Records reach the journal with their fields, whatever they contain; a slow or absent journal does not block."""
 
 from __future__ import annotations
 
@@ -180,7 +180,7 @@ def test_only_the_first_record_waits(journal: Journal, log: logging.Logger) -> N
     on_the_wall = time.monotonic()
     for number in range(200):
         log.info("record %d", number)
-    # 200 waits of 50 ms would be 10 s; what these cost is their own work.
+    # 200 waits of 50 ms would take 10 s; these calls take only their processing time.
     assert time.monotonic() - on_the_wall < 5 + (time.thread_time() - began)
 
 
@@ -213,7 +213,7 @@ def test_only_a_stream_to_the_journal_means_the_journal(tmp_path: Path) -> None:
     with open(tmp_path / "stderr", "wb") as file:
         status = os.fstat(file.fileno())
         assert goes_to_journal({"JOURNAL_STREAM": f"{status.st_dev}:{status.st_ino}"}, file.fileno())
-        # What a parent was given, and then sent its children's output elsewhere.
+        # The variable is inherited from a parent that redirected its children's output.
         assert not goes_to_journal({"JOURNAL_STREAM": f"{status.st_dev}:{status.st_ino + 1}"}, file.fileno())
         assert not goes_to_journal({"JOURNAL_STREAM": "nonsense"}, file.fileno())
         assert not goes_to_journal({}, file.fileno())

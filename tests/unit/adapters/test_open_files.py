@@ -1,4 +1,4 @@
-"""Files without a descriptor: more of them than the process may open, and none that loses what no sync has covered."""
+"""Releasing descriptors: more files than the process may open, and no loss of unsynced writes."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ async def test_more_files_than_the_limit_are_not_written_at_once(disk, tmp_path)
 
 
 async def test_what_no_sync_has_covered_keeps_its_descriptor(tmp_path):
-    """The kernel tells of a write that failed later only those who had the file open."""
+    """The kernel reports a delayed write error only to descriptors that were open at the time."""
     disk = OsDisk(files_max=10)
     files = [disk.open(f"{tmp_path}/{number}", create=True) for number in range(10)]
     for file in files:

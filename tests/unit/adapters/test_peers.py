@@ -1,4 +1,4 @@
-"""Requests between nodes: shared connections, reconnecting, nodes that are gone, stopped or strangers."""
+"""Requests between nodes: shared connections, reconnecting, and nodes that are gone, stopped or foreign."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ OTHER = NodeId(2)
 
 
 class Node:
-    """Node 2: counts connections, answers who asked; DescribeQuorum waits for `release`."""
+    """Node 2: counts connections and replies with the caller's identity; DescribeQuorum waits for `release`."""
 
     def __init__(self) -> None:
         self.server: BrokerServer | None = None
@@ -145,7 +145,7 @@ async def test_a_request_that_is_not_answered_in_time_ends(node, connect):
 
 @pytest.fixture
 async def frozen_port():
-    """What a stopped process looks like: the kernel accepts, nobody answers."""
+    """Behaves like a stopped process: the kernel accepts connections, but no response comes."""
     held = []
     is_over = False
 

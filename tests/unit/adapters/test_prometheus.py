@@ -1,4 +1,4 @@
-"""What a scrape sees, and that the page about metrics tells the truth."""
+"""The output of a scrape, and the accuracy of the metrics documentation."""
 
 from __future__ import annotations
 

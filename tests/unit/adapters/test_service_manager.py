@@ -1,4 +1,4 @@
-"""Messages arrive at the socket that the environment names, and nothing waits when they cannot."""
+"""Messages reach the socket named in the environment; sending does not block when they cannot be delivered."""
 
 from __future__ import annotations
 

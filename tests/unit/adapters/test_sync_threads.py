@@ -1,4 +1,4 @@
-"""Threads for syncs: bounded, told on the loop, and never left half way."""
+"""Sync threads: their number is bounded, results are reported on the loop, and work is never left half done."""
 
 from __future__ import annotations
 
@@ -83,7 +83,7 @@ async def test_work_cannot_be_called_back(threads):
     await work
 
 
-# Syncs, by threads of Python and by those without its lock
+# Syncs by Python threads and by native threads that run without the GIL
 
 
 @pytest.fixture(params=["python", pytest.param("compiled", marks=needs_compiler)])
@@ -126,7 +126,7 @@ async def test_the_first_failure_is_told_with_its_path_and_nothing_behind_it_is_
     read, write = os.pipe()
     told: list[BaseException | None] = []
     try:
-        # A pipe cannot be synced (EINVAL), and neither can what is not open.
+        # Syncing a pipe fails (EINVAL), and so does syncing a closed descriptor.
         with pytest.raises(SyncFailedError, match=f"cannot sync a pipe: {os.strerror(errno.EINVAL)}"):
             await syncs.sync([files[0], (write, Named("a pipe")), (1 << 20, Named("nothing"))], told.append, None)
     finally:
@@ -140,7 +140,7 @@ async def test_the_first_failure_is_told_with_its_path_and_nothing_behind_it_is_
 async def test_what_somebody_else_removed_is_not_synced(syncs, files, tmp_path):
     (tmp_path / "0").unlink()
     (tmp_path / "2").unlink()
-    files[0][1].is_closed = True  # that was ourselves
+    files[0][1].is_closed = True  # this process removed the file itself
     with pytest.raises(SyncFailedError, match="cannot sync file 2: it was removed"):
         await syncs.sync(files, lambda _: None, None)
     files[2][1].is_closed = True
@@ -180,7 +180,7 @@ async def test_closing_finishes_what_was_begun_and_tells(syncs, files):
     syncs.close()
     await asyncio.gather(*work)
     assert ended == [None] * 20
-    await syncs.sync(files, ended.append, None)  # by a thread of Python: the others are gone
+    await syncs.sync(files, ended.append, None)  # runs on a Python thread: the native threads are gone
     assert len(ended) == 21
 
 

@@ -1,4 +1,4 @@
-"""TLS between two ends in memory: stores of all kinds, client certificates, and one line for each mistake."""
+"""TLS between two in-memory ends: all store types, client certificates, and a one-line error for each mistake."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def authority():
 
 
 def shake(server: TlsSettings, client: TlsSettings, host: str = "localhost"):
-    """Both ends after the handshake; raises what the first one to fail raises."""
+    """Return both ends after the handshake, or raise the error of the end that fails first."""
     to_server, to_client = ssl.MemoryBIO(), ssl.MemoryBIO()
     ends = [
         client_context(client).wrap_bio(to_client, to_server, server_hostname=host),

@@ -1,4 +1,4 @@
-"""From a node's spans to a collector: a real one on loopback, one that is dead, one that refuses, one that comes back."""
+"""Exporting a node's spans to a collector: a real one on loopback, and ones that hang, refuse or recover."""
 
 from __future__ import annotations
 
@@ -106,10 +106,10 @@ async def test_a_dead_collector_costs_spans_and_nothing_else(monkeypatch, caplog
     tracing = to(f"http://127.0.0.1:{listener.getsockname()[1]}")
     began = time.perf_counter()
     work(tracing, 5_000)
-    # Not one of them waits: a second each would be hours.
+    # No span blocks: a second each would add up to hours.
     assert time.perf_counter() - began < 30
     told = tracing.statistics()
-    # Those under way are neither: at most a queue and what the exporter has taken.
+    # Pending spans are in neither count: at most one full queue plus what the exporter has taken.
     assert 5_000 - 600 - 1_200 <= told.overflowed + told.refused < 5_000
     monkeypatch.setattr(module, "STOP_MAX_S", 0.3)
     began = time.perf_counter()

@@ -1,4 +1,4 @@
-"""A broker without a network: virtual time, a disk whose syncs can be held, consensus and peers that do as they are told."""
+"""A broker without a network: virtual time, a disk whose syncs can be blocked, and scripted consensus and peers."""
 
 from __future__ import annotations
 
@@ -99,7 +99,7 @@ def pytest_asyncio_loop_factories(config: pytest.Config, item: pytest.Item) -> d
 
 
 class HeldDisk(SyncsThen, OsDisk):
-    """The system's disk, but durable at once; while `gate` is a cleared event a sync waits, `sync_error` fails the next."""
+    """The real disk with instant syncs. Syncs wait while `gate` is cleared; `sync_error` fails the next one."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -205,7 +205,7 @@ class FakeConsensus:
 
 
 class FakePeers:
-    """Requests go to `answer(node, request)`, which answers, raises, or gives an awaitable; probes to `alive`."""
+    """Requests go to `answer(node, request)`, which returns, raises or gives an awaitable; probes go to `alive`."""
 
     def __init__(self) -> None:
         self.asked: list[tuple[int, object, str]] = []
@@ -393,7 +393,7 @@ class World:
     def start_brokers(self, *nodes: int) -> None:
         if not self.store.image.cluster_id:
             self.commit(InitializeCluster(cluster_id="cluster", feature_level=1))
-            # As of a node that has been the controller for a while: it has nothing more to say about that.
+            # As if node 1 had been the controller for a while, so it need not record taking office again.
             self.commit(TakeOffice(node_id=NodeId(1), epoch=100))
         for node in nodes:
             self.commit(self.registration(node))
@@ -440,7 +440,7 @@ class World:
         )
 
     def reassign(self, key: TopicIdPartition, *nodes: int) -> None:
-        """To these replicas; none cancels."""
+        """Reassign the partition to these replicas; passing none cancels the reassignment."""
         self.commit(
             ReassignPartition(
                 topic_id=key.topic_id,
@@ -453,7 +453,7 @@ class World:
     # Requests
 
     def run(self) -> None:
-        """Let the reconciler work, as a registered broker's does."""
+        """Start the reconciler, as a registered broker does."""
         self.reconciler.start()
         self.reconciler.image_is_current()
 
@@ -464,7 +464,7 @@ class World:
                 await asyncio.sleep(0.001)
 
     async def leading(self, name: str = "orders", *replicas: int, **configs: str):
-        """A topic of one partition that this node leads."""
+        """Create a topic with one partition that this node leads."""
         key = self.create(name, *(replicas or (1,)), **configs)
         await self.until(lambda: (p := self.replicas.get(key)) is not None and p.is_leader)
         return self.replicas.get(key)
@@ -534,7 +534,7 @@ def settings(tmp_path: Path) -> Settings:
 
 @pytest.fixture
 async def make_world(settings: Settings, tmp_path: Path):
-    """Makes the world of a test, with settings replaced by group: `make_world(log={...}, replica={...})`."""
+    """Build a test's world, overriding settings by group: `make_world(log={...}, replica={...})`."""
     made: list[World] = []
 
     def make(**groups: dict) -> World:
@@ -552,7 +552,7 @@ async def make_world(settings: Settings, tmp_path: Path):
 
 @pytest.fixture
 async def world(make_world) -> World:
-    """Flush policy `group`, as shipped."""
+    """A world with the default flush policy, `group`."""
     return make_world()
 
 

@@ -1,4 +1,4 @@
-"""A task that ends by a fault is heard of; one that ends otherwise is not."""
+"""A task that ends with an exception is reported; one that ends in any other way is not."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Who has been heard of lately."""
+"""Tracking which brokers have been heard from recently."""
 
 from __future__ import annotations
 

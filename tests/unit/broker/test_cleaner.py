@@ -1,4 +1,4 @@
-"""Which logs are compacted, and what is noted of it."""
+"""Which logs are compacted, and how the progress is recorded."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ async def test_dirty_compacted_logs_are_compacted_and_it_is_noted(compacting):
     assert partition.log.size_bytes < sizes[0] / 2
     assert other.log.size_bytes == sizes[1]
     assert saved(world) == {("compacted", 0): partition.log.compactor.cleaned_until}
-    # A new start knows.
+    # The progress survives a restart.
     await world.close()
     world.logs = world.open_log_dirs()
     again = await world.logs.open(
@@ -62,7 +62,7 @@ async def test_a_log_that_is_mostly_clean_waits_until_it_is_overdue(compacting):
         "patient", cleanup_policy="compact", min_cleanable_dirty_ratio="1.0", max_compaction_lag_ms="5000"
     )
     await fill(world, patient)
-    await cleaner(world).clean_all()  # nothing of it is clean: the ratio is 1
+    await cleaner(world).clean_all()  # no part of the log is clean: the ratio is 1
     cleaned = patient.log.compactor.cleaned_until
     await fill(world, patient)
     await cleaner(world).clean_all()
@@ -101,7 +101,7 @@ async def test_what_cannot_be_read_is_told_once(compacting, caplog):
 
 
 async def test_a_sync_that_fails_takes_the_whole_directory_offline(compacting):
-    """What else the device has lost is not known; a node without a directory ends, and recovers at its next start."""
+    """The device may have lost more. A node with no directory left exits, and recovers at its next start."""
     world = compacting
     partition = await world.leading("compacted", cleanup_policy="compact")
     other = await world.leading("deleting", mark=2)

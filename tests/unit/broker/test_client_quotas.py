@@ -1,4 +1,4 @@
-"""Client quotas at work: rates as Kafka measures them, who is throttled, and for how long."""
+"""Client quotas: rates measured as in Kafka, which clients are throttled, and for how long."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""DescribeConfigs reports each number in the unit of its key, so the answer can be pasted into a `server.properties`."""
+"""DescribeConfigs reports each number in its key's unit, so the response can be pasted into `server.properties`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""DescribeConfigs: values with their source, in Kafka's order, and everything of the file."""
+"""DescribeConfigs: values with their source, in Kafka's order of precedence, and every setting in the file."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The controller: when it is in office, whom it fences, and whom it lets in."""
+"""The controller: when it is active, and which brokers it fences or admits."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from raftkafka.ports.consensus import OutcomeUnknownError
 
 @pytest.fixture
 async def office(world):
-    """Node 1 is in office; nodes 1, 2 and 3 are unfenced, 2 and 3 linked and heard of."""
+    """Node 1 is the active controller; nodes 1, 2 and 3 are unfenced; 2 and 3 are linked and recently heard from."""
     world.start_brokers(1, 2, 3)
     world.consensus.linked = {2: True, 3: True}
     world.consensus.elect(1)
@@ -57,7 +57,7 @@ async def keep_alive(world, *nodes: int) -> None:
         await asyncio.sleep(2)
 
 
-# Office
+# Becoming active
 
 
 async def test_the_first_controller_names_the_cluster_and_lets_its_own_broker_in(world):
@@ -106,7 +106,7 @@ async def test_it_answers_only_what_is_the_controllers(office):
     assert refused.value.code is ErrorCode.INVALID_REQUEST
 
 
-# A cluster that starts
+# Cluster startup
 
 
 def new_topic(replicas: int, *, timeout_ms: int = 30_000) -> CreateTopics:
@@ -281,7 +281,7 @@ async def test_a_controller_that_slept_fences_nobody_for_it(office):
 
 @pytest.mark.parametrize("tick_first", [True, False])
 async def test_a_controller_that_slept_renews_no_lease_before_a_majority_has_confirmed_it(office, tick_first):
-    """Its successor may have moved the leaderships of this very broker, which asks its own node first."""
+    """Its successor may have moved leaderships away from this broker, which asks its own node first."""
     office.consensus.barrier_gate.clear()
     asyncio.get_running_loop()._virtual_time += 3
     if tick_first:
@@ -332,7 +332,7 @@ async def test_a_restart_at_the_same_address_needs_no_probe(office):
 
 
 async def test_the_controllers_own_node_may_come_back_under_another_address(office):
-    # What answers at the address of before is this very process: only what it advertises has changed.
+    # This same process answers at the old address: only its advertised address has changed.
     office.peers.alive = lambda node: True
     assert (await register(office, 1, incarnation=5, port=9_555)).error_code is ErrorCode.NONE
 

@@ -1,4 +1,4 @@
-"""To the controller by a call or by one request, and never by two."""
+"""The controller is reached by a local call or by one request; a request is never forwarded twice."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Decisions in turn, one proposal for all that wait, and an honest answer whatever becomes of it."""
+"""Decisions run in order, waiting ones share one proposal, and each response reports the true outcome."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ async def leading(world):
 
 
 def create(number: int, partitions: int = 1):
-    """Decides to create topic `t<number>`; the answer tells whether the image had it when it was given."""
+    """A decision to create topic `t<number>`; the response says whether the image had the topic at that time."""
     name = f"t{number}"
     command = CreateTopic(
         name=name,
@@ -74,7 +74,7 @@ async def test_a_decision_sees_what_was_decided_before_it_in_the_same_entry(lead
 
 
 async def test_a_decision_is_worked_out_in_advance_only_for_who_comes_behind_it(leading, monkeypatch):
-    """To fence a broker changes thousands of partitions: once, where nobody waits to see it."""
+    """Fencing a broker changes thousands of partitions: compute that only once unless a later decision needs it."""
     worked_out = []
     real = controller_queue.apply_all
 
@@ -109,7 +109,7 @@ async def test_a_failed_proposal_says_whether_anything_may_have_happened(leading
 
 
 async def test_half_a_request_is_unknown_and_not_undone(leading):
-    """Several entries: when the leadership is lost behind the first, part of it has happened (I18)."""
+    """The request spans several entries: if leadership is lost after the first, it is partly applied (I18)."""
     real = leading.consensus.propose
 
     async def propose(command, *, timeout_s):

@@ -1,4 +1,4 @@
-"""A full disk and one that has space again: said once each, and not for a little space that comes and goes."""
+"""A full disk and its recovery are each reported once; small changes in free space are ignored."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ MIB = 1 << 20
 
 
 class SmallDisk(OsDisk):
-    """100 MiB; `quota` refuses writes whatever the free bytes say."""
+    """A 100 MiB disk; `quota` makes it refuse writes regardless of the free space."""
 
     def __init__(self) -> None:
         super().__init__()

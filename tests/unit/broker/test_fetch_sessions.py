@@ -1,4 +1,4 @@
-"""Fetch sessions: only news in the answers, nobody forgotten, room for the worthier, and fair shares of a full answer."""
+"""Fetch sessions: incremental responses, no missed partitions, eviction by priority, and fair shares of a response."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from raftkafka.model.ids import NO_EPOCH, NO_NODE, NodeId, PartitionIndex, Topic
 
 
 class Asker:
-    """One side of a session, spelled out by hand."""
+    """The fetching side of a session, written by hand."""
 
     def __init__(self, world, *, follower: int = NO_NODE) -> None:
         self.world = world
@@ -75,7 +75,7 @@ async def test_the_first_answer_is_whole_and_the_next_ones_tell_news_only(world,
     world.send(topics[1], acks=1)
     (news,) = follower.ask().partitions
     assert (news.topic_id, len(news.records) > 0) == (topics[1].topic_partition.topic_id, True)
-    # Not acknowledged by a changed row, so it may not have arrived.
+    # The follower sent no changed row to acknowledge the records, so they may not have arrived.
     assert names(follower.ask()) == ["b"]
     assert follower.ask(follower.row(topics[1], 1, last_fetched_epoch=0)).session_id == first.session_id
 
@@ -94,7 +94,7 @@ async def test_a_watermark_that_moved_is_news_that_can_wait(world, topics, follo
 
 
 async def test_the_watermark_is_told_again_in_a_new_epoch(world, topics, follower):
-    """The answer to the question of the older epoch is dropped, and without a new record nothing else would tell it."""
+    """The response for the older epoch is dropped, and without a new record the watermark would not be sent again."""
     world.send(topics[0], acks=1)
     await world.until(lambda: topics[0].log.flushed_offset == 1)
     follower.ask(follower.row(topics[0], 1, last_fetched_epoch=0, current_leader_epoch=NO_EPOCH))
@@ -149,7 +149,7 @@ async def test_a_silent_follower_stays_in_sync_and_one_that_is_gone_does_not(wor
 
 
 async def test_a_follower_that_knew_of_itself_before_the_leader_did_gets_in_sync(world, topics, follower):
-    """Nothing is written, so it has no reason to say again where it is."""
+    """Nothing is written, so the follower has no reason to send its offset again."""
     partition = await world.leading("d", 1)
     follower.ask(*(follower.row(each, 0) for each in (*topics, partition)))
     assert partition.leader.follower(2) is None
@@ -305,7 +305,7 @@ async def test_a_cancelled_wait_keeps_the_session(world, topics, follower):
     assert names(follower.ask()) == ["a"]
 
 
-# Room
+# Capacity
 
 
 def sessions(slots: int) -> FetchSessions:
@@ -365,7 +365,7 @@ def test_all_sessions_together_hold_so_many_partitions(monkeypatch):
 
 
 async def test_a_batch_too_large_for_its_place_comes_with_the_next_answer(world, topics, follower):
-    """It fits nowhere but at the first place; nothing else happens to its partition that would put it on the list again."""
+    """The batch fits only first in a response, and no other event would put its partition on the list again."""
     small, large, _ = topics
     follower.ask(*(follower.row(each, 0, max_bytes=500) for each in topics))
     world.send(small, acks=1)

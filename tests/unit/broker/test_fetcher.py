@@ -1,4 +1,4 @@
-"""Following: append, sync, report; truncate where the leader says; pause, change purposes, and end with the partition."""
+"""The follower: append, sync, report; truncate as the leader says; pause, switch connections, and stop."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from raftkafka.record.header import stamp
 
 
 class Leader:
-    """Node 2's answers to fetches; parks a question until `park_s` when it has nothing to say."""
+    """Answers fetches as node 2; parks a fetch until its wait time ends when there is nothing to return."""
 
     def __init__(self, world) -> None:
         self.world = world
@@ -32,9 +32,9 @@ class Leader:
         self.watermark = 0
         world.peers.answer = self.answer
         self.session: dict[tuple, object] | None = None
-        """With a dict, the rows of the follower's session."""
+        """If not None, the rows of the follower's session."""
         self.deaf = False
-        """Whether a question that waits is left waiting when the next one comes."""
+        """Whether a parked fetch stays parked when the next one arrives."""
 
     async def answer(self, node: int, request: Fetch) -> FetchResponse:
         assert node == 2
@@ -273,7 +273,7 @@ async def test_damaged_bytes_are_not_appended_and_asked_for_again(world, leader,
 
 
 async def test_a_new_leader_is_asked_again_soon_and_one_that_takes_its_time_less_often(world, leader, orders):
-    """A thousand partitions that ask fifty times a second keep a leader from opening their logs."""
+    """A thousand partitions that each fetch fifty times a second keep the leader from opening their logs."""
     leader.rows[orders.topic_partition.topic_id] = lambda wanted: {"error_code": ErrorCode.NOT_LEADER_OR_FOLLOWER}
     world.set_leader(orders.topic_partition, 1)
     world.set_leader(orders.topic_partition, 2)
@@ -326,7 +326,7 @@ async def test_damage_takes_one_replica_offline_and_the_others_go_on(world, lead
 async def test_a_partition_deleted_during_a_fetch_leaves_the_others_followed(world, leader, orders):
     other = await following(world, "other")
     await asyncio.sleep(1)
-    # The question about both is parked; its answer appends to one and finds the other gone.
+    # The fetch for both partitions is parked; when its response arrives, one is appended to and the other is gone.
     world.delete(orders.topic_partition)
     leader.append(other, epoch=0)
     await world.until(lambda: other.log.log_end_offset == 1)
@@ -377,7 +377,7 @@ async def test_a_question_that_fails_while_the_fetcher_stops_is_no_news(world, o
     world.peers.answer = lambda node, request: failing
     asked = len(world.peers.asked)
     await world.until(lambda: len(world.peers.asked) > asked)
-    # Both in one turn of the loop: the failure is there, and the task that would have looked at it is gone.
+    # Both happen in one loop iteration: the failure is set, and the task that would have retrieved it is gone.
     failing.set_exception(PeerUnavailableError("the connection was lost"))
     await asyncio.sleep(0)
     world.fetchers.stop()
@@ -446,7 +446,7 @@ async def test_a_question_that_waits_is_called_back_for_a_new_partition_and_the_
 
 
 async def test_who_was_refused_is_named_again_however_late_the_loop_comes_to_it(world, leader, orders):
-    """A row that the leader has refused and that is not named again is followed without the leader ever counting it."""
+    """Unless the follower sends a refused row again, the leader never counts it as following that partition."""
     leader.session = {}
     other = await following(world, "other")
     topic = orders.topic_partition.topic_id

@@ -1,4 +1,4 @@
-"""Group commit: one sync serves all that wait, the next one takes what came in between, a failure is final."""
+"""Group commit: one sync serves all waiters, the next one covers writes made meanwhile, and a failure is final."""
 
 from __future__ import annotations
 

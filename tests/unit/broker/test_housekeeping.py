@@ -1,4 +1,4 @@
-"""Duties in their own rhythm; one that fails by the disk goes on."""
+"""Each periodic task runs at its own interval, and keeps running after a disk error."""
 
 from __future__ import annotations
 

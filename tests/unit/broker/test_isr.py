@@ -1,4 +1,4 @@
-"""ISR proposals: counted from the moment they are made, repeated until decided, and learnt from the image alone."""
+"""ISR proposals: counted as soon as they are made, retried until decided, and confirmed only by the image."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from raftkafka.model.ids import NodeId
 
 
 class Channel:
-    """Decides on the world's image as a controller does, but commits only while `commits`."""
+    """Decides on the world's image as a controller does, but commits only while `commits` is true."""
 
     def __init__(self, world) -> None:
         self.world = world
@@ -36,7 +36,7 @@ class Channel:
 
 @pytest.fixture
 async def shared(world):
-    """Led here; node 3 has left the ISR and come back."""
+    """A partition that this node leads; node 3 has left the ISR and come back."""
     world.start_brokers(1, 2, 3)
     world.run()
     partition = await world.leading("shared", 1, 2, 3)

@@ -1,4 +1,4 @@
-"""The controller gives leaderships back: in time, a few at a time, and only while it is in office."""
+"""The controller restores preferred leaders: on schedule, a few at a time, and only while it is active."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ INTERVAL_S = 300
 
 @pytest.fixture
 def start(make_world):
-    """A world where node 1 is in office and brokers 1 and 2 live; settings of the controller as given."""
+    """A world with node 1 as the active controller, brokers 1 and 2 alive, and the given controller settings."""
 
     async def start(**settings):
         world = make_world(controller={"broker_session_timeout_ms": 10_000_000, **settings})

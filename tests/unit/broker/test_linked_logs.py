@@ -1,4 +1,4 @@
-"""Log directories and partition directories that an operator has moved to another disk, with a symbolic link in their place."""
+"""Log and partition directories that an operator has moved to another disk and replaced with a symbolic link."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Log directories over restarts: what may be believed, what must not, and what a failed one takes along."""
+"""Log directories across restarts: which state can be trusted, and what goes offline when a directory fails."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def crash(world) -> None:
 
 
 async def start(world, *, run: bool = True) -> None:
-    """A new process on the same directories, with the image that Raft gives back."""
+    """Simulate a new process on the same directories, with the image that Raft restores."""
     await world.reconciler.stop()
     world.store._listeners.clear()
     world.logs = world.open_log_dirs()
@@ -115,7 +115,7 @@ async def test_the_checkpoints_of_a_deleted_topic_are_not_believed_of_a_new_one(
 
 
 async def test_a_topic_made_again_while_the_broker_was_down_keeps_its_log(world, orders):
-    """The old log is found at the start; the clean-up of strays must not take the new one, which has its path."""
+    """The old log is found at startup; the cleanup of stray logs must not delete the new one at the same path."""
     await world.send(orders)
     await stop(world)
     await world.reconciler.stop()
@@ -155,7 +155,7 @@ async def test_a_deleted_log_is_gone_for_good(world, orders):
 
 
 async def test_a_deletion_that_the_disk_refuses_takes_the_directory_offline(world, orders, monkeypatch):
-    """What is left of the log goes at the next start; without one it would stay for ever."""
+    """The next start deletes the rest of the log; without a restart it would stay forever."""
     other = await world.leading("other", 1)
 
     def refused(path):
@@ -199,7 +199,7 @@ async def test_a_stray_that_cannot_be_deleted_takes_its_directory_offline_and_no
 
 
 async def test_a_log_whose_directory_was_not_synced_is_not_opened_by_the_next_try(world, orders):
-    """The next try would find the topic id in the cache, and every record that it acknowledges goes with the power."""
+    """A retry would find the topic id in the cache, and a power loss would lose every record acknowledged after it."""
     await stop(world)
     await start(world)
     await reopened(world, orders.topic_partition)
@@ -288,7 +288,7 @@ async def test_a_directory_with_an_offline_partition_is_not_marked_clean(world, 
     [((7, 7), 7), ((7, None), -1), ((None, None), -1), ((7, 5), 5), ((5, 7), 5)],
 )
 async def test_several_directories_say_one_epoch(make_world, tmp_path, settings, marks, said):
-    """Marks of two orderly stops: one of the disks is an old copy."""
+    """Markers from two different clean shutdowns mean that one of the disks is an old copy."""
     world = make_world()
     world.logs.release()
     world.settings = replace(settings, log_dirs=(tmp_path / "a", tmp_path / "b"))
@@ -315,7 +315,7 @@ async def test_it_tells_its_directories_and_the_logs_that_it_found(world, orders
 
 
 async def test_a_log_that_is_in_two_directories_is_refused(make_world, tmp_path, settings):
-    """A directory that was left out for a while: its copy of the log is older than the other."""
+    """One directory was left out for a while, so its copy of the log is older than the other."""
     world = make_world()
     world.logs.release()
     world.settings = replace(settings, log_dirs=(tmp_path / "a", tmp_path / "b"))
@@ -332,7 +332,7 @@ async def test_a_log_that_is_in_two_directories_is_refused(make_world, tmp_path,
 
 
 async def test_a_try_that_failed_half_way_is_repeated_in_the_same_directory(make_world, tmp_path, settings):
-    """Elsewhere it would leave two, of which the next start cannot tell the right one."""
+    """A retry in another directory would leave two logs, and the next start could not tell which is right."""
     world = make_world()
     world.logs.release()
     world.settings = replace(settings, log_dirs=(tmp_path / "a", tmp_path / "b"))
@@ -403,7 +403,7 @@ async def test_a_removed_directory_is_not_made_anew_for_a_new_log(two, tmp_path)
     world, gone, stays = two
     world.delete(gone.topic_partition)
     await world.until(lambda: not Path(gone.log.directory).exists())
-    # The emptier one, and the next to be chosen.
+    # The emptier directory, which would be chosen next.
     shutil.rmtree(tmp_path / "a")
     third = await world.leading("third", 1)
     assert Path(third.log.directory).parent == Path(stays.log.directory).parent
@@ -457,7 +457,7 @@ async def test_a_checkpoint_that_finds_the_disk_full_costs_nothing(two, monkeypa
 
 
 def register(world) -> None:
-    """As the controller registers a start of this broker."""
+    """Register a new start of this broker, as the controller does."""
     lost = world.logs.found.admit_losses(world.store.image)
     command = replace(
         world.registration(1, incarnation=world.consensus.index % 256),
@@ -470,7 +470,7 @@ def register(world) -> None:
 
 
 async def test_no_empty_log_takes_the_place_of_the_last_one(world, orders, caplog):
-    """An operator may decide so, or the log comes back."""
+    """The replica waits until an operator accepts an empty log or the old log comes back."""
     await world.send(orders)
     key = orders.topic_partition
     register(world)
@@ -555,7 +555,7 @@ async def test_of_two_logs_the_one_that_was_created_after_the_loss_counts(two, t
 
 
 async def test_closing_many_logs_gives_others_their_turn_and_waits_for_no_device_on_the_loop(world, monkeypatch):
-    """A service manager waits for a sign of life from the same loop."""
+    """The same loop sends the keep-alives that a service manager waits for."""
     world.start_brokers(1)
     world.run()
     partitions = [await world.leading(f"t{number}") for number in range(5 * LOGS_PER_TURN)]

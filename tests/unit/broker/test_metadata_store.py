@@ -1,4 +1,4 @@
-"""The image moves with the Raft log, and who waits for it is told."""
+"""The image follows the Raft log, and waiters are notified."""
 
 from __future__ import annotations
 

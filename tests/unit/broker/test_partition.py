@@ -1,4 +1,4 @@
-"""The checks before an append, in their order; what an acknowledgement waits for; what a change of role does to waiters."""
+"""The order of the checks before an append, what an acknowledgement waits for, and how role changes affect waiters."""
 
 from __future__ import annotations
 
@@ -305,4 +305,4 @@ async def test_on_a_full_disk_the_only_replica_in_sync_leads_on(make_world, monk
     partition.disk_is_full(DiskFullError("No space left on device"))
     assert partition.lacks_space
     assert world.replicas.offline() == ()
-    append(world, partition)  # a small one may still find its place
+    append(world, partition)  # a small batch may still fit

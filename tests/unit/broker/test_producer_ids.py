@@ -1,4 +1,4 @@
-"""A broker's producer ids: none twice, one question at a time, and a clear word when there are none."""
+"""A broker's producer ids: no duplicates, one request at a time, and a clear error when none are available."""
 
 from __future__ import annotations
 

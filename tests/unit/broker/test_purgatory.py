@@ -1,4 +1,4 @@
-"""Commits answer in offset order, delayed fetches once, and nobody stays behind in a table."""
+"""Commits complete in offset order, delayed fetches complete once, and no waiter is left in a table."""
 
 from __future__ import annotations
 
@@ -154,7 +154,7 @@ def test_followers_hear_of_the_log_end_and_consumers_of_the_watermark(news, hear
     waiters.join(both[1], follower=False)
     getattr(waiters, news)()
     assert [each.urgent for each in both] == heard
-    # Who has heard urgent news is not told again, until it has looked and joins again.
+    # An urgent notification removes the waiter; it is not notified again until it rejoins.
     assert len(waiters) == 2 - sum(each.count(True) for each in heard)
     for number, each in enumerate(both):
         waiters.join(each, follower=number == 0)

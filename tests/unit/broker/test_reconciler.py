@@ -1,4 +1,4 @@
-"""What the image says becomes what this node has: opened, led, followed, deleted, in whatever order it is told."""
+"""The node opens, leads, follows and deletes replicas to match the image, in whatever order changes arrive."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from raftkafka.model.ids import NodeId
 
 
 class SlowLogs:
-    """The world's log directories, behind a gate that holds `open` up."""
+    """The world's log directories, with a gate that blocks `open`."""
 
     def __init__(self, logs) -> None:
         self._logs = logs
@@ -94,7 +94,7 @@ async def test_before_its_registration_is_applied_a_node_leads_nothing(world, lo
 
 
 async def test_no_log_is_made_anew_before_the_registration_is_applied(world, logs):
-    """The disk that it was on may be gone: at the next start an empty log would pass for it (I4)."""
+    """The log's disk may be gone: at the next start, an empty log would be mistaken for the original (I4)."""
     key = world.create("mine", 1, 2)
     world.reconciler.start()
     await asyncio.sleep(1)
@@ -116,7 +116,7 @@ async def test_the_pauses_between_tries_to_open_a_log_grow(world, logs):
     logs.failure = StorageError("no space left on device")
     world.create("mine", 1)
     await asyncio.sleep(7 * RETRY_MIN_S + 0.1)
-    # At once, after one pause, after two, after four.
+    # Attempts run immediately, then after one, two and four pauses.
     assert len(logs.opening) == 4
     await asyncio.sleep(600)
     assert len(logs.opening) < 4 + 600 / RETRY_MAX_S + 4
@@ -238,7 +238,7 @@ async def test_a_role_that_changes_while_the_log_is_opened_is_the_one_taken(worl
 
 @pytest.mark.parametrize("opened", [True, False])
 async def test_a_topic_made_again_under_its_name_keeps_its_own_log(world, logs, opened):
-    """Deleted and made again while the first log is open, or still being opened: the second log must survive."""
+    """The topic is deleted and recreated while the first log is open or opening: the second log must survive."""
     world.run()
     logs.gate.clear()
     old = world.create("mine", 1, mark=1)
@@ -316,7 +316,7 @@ async def test_of_too_many_offline_replicas_the_controller_hears_in_turns(world,
         partition.take_offline(StorageError("the disk is gone"))
     keys = [each.topic_partition.topic_id for each in lost]
     told = [[each.topic_id for each in world.reconciler.offline()] for _ in range(2)]
-    # That of the first is no news: the image has it out of the ISR already.
+    # The first partition is not reported: the image already shows this replica out of the ISR.
     assert told == [keys[1:3], keys[3:5]]
     for partition in lost[1:3]:
         world.set_leader(partition.topic_partition, 2)
@@ -361,7 +361,7 @@ async def test_an_image_of_before_the_start_lets_no_damaged_log_go(world, logs):
     await world.until(lambda: world.replicas.get(key))
     partition = world.replicas.get(key)
     partition.take_offline(CorruptionError("a bit has flipped"))
-    # What the own Raft log tells while it is replayed: once this replica was not in the ISR. By now it may be the last.
+    # Raft log replay shows an old state with this replica out of the ISR. By now it may be the last in-sync one.
     world.commit(LoseReplica(node_id=NodeId(1), epoch=world.epoch(1), topic_id=key.topic_id, partition=key.partition))
     await asyncio.sleep(1)
     assert world.replicas.get(key) is partition
@@ -381,7 +381,7 @@ async def test_a_log_that_could_not_be_opened_is_tried_again_although_nothing_ch
     assert world.reconciler.failed == {}
 
 
-# Replicas that come and go
+# Added and removed replicas
 
 
 async def test_a_replica_that_is_added_is_opened_and_one_that_is_taken_away_deleted(world, logs):
@@ -414,7 +414,7 @@ async def test_a_leader_that_is_taken_away_serves_nothing_from_that_turn_on(worl
 
 
 async def test_an_image_of_before_the_start_deletes_no_log_that_came_back_since(world, logs):
-    """What the own Raft log tells while it is replayed: this replica was taken away once, and is back and in the ISR now."""
+    """Raft log replay shows an old state: this replica was once removed, but is now back and in the ISR."""
     logs.holds_all = True
     key = world.create("mine", 1, 2)
     world.reconciler.start()

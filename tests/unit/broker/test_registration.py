@@ -1,4 +1,4 @@
-"""A broker's place in the cluster: it registers, keeps its lease, and loses it in time."""
+"""A broker's membership: it registers, renews its lease, and loses the lease on time."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ LISTENERS = (ListenerEndpoint(name="PLAINTEXT", host="127.0.0.1", port=9_092),)
 
 
 class Channel:
-    """A controller as this broker sees it; `registration` and `heartbeat` are its answers, an ApiError is raised."""
+    """A fake controller; `registration` and `heartbeat` are its responses, raised if they are an ApiError."""
 
     def __init__(self) -> None:
         self.asked: list = []
@@ -131,7 +131,7 @@ async def test_the_lease_ends_a_session_after_the_last_question_that_was_answere
     channel.delay_s = 1.0
     membership.start(LISTENERS)
     await asyncio.sleep(2.5)
-    asked_at = asyncio.get_running_loop().time() - 1.45  # of the first heartbeat: registered after 1 s, plus the pause
+    asked_at = asyncio.get_running_loop().time() - 1.45  # first heartbeat: 1 s to register, plus the pause
     assert membership.has_lease()
     channel.heartbeat = ApiError(ErrorCode.NOT_CONTROLLER)
     await asyncio.sleep(asked_at + 8.9 - asyncio.get_running_loop().time())
@@ -228,7 +228,7 @@ async def test_leaving_gives_up_in_time_and_without_a_registration_at_once(membe
     assert await membership.leave(timeout_s=5) is False
     membership.start(LISTENERS)
     await asyncio.sleep(0.5)
-    # A controller that answers has leaderships to move still: it gets all the time there is.
+    # The controller responds but still has leaderships to move, so the broker waits for the full timeout.
     assert await membership.leave(timeout_s=5) is False
     assert 5.5 <= asyncio.get_running_loop().time() - began < 5.7
 

@@ -1,4 +1,4 @@
-"""KIP-392: the leader names the replica near by, and that one serves what it knows to be committed."""
+"""KIP-392: the leader names a nearby replica, which serves the records that it knows are committed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Listed followers that are not in sync are held up, at the leader and at the follower; nobody else ever is."""
+"""Only listed followers that are out of sync are throttled, both at the leader and at the follower."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ async def orders(world):
 
 
 async def read(world, partition, *, seconds: float) -> int:
-    """Bytes that the follower gets in this time, asking from the beginning every 100 ms."""
+    """Return the bytes that the follower gets in this time, fetching from the beginning every 100 ms."""
     count, until = 0, asyncio.get_running_loop().time() + seconds
     while asyncio.get_running_loop().time() < until:
         count += len(only(world.ask(partition, 0, follower=2, max_bytes=1)).records)

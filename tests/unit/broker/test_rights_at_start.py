@@ -1,4 +1,4 @@
-"""A node that has just started knows no rights yet: clients wait, and are neither refused nor admitted."""
+"""A node that has just started has no ACLs yet: clients wait, and are neither refused nor admitted."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ CLIENT = RequestContext(listener="SSL", client_address="10.0.0.1:1", principal="
 
 
 class World:
-    """`current`: the metadata is read, and with it the rights of `ann`."""
+    """`current` means that the metadata is loaded, including the ACLs of `ann`."""
 
     def __init__(self) -> None:
         self.current = False
@@ -61,7 +61,7 @@ async def test_what_needs_no_right_does_not_wait() -> None:
 
 async def test_super_users_do_not_wait() -> None:
     root = RequestContext(listener="SSL", client_address="10.0.0.1:1", principal="root", client_host="10.0.0.1")
-    with pytest.raises(ApiError) as refused:  # the rights of this world come later
+    with pytest.raises(ApiError) as refused:  # this world's ACLs arrive later
         World().dispatch(root, DescribeQuorum())
     assert refused.value.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED
 

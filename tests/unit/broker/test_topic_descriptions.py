@@ -1,4 +1,4 @@
-"""Descriptions of topics: made once per image, in steps, from what has not changed."""
+"""Topic descriptions: built once per image, in steps, reusing unchanged parts."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What spans tell of requests, of their parts, and of changes of metadata."""
+"""The spans for requests, their parts, and metadata changes."""
 
 from __future__ import annotations
 

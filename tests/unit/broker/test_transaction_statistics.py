@@ -1,4 +1,4 @@
-"""What the metrics tell of transactions, from scripted shards and partitions."""
+"""Transaction metrics, computed from scripted shards and partitions."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from raftkafka.transaction.transaction import Transaction, TransactionState
 
 SETTINGS = TransactionSettings(max_timeout_ms=1_000, abort_interval_ms=100)
 LIMIT_MS = 1_300
-"""The longest time-out, and three rounds in which the coordinator looks for what has timed out."""
+"""The maximum timeout plus three of the coordinator's scans for timed-out transactions."""
 
 
 def transaction(state: TransactionState, *, started: int, updated: int = 0, timeout_ms: int = 500) -> Transaction:
@@ -53,7 +53,7 @@ def partition(stable: int, high_watermark: int = 9, *, is_leader: bool = True) -
 @pytest.fixture
 def sender(monkeypatch: pytest.MonkeyPatch) -> CountingMarkerSender:
     async def sent(*_: object, **__: object) -> None:
-        """The markers are there."""
+        """Behave as if the markers were written."""
 
     monkeypatch.setattr(MarkerSender, "end", sent)
     return CountingMarkerSender.__new__(CountingMarkerSender)
@@ -102,7 +102,7 @@ async def test_outcomes_are_counted_as_markers_are_sent(sender: CountingMarkerSe
         transaction(state.PREPARE_COMMIT, started=0, updated=900),
         transaction(state.PREPARE_ABORT, started=0, updated=499),
         transaction(state.PREPARE_ABORT, started=0, updated=500),
-        transaction(state.PREPARE_ABORT, started=-1, updated=900),  # there was none
+        transaction(state.PREPARE_ABORT, started=-1, updated=900),  # no transaction had started
     ):
         await sender.end(ended, coordinator_epoch=LeaderEpoch(0), number=1)
     assert (sender.committed, sender.aborted, sender.timed_out) == (1, 1, 1)

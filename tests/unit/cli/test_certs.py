@@ -1,4 +1,4 @@
-"""`rk certs`: an authority, and what it issues."""
+"""`rk certs`: a certificate authority and the certificates that it issues."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Every option of every command, with a value that it cannot have: exit code 2 and one line that names it."""
+"""An invalid value for any option of any command gives exit code 2 and one line that names the option."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def commands(command: click.Command, path: tuple[str, ...] = ()) -> Iterator[tup
 
 
 def options(*, text: bool) -> Iterator[tuple[str, ...]]:
-    """The words of a command line up to the value of the option that comes last."""
+    """Yield command lines that end with an option and lack only its value."""
     for path, command in commands(root):
         needed = [_fitting(each) for each in command.params if isinstance(each, click.Argument) and each.required]
         for each in command.params:

@@ -1,4 +1,4 @@
-"""Every command has an example that its own parser takes."""
+"""Every command has an example that its own parser accepts."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Files that the command line reads: whatever stands in them, it is what was meant or one clear line."""
+"""Files that the command line reads: any content either parses correctly or gives a clear one-line error."""
 
 from __future__ import annotations
 

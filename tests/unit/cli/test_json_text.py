@@ -1,4 +1,4 @@
-"""JSON for people: every language readable, and nothing that a terminal would obey."""
+"""Human-readable JSON: text in any language stays readable, and terminal control characters are escaped."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The command line itself: exit codes, one clear line, no traceback, and nothing heavy for small commands."""
+"""The command line itself: exit codes, one-line errors, no tracebacks, and no heavy imports for small commands."""
 
 from __future__ import annotations
 
@@ -98,7 +98,7 @@ def test_the_manual_page_names_every_command_and_option(capsys: pytest.CaptureFi
         assert words in plain
     assert "--help" not in plain.partition(".SH EXIT STATUS")[0]
     assert "--with-parent" not in plain, "hidden options are not told"
-    # Every line is a request that is meant, or text: none begins with a dot by chance.
+    # Every line is an intended roff request or text: no text line starts with a dot by accident.
     requests = {line.split()[0] for line in text.splitlines() if line.startswith((".", "'"))}
     assert requests == {".TH", ".SH", ".SS", ".TP", ".B", ".I", ".PP", ".br"}
 
@@ -141,7 +141,7 @@ def test_a_group_alone_shows_its_help(group: list[str], capsys: pytest.CaptureFi
     ],
 )
 def test_nobody_there_is_one_line_and_code_1(arguments: list[str], capsys: pytest.CaptureFixture[str]) -> None:
-    # Port 1 of loopback: nobody listens there.
+    # Nothing listens on loopback port 1.
     assert main([*arguments, "--bootstrap-server", "127.0.0.1:1", "--timeout-ms", "50"]) == 1
     captured = capsys.readouterr()
     assert captured.out == ""

@@ -1,4 +1,4 @@
-"""Who is killed leaves no children behind."""
+"""A killed process leaves no children behind."""
 
 from __future__ import annotations
 

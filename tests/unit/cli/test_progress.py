@@ -1,4 +1,4 @@
-"""Plain lines where nobody watches live, sentences above the bar where somebody does."""
+"""Progress is plain lines when the output is not interactive; otherwise messages appear above the bar."""
 
 from __future__ import annotations
 

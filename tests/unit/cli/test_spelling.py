@@ -1,4 +1,4 @@
-"""Command lines in the words of Kafka's scripts and of docker, and typing errors."""
+"""Command lines that use the vocabulary of Kafka's scripts or docker, and typos."""
 
 from __future__ import annotations
 

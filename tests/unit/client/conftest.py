@@ -31,7 +31,7 @@ class FakePartition:
     producers: ProducerTable = field(default_factory=lambda: ProducerTable(0))
 
     def append(self, records) -> int:
-        """As a broker does: what an idempotent producer repeats is recognized, wrong numbers raise ApiError."""
+        """Append like a broker: detect an idempotent producer's duplicates, and raise ApiError on wrong numbers."""
         base = self.end
         buffer = bytearray(records)
         headers = list(iter_headers(buffer))
@@ -64,7 +64,7 @@ class FakeChannel:
         self.cluster, self.node_id = cluster, node_id
         self.closed = False
         self.on_close = []
-        self._turn = None  # the answer before: answers keep order
+        self._turn = None  # the previous response: responses stay in order
         self.pending = []
         self.unsent_bytes = 0
         cluster.channels.append(self)
@@ -150,14 +150,14 @@ class FakeCluster:
         self.delay_s = 0.0
         self.producer_ids = 40
         self.numbers: list[list[tuple[int, int, int]]] = []
-        """(producer id, epoch, sequence) of each batch that came, a list per partition of a request."""
+        """(producer id, epoch, sequence) of each received batch, in one list per partition of a request."""
         self.script: Callable = lambda node, request: NotImplemented
         self.auto_create: int | None = None
         self.drained = asyncio.Event()
         self.sessions: dict[int, dict] | None = None
-        """With a dict, the fetch sessions of each node: rows by partition."""
+        """If not None, the fetch sessions of each node: rows by partition."""
         self.followers: dict[int, int] = {}
-        """Nodes that serve consumers of rack r<node> without leading, and how far they know to be committed."""
+        """Followers that serve consumers in rack r<node>, each with the high watermark that it knows."""
 
     def add_topic(self, name: str, *leaders: int) -> list[FakePartition]:
         self.topics[name] = [FakePartition(leader) for leader in leaders]
@@ -203,7 +203,7 @@ class FakeCluster:
         return ApiError(ErrorCode.UNSUPPORTED_VERSION, type(request).__name__)
 
     def note_numbers(self, request) -> None:
-        """As they are when they arrive: a producer may write others into the same buffer later."""
+        """Record the numbers on arrival: the producer may later overwrite them in the same buffer."""
         if isinstance(request, Produce):
             self.numbers += [
                 [(each.producer_id, each.producer_epoch, each.base_sequence) for _, each in iter_headers(part.records)]

@@ -17,7 +17,7 @@ from tests.spans import SpansInMemory
 
 
 class FakeProducer:
-    """Takes records; the test ends `future`."""
+    """Accepts records; the test completes `future`."""
 
     def __init__(self) -> None:
         self.future = asyncio.get_running_loop().create_future()
@@ -41,7 +41,7 @@ def record(headers):
 
 
 SAMPLED = 1
-"""The flag of `traceparent`; another says that the trace id is random."""
+"""The sampled flag of `traceparent`; another flag marks the trace id as random."""
 DONE = RecordMetadata(topic="orders", partition=2, offset=17, timestamp_ms=5)
 
 

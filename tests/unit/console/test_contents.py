@@ -1,4 +1,4 @@
-"""Messages between bytes and JSON."""
+"""Converting messages between bytes and JSON."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def test_a_cut_within_a_character_leaves_it_out() -> None:
     text = "한" * 10
     assert content(text.encode(), 7) == Text(text="한한", size=30, truncated=True)
     assert content(text.encode(), 6) == Text(text="한한", size=30, truncated=True)
-    # Not cut, but broken off: that is no text.
+    # The value itself ends mid-character, without truncation, so it is not text.
     assert isinstance(content(text.encode()[:7], None), Binary)
     assert content(b"\xff" * 10, 3) == Binary(base64="////", size=10, truncated=True)
 

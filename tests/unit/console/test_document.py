@@ -1,4 +1,4 @@
-"""The OpenAPI document: made from the routes, complete, and nothing in it that is not served."""
+"""The OpenAPI document is generated from the routes and lists exactly what is served."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What happened to many partitions for one reason is told once."""
+"""Events with one cause across many partitions are reported as one incident."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ CREATED, FENCED, BACK = PartitionCause.CREATED, PartitionCause.BROKER_SILENT, Pa
 
 
 def told(*events: tuple[str, int, int, PartitionCause, int, int]) -> list[Incident]:
-    """Of topic, partition, time, cause, the broker that it is about, and the leader since."""
+    """Each event is (topic, partition, time, cause, affected broker, new leader)."""
     histories: dict[tuple[str, int], list[Event]] = {}
     for topic, index, time_ms, cause, node_id, leader in sorted(events, key=lambda each: each[2]):
         event = Event(TimestampMs(time_ms), cause, NodeId(node_id), NodeId(leader), LeaderEpoch(1), (NodeId(1),))

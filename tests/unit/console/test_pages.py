@@ -1,4 +1,4 @@
-"""The files of the console keep their promises: nothing from elsewhere, no markup made of data, every text there."""
+"""The console's files load nothing external, build no markup from data, and have every text they need."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ SCRIPTS: Final = sorted(STATIC.rglob("*.js"))
 CODE: Final = [path for path in SCRIPTS if path.parent.name != "i18n"]
 LANGUAGES: Final = ("en", "ko")
 SIZE_MAX: Final = 300
-"""Lines of a module: as everywhere, a file has one duty."""
+"""The maximum number of lines in a module: as elsewhere, a file has one responsibility."""
 
 
 def relative(path: Path) -> str:
@@ -65,7 +65,7 @@ def test_the_page_has_no_script_or_style_of_its_own() -> None:
 
 
 def test_the_first_page_is_preloaded_whole() -> None:
-    """A module that is found out about only after another was read costs the first paint one more round."""
+    """A module that is discovered only after another has loaded delays the first paint by one round trip."""
     page = (STATIC / "index.html").read_text(encoding="utf-8")
     listed = set(re.findall(r'(?:href|src)="(js/[^"]+)"', page))
     wanted, open_ = set(), ["js/app.js", "js/pages/overview.js"]
@@ -117,5 +117,5 @@ def test_korean_has_the_words_of_kafka_users() -> None:
         "복제본",
         "리더",
     ]
-    # Whether a name ends in a consonant is not known: a text that needs to know it is phrased differently.
+    # A name may or may not end in a consonant, so texts are phrased to avoid particles that depend on it.
     assert re.findall(r"[을를이가은는와과]\([을를이가은는와과]\)|레플리카", text) == []

@@ -1,4 +1,4 @@
-"""Reading all partitions by time: whatever the bounds, pages continue each other, in order and without a gap."""
+"""Reading all partitions by time: for any bounds, consecutive pages are in order and have no gaps."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ Logs = list[list[Record]]
 
 
 class Consumer:
-    """Hands out what the logs hold, a few records at a time; never anything of the partitions in `silent`."""
+    """Returns the logs' records a few at a time, and none from the partitions in `silent`."""
 
     def __init__(self, logs: Logs, random: Random, silent: frozenset[int] = frozenset()) -> None:
         self._logs = logs
@@ -57,12 +57,12 @@ class Consumer:
 
 
 def end_of(log: list[Record]) -> int:
-    """As if compaction had left nothing of the last record."""
+    """The end offset, as if compaction had removed the last record."""
     return log[-1].offset + 2 if log else 5
 
 
 def logs_of(gaps: list[list[tuple[int, int]]]) -> Logs:
-    """Of each record: how many offsets are missing before it, and the milliseconds since the one before."""
+    """Each record is given as (offsets missing before it, milliseconds since the previous record)."""
     logs = []
     for partition in gaps:
         log: list[Record] = []
@@ -127,7 +127,7 @@ def test_nothing_is_lost_where_times_are_out_of_order(
 
 @pytest.mark.parametrize("backward", [False, True])
 def test_one_wrong_time_does_not_hold_back_its_partition(backward: bool) -> None:
-    """Forwards one far in the future, backwards one far in the past."""
+    """The wrong timestamp is far in the future when reading forwards, and far in the past when reading backwards."""
     logs = logs_of([[(0, 10)] * 300, [(0, 10)] * 300])
     at = -1 if backward else 0
     wrong = logs[0][at] = logs[0][at]._replace(timestamp_ms=0 if backward else 10**9)

@@ -1,4 +1,4 @@
-"""Values of the API: what is taken, what is refused with a clear line, what is written, and its JSON schema."""
+"""API values: what is accepted, what is refused with a clear error, how they are written, and their JSON schema."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The pages: what is there, its types, and that no other path reaches a file."""
+"""Static pages: the files served, their content types, and that no other path reaches a file."""
 
 from __future__ import annotations
 
@@ -56,6 +56,6 @@ def test_our_own_pages() -> None:
     page = ask(own, "/")
     assert page is not None
     assert page[1]["content-type"] == TYPES[".html"]
-    # The policy lets no script run that stands in a page.
+    # The policy forbids inline scripts.
     assert b"<script>" not in page[2]
     assert b"onclick" not in page[2]

@@ -1,4 +1,4 @@
-"""Streams of events: bounded in number, cut when nobody reads, ended in order."""
+"""Event streams: limited in number, dropped when the client does not read, and closed cleanly."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from raftkafka.ports.access import CONNECTION
 
 
 class Reader:
-    """The other end. `stuck` takes nothing any more."""
+    """The client end. It stops reading when `stuck` is set."""
 
     def __init__(self) -> None:
         self.got: list[dict[str, Any]] = []

@@ -1,4 +1,4 @@
-"""Rates from the ends and sizes of logs at two moments."""
+"""Rates computed from the end offsets and sizes of logs at two points in time."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def test_a_log_that_grows() -> None:
 
 
 def test_a_log_that_is_cleaned_meanwhile_counts_what_was_written() -> None:
-    """Its size tells nothing then: 20 of the 50 records that are left, of 10 bytes each."""
+    """The change in size is meaningless then: 20 of the 50 remaining records are new, at 10 bytes each."""
     assert rate(LogSize(0, 100, 1_000), LogSize(70, 120, 500)) == Rate(10.0, 100.0)
 
 

@@ -1,4 +1,4 @@
-"""A group without a broker: tickets, time and stores by hand."""
+"""A group without a broker: the test drives tickets, time and stores by hand."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def protocols(*names: str, topics: tuple[str, ...] = ("t",)) -> tuple[JoinGroupP
 
 
 class Driver:
-    """`answers` holds what each ticket was answered; `stores` what is to be stored and is not settled yet."""
+    """`answers` holds the response for each ticket; `stores` holds the writes that are not settled yet."""
 
     def __init__(self, limits: GroupLimits = LIMITS) -> None:
         self.limits = limits
@@ -69,7 +69,7 @@ class Driver:
         return ticket
 
     def enter(self, **changes) -> tuple[str, Ticket]:
-        """As a client does: ask for an id, come back with it."""
+        """Join as a client does: request a member id, then join again with it."""
         refused = self.answers[self.join(**changes)]
         assert refused.error_code is ErrorCode.MEMBER_ID_REQUIRED
         return refused.member_id, self.join(refused.member_id, **changes)
@@ -87,7 +87,7 @@ class Driver:
         return ticket
 
     def settle(self, error: ErrorCode = ErrorCode.NONE) -> None:
-        """Everything that is on its way into the log arrives there, or does not."""
+        """Complete all pending log writes, or fail them with `error`."""
         while self.stores:
             store = self.stores.pop(0)
             if error is ErrorCode.NONE:
@@ -108,7 +108,7 @@ class Driver:
         return self.group.may_commit(member_id, instance, generation, now=self.now)
 
     def advance(self, seconds: float) -> None:
-        """Let time go by, with every deadline on its moment."""
+        """Advance the clock, firing each deadline at its due time."""
         end = self.time_s + seconds
         while (due := self.group.next_deadline_s) <= end:
             self.time_s = max(self.time_s, due)
@@ -116,7 +116,7 @@ class Driver:
         self.time_s = end
 
     def formed(self, members: int = 2, **changes) -> list[str]:
-        """A stable group of so many, the leader first; member `m`'s assignment is its id."""
+        """Form a stable group and return its member ids, leader first; each member's assignment is its id."""
         entered = [self.enter(**changes) for _ in range(members)]
         self.advance(2 * self.limits.initial_rebalance_delay_ms / 1000 + 1)
         return self.assigned([member for member, _ in entered])

@@ -1,4 +1,4 @@
-"""The membership of a group, rule by rule of Kafka's classic protocol."""
+"""Group membership, tested against each rule of Kafka's classic protocol."""
 
 from __future__ import annotations
 
@@ -471,7 +471,7 @@ def test_the_history_says_why_and_is_bounded(group):
 
 
 def test_joins_do_not_walk_over_the_members(group, monkeypatch):
-    """Thousands come one after the other, and each of them would walk over those who came before."""
+    """Thousands of members join one after another; a scan on each join would take quadratic time."""
     walks = []
     walk = Members.__iter__
     monkeypatch.setattr(Members, "__iter__", lambda self: walks.append(len(self)) or walk(self))

@@ -1,4 +1,4 @@
-"""The consumer protocol's bytes, held against what kio 0.6.5 (generated from Kafka's own schemas) writes, and foreign bytes."""
+"""The consumer protocol's bytes, compared with kio 0.6.5 (generated from Kafka's own schemas), and foreign input."""
 
 from __future__ import annotations
 
@@ -121,7 +121,7 @@ def test_a_truncated_subscription_is_refused(size):
     "raw",
     [
         bytes.fromhex("ffff00000000ffffffff"),  # version -1
-        bytes.fromhex("00007fffffff"),  # two thousand million topics
+        bytes.fromhex("00007fffffff"),  # two billion topics
         bytes.fromhex("0000ffffffff"),  # null topics
         bytes.fromhex("000000000001ffff"),  # a null topic
         bytes.fromhex("0000000000010002fffe"),  # not UTF-8

@@ -1,4 +1,4 @@
-"""Offsets of a group: who may commit and delete them, what is shown, when they expire."""
+"""A group's offsets: which clients may commit and delete them, what is shown, and when they expire."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Any order of members, time and stores: what must hold in every group, whoever does what (I11, I12)."""
+"""Group invariants that hold for any order of member actions, time steps and stores (I11, I12)."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ PROTOCOLS = (protocols("range"), protocols("sticky", "range"), protocols("range"
 
 
 class Members(RuleBasedStateMachine):
-    """Consumers that know what they were told and nothing else, some of it out of date."""
+    """Consumers that know only what their responses said, some of which is out of date."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -30,7 +30,7 @@ class Members(RuleBasedStateMachine):
         self.assigned = 0
 
     def learn(self) -> None:
-        """Read the answers that have come."""
+        """Process the responses received so far."""
         for ticket in [each for each in self.open if each in self.group.answers]:
             kind = self.open.pop(ticket)
             answer = self.group.answers[ticket]
@@ -40,7 +40,7 @@ class Members(RuleBasedStateMachine):
                 if answer.error_code is ErrorCode.NONE and not answer.skip_assignment:
                     self.joined(answer)
             elif answer.error_code is ErrorCode.NONE:
-                # I12: one generation, one assignment, whoever asks and however often.
+                # I12: a generation has one assignment, regardless of which member asks or how often.
                 _, generation, member = kind.split("|")
                 given = self.owned.setdefault(int(generation), {})
                 assert given.setdefault(member, answer.assignment) == answer.assignment
@@ -89,7 +89,7 @@ class Members(RuleBasedStateMachine):
         generation = self.group.group.generation - stale
         given = {}
         if member_id == self.group.group.leader:
-            # What a leader assigns differs with every try: only one may count.
+            # The leader's assignment differs on every attempt: only one may take effect.
             self.assigned += 1
             given = {each.member_id: f"{each.member_id}/{self.assigned}".encode() for each in self.group.group.members}
         ticket = self.group.sync(member_id, generation, given)
@@ -159,7 +159,7 @@ class Members(RuleBasedStateMachine):
         assert len(instances) == len(set(instances))
 
     def teardown(self):
-        """Whatever was: once nobody speaks any more, all are answered and the group is empty."""
+        """After any history, once all members go silent, every request is answered and the group is empty."""
         for _ in range(50):
             self.group.settle()
             self.group.advance(400)

@@ -1,4 +1,4 @@
-"""Offsets that producers commit within transactions: when they count, and what is told meanwhile."""
+"""Offsets that producers commit in transactions: when they take effect, and what is reported meanwhile."""
 
 from __future__ import annotations
 

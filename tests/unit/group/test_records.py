@@ -1,4 +1,4 @@
-"""Records of `__consumer_offsets`: golden bytes, written out by hand after Kafka's schemas, and what is not well-formed."""
+"""Records of `__consumer_offsets`: golden bytes written by hand from Kafka's schemas, and malformed records."""
 
 from __future__ import annotations
 

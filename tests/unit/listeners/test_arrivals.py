@@ -1,4 +1,4 @@
-"""The pace of new connections, by an address and by all."""
+"""Rate limits on new connections, per address and overall."""
 
 from __future__ import annotations
 

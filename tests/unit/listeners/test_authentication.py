@@ -1,4 +1,4 @@
-"""Nodes prove themselves on a connection; everybody else stays a client."""
+"""Nodes authenticate on a connection; any other peer is treated as a client."""
 
 from __future__ import annotations
 

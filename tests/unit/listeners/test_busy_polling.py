@@ -1,4 +1,4 @@
-"""Both ends of a connection say when they rest and when they were woken, and poll where that pays."""
+"""Both ends of a connection report when they go idle and wake up, and poll when that is worthwhile."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ ANSWER = MetadataResponse(brokers=(), cluster_id="c", controller_id=NodeId(1), t
 
 
 class Heard:
-    """In the place of a `BusyPoll`."""
+    """A fake `BusyPoll` that records calls."""
 
     def __init__(self) -> None:
         self.words: list[str] = []
@@ -27,7 +27,7 @@ class Heard:
 
 async def connect(server, poll=None) -> Connection:
     connection = await Connection.open("127.0.0.1", server.port, client_id="test", busy_poll=poll)
-    await connection.request(ApiVersions())  # the preface goes before it
+    await connection.request(ApiVersions())  # the preface is sent before this request
     return connection
 
 
@@ -72,7 +72,7 @@ async def test_a_client_rests_while_nothing_but_an_answer_can_come(serve):
 
 
 async def test_the_loop_looks_again_and_again_until_the_answer_is_there(serve):
-    """Counted by the calls that let others run, one for each look that found nothing; the time is enough for any machine."""
+    """Counts the `give_way` calls, one per poll that found nothing; the time limit is enough for any machine."""
 
     async def slow():
         for _ in range(20):

@@ -1,4 +1,4 @@
-"""The connection shell over real sockets: order, limits, deadlines, strangers, faults."""
+"""The connection shell over real sockets: order, limits, deadlines, foreign clients, faults."""
 
 from __future__ import annotations
 
@@ -134,7 +134,7 @@ async def test_requests_in_flight_are_bounded(serve, until):
     futures = [connection.request(Metadata()) for _ in range(12)]
     await until(lambda: len(waiting) == 5)
     other = await connect_again(connection)
-    await other.request(ApiVersions())  # the loop has turned, and others are served
+    await other.request(ApiVersions())  # the loop has run, and other connections are served
     assert len(waiting) == 5
     for index in range(12):
         await until(lambda index=index: len(waiting) > index)
@@ -145,7 +145,7 @@ async def test_requests_in_flight_are_bounded(serve, until):
 
 
 async def test_a_waiting_request_counts_with_all_its_partitions(serve, until):
-    """A thousand fetches of twenty thousand partitions each would be gigabytes of this process."""
+    """A thousand fetches of twenty thousand partitions each would take gigabytes of memory."""
     waiting = []
 
     def dispatch(context, request):
@@ -381,7 +381,7 @@ async def test_an_answer_for_who_has_gone_is_dropped(serve, until, caplog):
 
 
 class Heard:
-    """An answer that calls back, at once when it is there."""
+    """A response that is delivered by a callback as soon as it is ready."""
 
     def __await__(self):
         raise AssertionError("whoever can hear does not await")
@@ -409,7 +409,7 @@ async def test_answers_that_call_back_leave_at_once_and_in_order(serve, until):
     await until(lambda: len(waiting) == 4)
     connection.abort()
     await until(lambda: server.connections == 0)
-    waiting[3].end(metadata())  # nobody is there, and who tells is not to care
+    waiting[3].end(metadata())  # the connection is gone; the callback must not raise
     with pytest.raises(ConnectionClosedError):
         await last
 
@@ -490,7 +490,7 @@ async def test_a_throttle_outlasts_the_idle_time_and_ends_with_the_connection(se
     server = await serve(dispatch, idle_timeout_ms=100)
     connection = await connect(server)
     await connection.request(Metadata())
-    # Muted for longer than it may be idle, and asked for something all that time: it is no idle connection.
+    # Muted for longer than the idle timeout, but with a request pending throughout: the connection is not idle.
     await connection.request(Metadata())
     connection.send(produce(b"x", acks=0))
     await connection.close()

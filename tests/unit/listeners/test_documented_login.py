@@ -1,4 +1,4 @@
-"""A client that is written from docs/protocol.md authenticates as a node. It takes the layout of each message from the page."""
+"""A client written from docs/protocol.md authenticates as a node. It reads each message layout from that page."""
 
 from __future__ import annotations
 

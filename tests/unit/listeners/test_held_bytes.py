@@ -1,4 +1,4 @@
-"""Together connections hold no more than the limit: those that hold most go first."""
+"""The bytes held by all connections stay within the limit: the connections that hold the most are closed first."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A flood of bad connections is a handful of lines."""
+"""A flood of bad connections produces only a few log lines."""
 
 from __future__ import annotations
 

@@ -57,7 +57,7 @@ async def test_stop_closes_connections_and_the_port_is_free_again(serve, until):
 
 
 async def test_a_connection_that_is_made_after_stop_is_closed(serve):
-    """It was accepted in the turn of the loop before."""
+    """The connection was accepted in the previous loop iteration."""
     server = await serve(answer)
     await server.stop()
     transport = Mock()

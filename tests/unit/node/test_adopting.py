@@ -1,4 +1,4 @@
-"""The logs of Kafka become those of a node: every record that Kafka's consumers see is there, and nothing else."""
+"""A node adopts Kafka's logs: it has exactly the records that Kafka's consumers see."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def value(offset: int) -> bytes:
 
 
 def batch(offsets: Sequence[int], *, producer: int = -1, attributes: int = 0, key: bytes | None = None) -> bytes:
-    """As Kafka writes it in leader epoch 5: a record for each offset."""
+    """A batch as Kafka writes it in leader epoch 5, with one record per offset."""
     records = [(key or b"k%d" % offset, value(offset), TIME_MS + offset, ()) for offset in offsets]
     sequence = -1 if producer < 0 or attributes & CONTROL else 0
     content = encode_records(records, producer_id=producer, producer_epoch=min(producer, 0), base_sequence=sequence)
@@ -72,7 +72,7 @@ def marker(producer: int, offset: int, kind: int) -> bytes:
 
 
 class Node:
-    """A node that does not run, with empty partitions of the topic `t`."""
+    """A stopped node with empty partitions of the topic `t`."""
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
@@ -171,7 +171,7 @@ async def test_deleted_records_stay_away(node: Node, kafka: Path) -> None:
     (adopted,) = await node.adopt(source)
     assert (adopted.first_offset, adopted.records) == (3, 3)
     start, end, records = await node.read()
-    # Kafka's consumers skip what stands before the log start in its batch as well.
+    # Kafka's consumers also skip the records of a batch that precede the log start.
     assert (start, end, offsets(records)) == (3, 6, [2, 3, 4, 5])
     assert value(0) not in b"".join(path.read_bytes() for path in (node.directory / "t-0").glob("*.log"))
 
@@ -317,7 +317,7 @@ async def test_what_was_written_is_compared(node: Node, kafka: Path, monkeypatch
 
 
 async def test_every_directory_gets_its_answer(node: Node, kafka: Path) -> None:
-    """One that is refused keeps none of the others from being taken over, and what Kafka does not use is no log."""
+    """A refused directory does not block the others, and directories that Kafka does not use are not logs."""
     names = ("t-1", "t-0.0f3a-delete", "t-0.0f3a-future", "t-0.0f3a-stray", "elsewhere-0", "t-2")
     sources = [segments(kafka, WHOLE, name=name) for name in names]
     sources += [segments(kafka, {0: [b"x" * 100]}, name="t-0"), kafka / "nothing"]

@@ -1,4 +1,4 @@
-"""Transactions that Apache Kafka has written, committed, aborted and open ones, are the same after their logs were taken over.
+"""Committed, aborted and open transactions written by Apache Kafka keep their state when their logs are adopted.
 
 The log directories of Kafka 4.4 and 2.8 are made by tests/conformance/kafka_transactions.py.
 """
@@ -38,11 +38,11 @@ from raftkafka.transaction.transaction import TransactionState
 GOLDEN: Final = Path(__file__).parents[2] / "golden"
 NOW_MS: Final = TimestampMs(1_900_000_000_000)
 OPEN_FROM: Final = 71
-"""Where the transaction begins that was open when Kafka was stopped."""
+"""The first offset of the transaction that was open when Kafka was stopped."""
 
 
 class Node:
-    """A node that does not run, with the empty partitions of Kafka's topics."""
+    """A stopped node with empty partitions for Kafka's topics."""
 
     def __init__(self, directory: Path, kafka: Path) -> None:
         self.directory = directory
@@ -55,7 +55,7 @@ class Node:
             (directory / source.name / "partition.metadata").write_text("version: 0\ntopic_id: x\n")
 
     async def adopt(self, name: str, *, kafka: Path | None = None) -> Adopted:
-        """Together with the state of its transactions."""
+        """Adopt the log together with its transaction state."""
         names = dict.fromkeys((name, "__transaction_state-0"))
         return (await adopt(self.settings, [str((kafka or self.kafka) / each) for each in names]))[0]
 
@@ -99,7 +99,7 @@ async def batches(log: Log) -> list[tuple[BatchHeader, bytes, list[Record]]]:
 
 
 async def seen(log: Log, isolation: str) -> list[str]:
-    """As a Kafka consumer sees the log: it leaves out what the broker names as aborted."""
+    """Read the log as a Kafka consumer does, skipping the transactions that the broker lists as aborted."""
     end = log.log_end_offset
     if isolation == "read_committed":
         end = Offset(log.producers.stable_below(end))
@@ -165,7 +165,7 @@ async def test_indexes_and_producers_are_those_of_kafka_under_other_ids(node: No
 
 
 async def test_the_coordinators_of_this_cluster_may_end_what_is_open(node: Node, tmp_path: Path) -> None:
-    """Kafka's may have been elected more often than ours."""
+    """Kafka's coordinator epoch may be higher than ours."""
     shutil.copytree(node.kafka, tmp_path / "kafka")
     for path in (tmp_path / "kafka" / "orders-0").glob("*.log"):
         path.write_bytes(with_coordinator_epoch(path.read_bytes(), 9))
@@ -234,7 +234,7 @@ async def test_coordinators_must_find_their_records(node: Node, name: str, monke
 
 
 async def test_what_has_ended_is_not_open_without_its_marker(node: Node, tmp_path: Path) -> None:
-    """Kafka's snapshot and its indexes tell what the log does not: here of the producer `slow`, with a committed and an aborted transaction."""
+    """Kafka's snapshot and indexes show what the log does not: producer `slow` committed once and aborted once."""
     slow = 2
     shutil.copytree(node.kafka, tmp_path / "kafka")
     for path in (tmp_path / "kafka" / "orders-0").glob("*.log"):

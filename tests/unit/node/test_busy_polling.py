@@ -1,4 +1,4 @@
-"""The setting reaches all connections of a node, its own to others included; they share what is learned about the loop."""
+"""The setting applies to all of a node's connections, outgoing ones too; they share their measurements of the loop."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A long collection is long once; what it left is looked at again later."""
+"""A long garbage collection happens only once: its survivors are frozen, and examined again later."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from raftkafka.node.collector import LONG_S, Collector
 
 
 class Clock:
-    """Goes on by `step_s` between two questions: as long as a collection takes."""
+    """Advances by `step_s` on each reading, which simulates the duration of a collection."""
 
     def __init__(self) -> None:
         self.now_s = 0.0
@@ -26,7 +26,7 @@ class Clock:
 
 @pytest.fixture(autouse=True)
 def thawed() -> Iterator[None]:
-    """The collector is the process's: others are tested in it, too."""
+    """Unfreeze afterwards: the collector is global, and other tests run in the same process."""
     yield
     gc.unfreeze()
 

@@ -1,4 +1,4 @@
-"""Descriptors are shared out so that clients cannot take the last one."""
+"""File descriptors are budgeted so that clients cannot exhaust them."""
 
 from __future__ import annotations
 

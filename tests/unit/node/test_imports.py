@@ -1,4 +1,4 @@
-"""What a node loads that does not ask for it, because every node pays for it in memory and in the time of its start."""
+"""A node does not import features that it does not use: imports cost every node memory and startup time."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The meter tells how late its timer fired, again and again, until it is stopped."""
+"""The meter repeatedly reports how late its timer fired, until it is stopped."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Of the other nodes with a replica, those are found that run."""
+"""Finding which of the other nodes with a replica are running."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Raft files are found wherever they lie among a node's directories, and a voter never begins new ones without a word."""
+"""Raft files are found in any of a node's directories, and a voter never silently creates new ones."""
 
 from __future__ import annotations
 
@@ -100,7 +100,7 @@ def test_the_order_of_log_dirs_does_not_matter(disk: OsDisk, tmp_path: Path, ord
     a, b = tmp_path / "a", tmp_path / "b"
     take_part(disk, a, b)
     there = write_raft_files(disk, a / "__cluster_metadata", own=OLD, named=OLD)
-    # What a start leaves that was refused.
+    # The leftovers of a refused start.
     (b / "__cluster_metadata").mkdir()
     (b / "__cluster_metadata" / "lock").touch()
     assert raft_path(settings(*[tmp_path / name for name in order]), disk) == str(there)
@@ -121,7 +121,7 @@ def test_of_two_the_one_that_the_voters_name_is_used(
 
 
 def test_of_two_the_one_of_this_cluster_is_used(disk: OsDisk, tmp_path: Path) -> None:
-    """A cluster of one whose directories were reordered has begun another cluster in the first of them."""
+    """A single-node cluster whose directories were reordered has created another cluster in the first directory."""
     a, b = tmp_path / "a", tmp_path / "b"
     take_part(disk, a, b)
     write_raft_files(disk, a / "__cluster_metadata", own=NEW, named=NEW, index=50, cluster_id="begun by mistake")

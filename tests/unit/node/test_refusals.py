@@ -1,4 +1,4 @@
-"""Which failed starts are the fault of the settings, by the errors that the parts of a node really raise."""
+"""Which startup failures are blamed on the settings, using the errors that a node's components really raise."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What systemd hears of a node's life, and when."""
+"""The notifications that a node sends to systemd, and when it sends them."""
 
 from __future__ import annotations
 

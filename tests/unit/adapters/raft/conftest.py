@@ -1,4 +1,4 @@
-"""One voter without a network: what it would send is in a list, what it receives the test makes up."""
+"""One voter without a network: outgoing messages go to a list, and the test supplies incoming ones."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class FakeNetwork:
         return self.links.setdefault(voter, object())
 
     def take(self, kind: type, *, to: int | None = None) -> list[Message]:
-        """What was sent of this kind since the last call, which also forgets everything else."""
+        """Return the messages of this kind sent since the last call, and discard all others."""
         found = [message for voter, message in self.sent if isinstance(message, kind) and to in (None, voter)]
         self.sent.clear()
         return found
@@ -175,7 +175,7 @@ class LoneVoter:
 
 @pytest.fixture
 def disk() -> SimDisk:
-    """Loses at `power_loss` what was not synced; syncs take no time."""
+    """A disk that loses unsynced data at `power_loss`; syncs take no time."""
     disk = SimDisk(Random(3))
     disk.sync_s = (0, 0)
     return disk

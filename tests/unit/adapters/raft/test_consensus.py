@@ -177,7 +177,7 @@ async def test_an_observer_follows_without_a_vote_and_returns_with_what_it_had(t
         assert [(state.node_id, state.connected) for state in leader.observers()] == [(7, True)]
         for node_id in [each for each in (1, 2, 3) if each != leader.node_id]:
             await cluster.stop(node_id)
-        # Two voters and an observer are left of three voters: the observer makes no majority.
+        # One of three voters and an observer remain: the observer does not count towards a majority.
         await until(lambda: not leader.is_leader)
         await until(lambda: "connected to 1 of 3" in str(observer.waiting_for))
         assert not observer.is_leader
@@ -198,7 +198,7 @@ async def test_a_node_of_another_cluster_is_refused_and_both_are_named(tmp_path,
         await cluster.start(2, cluster_id="theirs")
         await until(lambda: "node 1 belongs to cluster ours, node 2 to cluster theirs" in caplog.text)
         assert cluster.nodes[1].leader_id is None
-        # Who does not know its cluster yet is taken in.
+        # A node that has no cluster id yet is accepted.
         await cluster.start(3)
         await cluster.leader()
 
@@ -242,7 +242,7 @@ async def test_a_leader_with_a_full_disk_leads_no_longer_and_follows_when_there_
         before = await cluster.leader()
         await before.propose(b"before", timeout_s=PATIENCE_S)
         full_node = before.node_id
-        # The others have it before its own disk refuses it: the next leader commits it.
+        # The followers get the entry before the leader's disk refuses it, so the next leader commits it.
         with suppress(OutcomeUnknownError, NotLeaderError):
             await before.propose(b"under way", timeout_s=PATIENCE_S)
         await until(lambda: any(node.is_leader and node is not before for node in cluster.nodes.values()))
@@ -293,7 +293,7 @@ async def test_a_directory_that_disappears_stops_raft_with_nothing_to_write(tmp_
 
 @pytest.mark.long
 async def test_many_small_entries_go_in_several_messages(tmp_path):
-    # Three nodes share this loop: nobody is to be elected because it was busy with the others' entries.
+    # Three nodes share this loop: the time it spends on one node's entries must not cause an election.
     patient = ControllerSettings(snapshot_min_entries=30, election_timeout_min_ms=2_000, election_timeout_max_ms=4_000)
     async with cluster_of(tmp_path, 3, started=False) as cluster:
         for node_id in (1, 2, 3):
@@ -421,7 +421,7 @@ async def test_a_pickle_runs_nothing_wherever_it_is_put(tmp_path, as_voter):
             hostile.writer.write_eof()
             assert await hostile.is_closed()
         if as_voter:
-            # As an entry it is what every command is: bytes for the state machine.
+            # In an entry, the payload is like any command: opaque bytes for the state machine.
             await until(lambda: cluster.machines[1].log == [exploit])
         assert not planted.exists()
 
@@ -461,7 +461,7 @@ async def test_port_0_takes_a_free_one(tmp_path):
     cluster.disk.close()
 
 
-# Voters that change
+# Voter changes
 
 
 def voter_of(cluster, node_id, directory_id=b""):
@@ -491,11 +491,11 @@ async def test_voters_are_added_and_removed_and_the_log_remembers_them(tmp_path)
         assert refused.value.code is ErrorCode.VOTER_NOT_FOUND
         left = sorted({1, 2, 3, 4} - {gone})
         await until(lambda: all(voter_ids(node) == left for node in cluster.nodes.values()))
-        # The one that was removed goes on without a vote.
+        # The removed voter continues as an observer.
         assert [state.node_id for state in leader.observers()] == [gone]
         await leader.propose(b"two", timeout_s=PATIENCE_S)
         await until(lambda: cluster.machines[gone].log == [b"one", b"two"])
-        # controller.quorum.voters still says 1, 2, 3: the log says more.
+        # controller.quorum.voters still says 1, 2, 3, but the log overrides it.
         for node_id in list(cluster.nodes):
             await cluster.stop(node_id)
         for node_id in left:
@@ -578,7 +578,7 @@ async def test_a_voter_with_an_empty_disk_has_no_vote_until_it_is_removed_and_ad
         await until(lambda: cluster.machines[replaced].log == [b"one"])
         assert f"node {replaced} is a voter with another disk" in caplog.text
         await cluster.stop(other)
-        # The leader and the empty disk are two of three, and no majority.
+        # The leader and the node with the empty disk are two of three, but do not form a majority.
         with pytest.raises((OutcomeUnknownError, NotLeaderError)):
             await leader.propose(b"two", timeout_s=0.5)
         await cluster.start(other)

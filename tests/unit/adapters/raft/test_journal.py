@@ -115,7 +115,7 @@ async def test_a_failed_sync_is_fatal_and_promises_nothing(disk):
 
 @pytest.mark.parametrize("elsewhere", [False, True], ids=["removed", "moved"])
 async def test_a_directory_that_disappears_is_fatal_and_promises_nothing(tmp_path, elsewhere):
-    """The open file takes writes and syncs for ever, and the next start would find no vote."""
+    """Writes and syncs on the open file would keep succeeding, and the next start would find no vote."""
     failures, promised = [], []
     directory = tmp_path / "raft"
     directory.mkdir()
@@ -267,7 +267,7 @@ async def test_large_bursts_are_written_before_the_end_of_the_turn(disk):
 
 
 class Full:
-    """A disk that takes nothing more while `on`."""
+    """A disk that refuses writes while `on` is true."""
 
     def __init__(self, disk) -> None:
         self.on = False

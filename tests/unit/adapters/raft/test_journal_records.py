@@ -1,4 +1,4 @@
-"""Records survive, or are seen not to have survived, whatever happens to their bytes."""
+"""Whatever happens to its bytes, a record is either read intact or detected as damaged."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What this package relies on in pysyncobj, and what it has taken away from it."""
+"""The pysyncobj behaviour that this package relies on, and the features that it disables."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""One connection on a transport that the test holds in its hands."""
+"""One connection on a transport that the test controls."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ def pair(*, admits=True, client_secret=SECRET):
 
 
 async def test_a_link_that_was_aborted_before_its_connection_was_made_closes_it():
-    """The node stopped in the turn in which it had accepted the connection."""
+    """The node stopped in the same loop iteration in which it accepted the connection."""
     server = Link(Owner(), NodeAuthServer(secret=SECRET, node_id=NodeId(1), nonce=b"s" * 16))
     transport = FakeTransport()
     server.abort()

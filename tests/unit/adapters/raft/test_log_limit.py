@@ -1,4 +1,4 @@
-"""One line per peer and reason, and the next one when it has gone on for a while."""
+"""One log line per peer and reason, repeated only if the problem lasts for a while."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Whatever bytes arrive: a well-formed message, or ProtocolError."""
+"""Any input decodes to a well-formed message or raises ProtocolError."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ def test_garbage_is_a_protocol_error(frame):
         decode(frame)
     except ProtocolError:
         return
-    # By chance it may be a message; then it is one in every respect.
+    # Random bytes may happen to decode; the message must then be fully valid.
     assert encode(decode(frame))
 
 
@@ -117,8 +117,8 @@ def test_well_formed_cbor_of_the_wrong_shape_is_a_protocol_error(fields, kind):
 @pytest.mark.parametrize(
     "fields",
     [
-        [0, 5, 0, 0, 1, 9, [[1, b"\x00"]]],  # the term falls
-        [0, 5, 0, 0, 1, 1, [[6, b"\x00"]]],  # an entry from the future of its sender
+        [0, 5, 0, 0, 1, 9, [[1, b"\x00"]]],  # the term decreases
+        [0, 5, 0, 0, 1, 1, [[6, b"\x00"]]],  # an entry with a higher term than its sender
         [0, 5, 0, 0, 1, 1, [[1, b""]]],
         [0, 5, 0, 0, 1, 1, [[1, b"\x03x"]]],  # the library's version switch, which it would unpickle
         [0, 5, 0, 0, 1, 1, [[1, bytes(ENTRY_MAX_BYTES + 1)]]],

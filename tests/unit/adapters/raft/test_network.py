@@ -1,4 +1,4 @@
-"""Dialling, on both event loops: uvloop makes the protocol before it connects, and tells it nothing of what it gives up."""
+"""Dialling on both event loops: uvloop creates the protocol before connecting and does not notify it of an abort."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Who asks, who grants, and who makes way before an election."""
+"""Pre-vote: when a node requests it, grants it, or yields to another candidate."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def heartbeat(term=1):
 
 
 async def ask(voter):
-    """Let the election deadline pass; returns the questions."""
+    """Let the election deadline pass; returns the pre-vote requests."""
     voter.core.set_election_deadline(voter.now - 0.01)
     voter.pre_vote.hold_back(voter.now)
     return voter.network.take(PreVoteRequest)
@@ -69,7 +69,7 @@ async def test_a_higher_term_is_learnt_from_a_refusal(lone_voter):
     ("asked", "granted"),
     [
         (request(term=4, last=(3, 2)), True),
-        (request(term=3, last=(3, 2)), False),  # no higher than the own term
+        (request(term=3, last=(3, 2)), False),  # not higher than the voter's own term
         (request(term=4, last=(2, 2)), False),  # a shorter log
         (request(term=4, last=(9, 1)), False),  # an older log
         (request(term=4, last=(2, 3)), True),

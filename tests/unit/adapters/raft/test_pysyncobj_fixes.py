@@ -1,4 +1,4 @@
-"""Each fix beside the fault it fixes: the same events, with the fix and without it."""
+"""Each fix is tested against its bug: the same events run with the fix and without it."""
 
 from __future__ import annotations
 

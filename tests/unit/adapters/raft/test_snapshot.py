@@ -1,4 +1,4 @@
-"""Snapshots: whole or refused, newer or refused, and on the disk whatever step a crash hits."""
+"""Snapshots: damaged or older ones are refused, and a crash at any step leaves a valid one on disk."""
 
 from __future__ import annotations
 

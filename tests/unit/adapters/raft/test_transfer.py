@@ -1,4 +1,4 @@
-"""A snapshot in pieces."""
+"""Transferring a snapshot in chunks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Who votes, as the log says; what counts as a majority."""
+"""The voter set as recorded in the log, and what counts as a majority."""
 
 from __future__ import annotations
 
@@ -121,7 +121,7 @@ def test_who_is_being_removed_may_campaign_until_that_is_committed():
 
 
 def named(*ids: int) -> tuple[RaftVoter, ...]:
-    """Voters with the disks that a lone voter's network has."""
+    """Voters with the directory ids that the lone voter's fake network reports."""
     return tuple(RaftVoter(node_id=NodeId(n), host=f"node{n}", port=9093, directory_id=b"%d" % n * 16) for n in ids)
 
 
@@ -195,7 +195,7 @@ async def test_another_disk_neither_votes_nor_acknowledges(lone_voter):
 
 
 async def test_what_was_acknowledged_is_forgotten_with_the_link(lone_voter):
-    """The node may come back with another disk, be removed and added with it: its old word must not count for the new one."""
+    """The node may be removed and added again with another disk: its old acknowledgements must not count then."""
     lone = await lone_voter().open()
     await lone.lead()
     acknowledge(lone, 2)

@@ -1,4 +1,4 @@
-"""The coordinator on a broker: nothing before it is read, nothing before it is committed, nothing after it is deposed."""
+"""The coordinator on a broker: it serves only after loading, only committed state, and only while it leads."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ NO_LAG = lambda topic, partition, offset: None  # noqa: E731
 
 
 class Broker:
-    """The handlers of groups on the world's broker."""
+    """The group handlers of the world's broker."""
 
     def __init__(self, world) -> None:
         self.world = world
@@ -62,7 +62,7 @@ class Broker:
         self.groups = GroupsHandler(coordinator=world.groups, transactions=world.transactions.topic, store=world.store)
 
     async def start(self, *replicas: int) -> None:
-        """Topics `t` and `u`, and one partition for all groups, led from here."""
+        """Create topics `t` and `u`, and one partition for all groups, led by this broker."""
         self.world.start_brokers(1, *replicas)
         self.world.run()
         self.world.create("t", 1)
@@ -142,7 +142,7 @@ class Broker:
         ]
 
     async def reopen(self) -> None:
-        """Another broker leads for a while, and this one takes over again: whatever it knows, it has read."""
+        """Move leadership to another broker and back, so that all state is reloaded from the log."""
         self.hand_over()
         assert not list(self.world.groups)
         self.take_over()
@@ -168,7 +168,7 @@ async def broker(world) -> Broker:
 
 @pytest.fixture
 async def pair(world) -> Broker:
-    """Two replicas; what is written needs only this one's disk, because the other one is out of the ISR."""
+    """Two replicas; a write needs only this broker's disk, because the other replica is out of the ISR."""
     made = Broker(world)
     await made.start(2)
     world.set_isr(made.partition.topic_partition, 1)
@@ -258,7 +258,7 @@ async def test_a_disk_that_fails_ends_the_coordinator(world, broker):
     assert await broker.committed(5) is E.NOT_COORDINATOR
 
 
-# Leaderships
+# Leadership changes
 
 
 async def test_nothing_is_served_before_everything_is_committed_and_read(world, pair):
@@ -316,7 +316,7 @@ async def test_a_marker_that_comes_while_groups_are_read_ends_the_transaction(wo
 
 @pytest.mark.parametrize("error", [CorruptionError("a bit has flipped"), StorageError("unreadable")])
 async def test_damage_found_while_groups_are_read_takes_the_replica_offline(world, pair, monkeypatch, error):
-    """Else this broker would try for ever, while an intact replica could be the coordinator."""
+    """Otherwise this broker would retry forever, although an intact replica could be the coordinator."""
     await pair.committed(5)
     pair.hand_over()
 
@@ -342,7 +342,7 @@ async def test_a_malformed_record_in_a_sound_batch_hides_no_other(world, pair):
 
 
 def _followed(broker: Broker, offset: int) -> bytes:
-    """A commit as another leader has written it."""
+    """A commit as written by another leader."""
     value = CommittedOffset(offset=offset, commit_timestamp_ms=TimestampMs(1_000))
     key, content = encode(OffsetRecord(group_id="g", topic="t", partition=PartitionIndex(0), value=value))
     batch = encode_records([(key, content, 1_000, ())])
@@ -530,7 +530,7 @@ async def test_illegal_instance_ids_are_refused(broker):
     assert broker.join(group_instance_id="a/b").error_code is E.INVALID_REQUEST
 
 
-# What goes by itself
+# Expiry
 
 
 async def test_offsets_expire_and_then_their_group(world, broker):

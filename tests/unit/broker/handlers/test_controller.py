@@ -1,4 +1,4 @@
-"""Only a node of the cluster speaks to the controller, and only in its own name."""
+"""Only cluster nodes may send controller requests, and only with their own id."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def questions(handler: ControllerHandler, node: int):
 
 
 def questions_of_clients(handler: ControllerHandler, node: int):
-    """What a broker asks for its ZooKeeper clients."""
+    """The requests that a broker sends on behalf of its ZooKeeper clients."""
     session = {"broker_id": NodeId(node), "session_id": 7}
     return [
         (

@@ -1,4 +1,4 @@
-"""DeleteRecords: on the leader's disk before it is answered, taken over by followers, refused where it must not happen."""
+"""DeleteRecords: durable on the leader before the response, applied by followers, and refused where not allowed."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ async def deleted(world, partition, offset: int, **others: int):
 
 @pytest.fixture
 async def alone(make_world):
-    """Six records, a segment each, on this broker alone."""
+    """Six records, one per segment, on this broker only."""
     world = make_world(log={"segment_bytes": 100})
     world.start_brokers(1)
     world.run()
@@ -60,7 +60,7 @@ async def test_the_new_start_is_durable_and_whole_segments_are_gone(alone):
     assert partition.log.log_start_offset == 4
     assert partition.log.segment_count == before - 4
     assert world.ask(partition, 3).partitions[0].error_code is ErrorCode.OFFSET_OUT_OF_RANGE
-    # Asking for less again changes nothing and is no error (KIP-107).
+    # A later request with a lower offset changes nothing and is not an error (KIP-107).
     assert (await deleted(world, partition, 2)).low_watermark == 4
 
 
@@ -150,7 +150,7 @@ async def test_a_parked_fetch_of_a_follower_is_told_at_once(shared):
     async with asyncio.timeout(0.1):
         (row,) = (await parked).partitions
     assert (row.error_code, row.log_start_offset) == (ErrorCode.NONE, 1)
-    # It knows now, and waits again.
+    # The follower now knows the new log start, so its next fetch waits.
     again = world.ask(partition, 3, follower=2, last_fetched_epoch=0, log_start_offset=1, max_wait_ms=10_000)
     await asyncio.sleep(0.01)
     assert not again.done()

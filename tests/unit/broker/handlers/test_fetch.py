@@ -1,4 +1,4 @@
-"""Fetch: consumers below the watermark, followers to the log end, long polls, and who may be a follower."""
+"""Fetch: consumers read below the watermark, followers to the log end; long polls; which clients may be followers."""
 
 from __future__ import annotations
 
@@ -184,7 +184,7 @@ async def test_a_log_that_differs_acknowledges_nothing_and_hears_where(world, sh
     response = only(world.ask(shared, 1, follower=2, last_fetched_epoch=1))
     assert (response.diverging_epoch.epoch, response.diverging_epoch.end_offset) == (0, 1)
     assert shared.high_watermark == 0
-    # Longer than ours in an epoch that we know: the end of it is named.
+    # The follower's log is longer than ours in a known epoch: the response gives that epoch's end offset.
     assert only(world.ask(shared, 5, follower=2, last_fetched_epoch=0)).diverging_epoch.end_offset == 1
 
 
@@ -267,7 +267,7 @@ async def test_what_was_read_while_the_leadership_went_is_not_served(world, shar
     state = replace(shared.state, leader=NodeId(2), leader_epoch=LeaderEpoch(shared.leader_epoch + 1))
     shared.follow(state)
     response = only(await answer)
-    # By now these may be the new leader's batches, above a place where the follower's log is another one.
+    # By now these may be the new leader's batches, beyond the offset where the follower's log diverges.
     assert (response.error_code, bytes(response.records)) == (ErrorCode.NOT_LEADER_OR_FOLLOWER, b"")
 
 

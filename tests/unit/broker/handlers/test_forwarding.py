@@ -1,4 +1,4 @@
-"""What clients want of the controller: asked on a purpose of its own, within their patience, and refused in their terms."""
+"""Forwarding client requests to the controller: a separate connection, the client's timeout, and client errors."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def context() -> RequestContext:
     ],
 )
 async def test_topics_come_and_go_without_holding_up_heartbeats(context, call, request_, answer):
-    """On the purpose of the heartbeats a creation of thousands of partitions would cost the broker its session."""
+    """On the heartbeat connection, creating thousands of partitions would make the broker's session expire."""
     channel = Channel(answer)
     handler = TopicsHandler(channel=channel, store=MetadataStore())
     assert await getattr(handler, call)(context, request_) == answer

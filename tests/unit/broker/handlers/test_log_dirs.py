@@ -1,4 +1,4 @@
-"""DescribeLogDirs: sizes of what lies in the directories of this broker, and those that are offline."""
+"""DescribeLogDirs: the sizes of the logs in this broker's directories, and offline directories."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the cluster looks like from here, and topics that are made by asking for them."""
+"""Cluster metadata as this broker sees it, and automatic topic creation."""
 
 from __future__ import annotations
 
@@ -118,7 +118,7 @@ async def test_the_quorum_is_described_by_who_leads_it(world):
         leader_id=NodeId(2), term=9, commit_index=5, voters=()
     )
     assert (await handler(world).describe_quorum(CLIENT, DescribeQuorum())).term == 9
-    # A node asks for nobody else: what it hears is what this node knows.
+    # A request from a node is not forwarded: it gets this node's own view.
     assert (await handler(world).describe_quorum(NODE, DescribeQuorum())).term == 1
     world.peers.answer = None
     assert (await handler(world).describe_quorum(CLIENT, DescribeQuorum())).leader_id == 2

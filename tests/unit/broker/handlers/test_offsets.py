@@ -1,4 +1,4 @@
-"""ListOffsets and OffsetForLeaderEpoch: by time, by end, by epoch; with the checks of a fetch."""
+"""ListOffsets and OffsetForLeaderEpoch: lookups by time, end and epoch, with the same checks as a fetch."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from raftkafka.record.build import encode_values
 
 @pytest.fixture
 async def shared(world):
-    """Three records of the times 1000, 2000 and 3000, of which the first two are committed."""
+    """Three records with timestamps 1000, 2000 and 3000; the first two are committed."""
     world.start_brokers(1, 2)
     world.run()
     partition = await world.leading("shared", 1, 2)

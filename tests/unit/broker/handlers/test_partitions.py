@@ -1,4 +1,4 @@
-"""CreatePartitions, ElectLeaders and reassignments: answered by any broker, after its own image shows what was begun."""
+"""CreatePartitions, ElectLeaders and reassignments: any broker responds, once its own image shows the change."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ async def handler(world) -> PartitionsHandler:
 
 @pytest.fixture
 async def office(world, handler):
-    """Node 1 is in office."""
+    """Node 1 is the active controller."""
     world.consensus.linked = {2: True, 3: True}
     world.consensus.elect(1)
     await world.until(lambda: world.controller.active)

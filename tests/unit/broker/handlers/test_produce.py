@@ -1,4 +1,4 @@
-"""Produce: what each acks waits for, what a time-out says, and that nothing is left behind."""
+"""Produce: what each acks level waits for, what a timeout reports, and cleanup afterwards."""
 
 from __future__ import annotations
 
@@ -55,9 +55,9 @@ async def test_who_hears_is_told_in_the_turn_of_the_commit_and_the_future_ends_t
     waiting = world.send(shared)
     waiting.hear(heard.append)
     assert heard == []
-    await asyncio.sleep(0.1)  # what the leader has is synced
+    await asyncio.sleep(0.1)  # the leader's log is synced
     follower_has(world, shared, 1)
-    (response,) = heard  # no turn of the loop has passed since
+    (response,) = heard  # no loop iteration has run in between
     assert await waiting is response
     assert response.partitions[0].base_offset == 0
 
@@ -191,7 +191,7 @@ async def test_without_a_lease_nothing_is_appended(world, orders):
 
 
 async def test_a_batch_that_is_committed_after_the_lease_is_not_acknowledged(world, orders):
-    """The disk took longer than the controller waited: another may lead by now, and may know nothing of the batch."""
+    """The sync outlasted the lease: another broker may be the leader by now, and may not have the batch."""
     world.disk.gate.clear()
     waiting = world.send(orders)
     await asyncio.sleep(0.1)
@@ -245,7 +245,7 @@ async def test_a_repeated_batch_gets_its_offset_and_appends_nothing(world, order
 
 
 async def test_a_repeated_batch_waits_for_the_commit_of_the_first(world, shared):
-    """The first answer was lost: the second must not promise what the first could not."""
+    """The first response was lost: the retry must not be acknowledged before the original batch is committed."""
     first = world.send(shared, records=numbered(0), timeout_ms=100)
     assert (await first).partitions[0].error_code is ErrorCode.REQUEST_TIMED_OUT
     again = world.send(shared, records=numbered(0))

@@ -55,7 +55,7 @@ NOT_ASKED = object()
 
 
 class Link:
-    """A connection that keeps what it is told, in order."""
+    """A connection that records what it is sent, in order."""
 
     def __init__(self, host: str = "10.0.0.9") -> None:
         self.host = host
@@ -141,7 +141,7 @@ async def test_a_session_is_negotiated_and_closed(port, world):
     assert (await here.connect(timeout_ms=10**9)).response.timeout_ms == 40_000
     await here.ask(link, create("/e", mode=CreateMode.EPHEMERAL))
     assert await here.ask(link, CloseSession()) == Done()
-    assert link.ended is None  # the listener closes behind the answer
+    assert link.ended is None  # the listener closes the connection after the response
     assert world.store.image.znodes.sessions.get(100) is None
     assert world.store.image.znodes.get("/e") is None
 
@@ -450,7 +450,7 @@ async def test_statistics_of_a_quota_are_those_of_the_tree(port):
 
 
 async def test_nobody_hears_of_what_he_may_not_read(port):
-    # CVE-2024-23944: a watch on what is open told of what is closed below it.
+    # CVE-2024-23944: a watch on a readable znode leaked events from protected znodes below it.
     here = await port()
     owner, stranger = await here.connect(), await here.connect()
     await here.ask(owner, Auth(scheme="digest", auth=b"bob:secret"))

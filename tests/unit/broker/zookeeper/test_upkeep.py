@@ -1,4 +1,4 @@
-"""The controller ends sessions that nobody has heard, and reaps nodes that go by themselves; in virtual time."""
+"""The controller expires silent sessions and reaps znodes that are due for automatic deletion; in virtual time."""
 
 from __future__ import annotations
 

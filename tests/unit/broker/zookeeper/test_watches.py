@@ -126,7 +126,7 @@ _STEPS = st.lists(
 
 @given(steps=_STEPS)
 def test_a_table_says_what_a_plain_list_of_watches_says(steps):
-    """The list is searched as a whole for each event, by the words of ZooKeeper's documentation."""
+    """The model scans the whole list for each event, following ZooKeeper's documentation literally."""
     kinds = {
         WatcherType.CHILDREN: [Watch.CHILDREN],
         WatcherType.DATA: [Watch.DATA],

@@ -1,4 +1,4 @@
-"""Whom `rk config` is about, and what is no config."""
+"""Selecting the target of `rk config`, and rejecting invalid configs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Records as lines: values, places, JSON."""
+"""Records as lines: values, positions, JSON."""
 
 from __future__ import annotations
 

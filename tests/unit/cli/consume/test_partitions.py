@@ -1,4 +1,4 @@
-"""Where `rk consume` ends: at enough, at the end it saw first, and soon where there is no such topic."""
+"""When `rk consume` stops: at the record limit, at the initial end offset, or early if the topic does not exist."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ MARKER = b"marker"
 
 
 class Log:
-    """A consumer of one topic; each poll gives what the next entry of `polls` says: partition, first offset, values."""
+    """A consumer of one topic; each poll returns the next entry of `polls`: partition, first offset, values."""
 
     def __init__(self, ends: list[int], polls: list[list[tuple[int, int, list[bytes | None]]]]) -> None:
         self.ends = ends

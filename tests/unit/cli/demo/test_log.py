@@ -1,4 +1,4 @@
-"""Which text the demonstration takes."""
+"""How the demo chooses its input text."""
 
 from __future__ import annotations
 

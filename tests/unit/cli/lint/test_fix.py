@@ -1,4 +1,4 @@
-"""`rk lint --fix`: everything is shown, and files change only when nothing is left to ask or to correct."""
+"""`rk lint --fix` shows every change, and writes files only when no questions or errors remain."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`rk log` over files: what is shown, what is said of damage, and the exit codes."""
+"""`rk log` on files: the output, damage reports, and exit codes."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ KAFKA = Path(__file__).parents[3] / "golden" / "kafka-transactions"
 
 @pytest.fixture
 def segment(tmp_path: Path) -> Path:
-    """Two batches of two records and of one, with both indexes."""
+    """Two batches, with two records and one record, and both indexes."""
     content = bytearray()
     for offset, values in ((7, [b"one", b"two"]), (9, [b"three"])):
         batch = bytearray(encode_values(values, timestamp_ms=1_000 + offset))
@@ -69,7 +69,7 @@ def test_transactions_are_shown(capsys):
     assert record.endswith(" key: k2 payload: open-1")
     (document,) = json.loads(shown(f"orders-0/{75:020}.log", "--deep", "--json")[0])["records"]
     assert (document["endTxnMarker"], document["coordinatorEpoch"], document["key"]) == ("ABORT", 0, None)
-    # What Kafka's tool says of these files follows their name.
+    # The output of Kafka's tool for these files follows the file name.
     for name in (f"orders-0/{28:020}.txnindex", f"orders-0/{77:020}.snapshot"):
         lines = shown(name)[2:]
         assert len(lines) > 1

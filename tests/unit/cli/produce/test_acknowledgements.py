@@ -1,4 +1,4 @@
-"""The producer's account of its lines, and the comparison that uses it."""
+"""The producer's report of acknowledged lines, and the comparison that uses it."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ def test_any_delivery_with_copies_between_is_equal(batches: list[list[bytes]], r
     ("times", "expected"),
     [
         ([1, 2, 3, 250, 251], 150.0),  # 250 ends the longest pause
-        ([99, 101, 400, 410], 300.0),  # 101 came from a socket, not from the new leader
+        ([99, 101, 400, 410], 300.0),  # 101 was already in the socket, not from the new leader
         ([130], 30.0),
         ([1, 2], None),
         ([], None),

@@ -1,4 +1,4 @@
-"""Input as groups of lines: nothing lost, nothing too large."""
+"""Splitting input into groups of lines: no line is lost and no group is too large."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A rate is kept evenly, whatever the portions, and what was missed is not made good without end."""
+"""The rate stays even for any portion size, and catching up after a pause is limited."""
 
 from __future__ import annotations
 

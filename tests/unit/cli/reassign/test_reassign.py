@@ -1,4 +1,4 @@
-"""The files of `rk reassign`: Kafka's form is read, everything else is refused in one line that says what is wrong."""
+"""The files of `rk reassign`: Kafka's format is accepted; anything else gets a one-line error that names the fault."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`kafka-dump-log.sh` over segments that are made here; tests/conformance compares it with Kafka's own tool."""
+"""`kafka-dump-log.sh` on segments built here; tests/conformance compares it with Kafka's own tool."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def test_batches_and_records(segment: Path, capsys: pytest.CaptureFixture[str]) 
 def test_transactions_are_shown_as_by_kafka(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """`dump.txt` is what DumpLogSegments of Kafka 4.4 prints of the files beside it (tests/conformance/kafka_transactions.py)."""
+    """`dump.txt` is Kafka 4.4's DumpLogSegments output for these files (tests/conformance/kafka_transactions.py)."""
     monkeypatch.chdir(KAFKA)
     found = []
     for name in PARTITIONS:

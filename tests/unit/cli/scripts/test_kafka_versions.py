@@ -1,4 +1,4 @@
-"""What a broker announces to Kafka clients is read as it was written."""
+"""The API versions that a broker advertises to Kafka clients are decoded unchanged."""
 
 from __future__ import annotations
 

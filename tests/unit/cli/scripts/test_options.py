@@ -1,4 +1,4 @@
-"""The command lines of Kafka's tools: what jopt-simple reads, and its words for what cannot be read."""
+"""The command lines of Kafka's tools: the syntax that jopt-simple accepts, and its error messages."""
 
 from __future__ import annotations
 

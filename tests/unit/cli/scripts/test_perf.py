@@ -1,4 +1,4 @@
-"""What the performance tests print: Kafka's words, and numbers that add up."""
+"""The output of the performance tests: Kafka's wording, and numbers that add up."""
 
 from __future__ import annotations
 

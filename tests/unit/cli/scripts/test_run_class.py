@@ -1,4 +1,4 @@
-"""`kafka-run-class.sh`: every class leads to a script that is there."""
+"""`kafka-run-class.sh`: every class maps to an existing script."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""All scripts alike: help, version, wrong usage in one line, what they say instead of ZooKeeper, and nothing heavy to import."""
+"""Common to all scripts: help, version, one-line usage errors, messages about ZooKeeper, and no heavy imports."""
 
 from __future__ import annotations
 
@@ -335,7 +335,7 @@ def test_the_server_script_names_what_is_wrong_with_an_override(
     ],
 )
 def test_scripts_import_nothing_heavy(module: str) -> None:
-    """What --help needs: neither the client nor the event loop nor the node."""
+    """--help must not import the client, the event loop or the node."""
     code = f"import json, sys, raftkafka.cli.scripts.{module}; print(json.dumps(sorted(sys.modules)))"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     loaded = json.loads(done.stdout)

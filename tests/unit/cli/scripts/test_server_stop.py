@@ -1,4 +1,4 @@
-"""`kafka-server-stop.sh` over a made-up /proc: which processes are brokers, which of them are meant, and that no other gets a signal."""
+"""`kafka-server-stop.sh` on a fake /proc: it finds the brokers, selects among them, and signals no other process."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ Started = Callable[..., None]
 
 
 def refuse(pid: int, number: int) -> None:
-    """In place of `os.kill`: the ids of these tests may be those of real processes."""
+    """Replaces `os.kill`: the pids in these tests may belong to real processes."""
     raise AssertionError(f"signal {number} for {pid}")
 
 
@@ -29,7 +29,7 @@ def proc(tmp_path: Path) -> Path:
 
 @pytest.fixture
 def started(proc: Path, tmp_path: Path) -> Started:
-    """Make the entry of a process; `properties` becomes server.properties in its working directory."""
+    """Create the /proc entry of a process; `properties` becomes server.properties in its working directory."""
 
     def start(pid: int, *words: str, properties: str = "") -> None:
         directory = tmp_path / f"cwd-{pid}"
@@ -52,7 +52,7 @@ def started(proc: Path, tmp_path: Path) -> Started:
         ("python3.12 -u -X dev -m raftkafka.cli.scripts.server_start /etc/a.properties", "/etc/a.properties"),
         ("python /usr/local/bin/rk broker server.properties", "server.properties"),
         ("python -m raftkafka.cli.main broker server.properties", "server.properties"),
-        (f"{PYTHON} {START} -daemon server.properties", None),  # it ends by itself, its child is the broker
+        (f"{PYTHON} {START} -daemon server.properties", None),  # exits on its own; its child is the broker
         (f"{PYTHON} {START} --help", None),
         ("python /usr/local/bin/rk broker --check server.properties", None),
         ("python -m raftkafka.cli.main broker server.properties --with-parent 7", None),
@@ -77,7 +77,7 @@ def test_all_brokers_get_the_signal_and_nothing_else(proc: Path, started: Starte
     started(11, PYTHON, START, "server.properties")
     started(12, "python", "/bin/rk", "broker", "server.properties")
     started(13, "tail", "-f", "kafka-server-start.sh")
-    started(14)  # a thread of the kernel
+    started(14)  # a kernel thread
     sent: list[tuple[int, int]] = []
     assert main([], proc=proc, kill=lambda *each: sent.append(each)) == 0
     assert sent == [(11, signal.SIGTERM), (12, signal.SIGTERM)]
@@ -118,7 +118,7 @@ def test_without_a_broker_the_exit_code_is_1(proc: Path, capsys: pytest.CaptureF
 def test_a_unit_of_systemd_stops_its_own_broker(proc: Path, started: Started, monkeypatch: pytest.MonkeyPatch) -> None:
     started(71, PYTHON, START, "server.properties")
     started(72, PYTHON, START, "server.properties")
-    for main_pid, pids in (("72", [72]), ("9", [71, 72])):  # 9: a shell that has started them
+    for main_pid, pids in (("72", [72]), ("9", [71, 72])):  # 9: a shell that started them
         monkeypatch.setenv("MAINPID", main_pid)
         sent: list[int] = []
         assert main([], proc=proc, kill=lambda pid, _, sent=sent: sent.append(pid)) == 0

@@ -1,4 +1,4 @@
-"""Kafka's properties become arguments of our clients; what is not known is said."""
+"""Kafka's properties become arguments of our clients; unknown properties are reported."""
 
 from __future__ import annotations
 

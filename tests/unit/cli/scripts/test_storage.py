@@ -1,4 +1,4 @@
-"""`kafka-storage.sh`: ids in Kafka's form, and a format that checks and writes nothing."""
+"""`kafka-storage.sh`: ids in Kafka's format, and a `format` command that validates but writes nothing."""
 
 from __future__ import annotations
 

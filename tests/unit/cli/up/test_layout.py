@@ -1,4 +1,4 @@
-"""Clusters on this machine: their files are valid settings, their secret is nobody else's business."""
+"""Local clusters: their files hold valid settings, and their secret is private."""
 
 from __future__ import annotations
 

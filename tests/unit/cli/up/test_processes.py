@@ -1,4 +1,4 @@
-"""How long a command waits for its nodes, and what it says meanwhile."""
+"""How long a command waits for its nodes, and what it prints meanwhile."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def places(tmp_path):
 
 
 def answers(monkeypatch, *said):
-    """What the nodes answer to one question after the other; the last answer stays."""
+    """Script the nodes' responses to successive requests; the last response repeats."""
     left = list(said)
     monkeypatch.setattr(module, "readiness", lambda place: left.pop(0) if len(left) > 1 else left[0])
     monkeypatch.setattr(module, "_POLL_S", 0.001)
@@ -42,7 +42,7 @@ def test_others_are_refused(places, monkeypatch):
 
 
 def ended(children, place, script):
-    """A child of this node that has ended as the shell script says."""
+    """Register a child process for this node that has run the shell script and exited."""
     process = subprocess.Popen(["sh", "-c", script])
     process.wait()
     children._running[place.node_id] = (place, process)

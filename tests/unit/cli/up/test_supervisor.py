@@ -1,4 +1,4 @@
-"""Nodes of `rk up` that exit: what is said, when they start again."""
+"""Nodes of `rk up` that exit: what is reported, and when they restart."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.clusters import _free_ports
 
 
 class Nodes:
-    """In place of processes: `ends` is what `take_dead` returns next."""
+    """Fake processes: `ends` is what `take_dead` returns next."""
 
     def __init__(self, places):
         self.places = places

@@ -1,4 +1,4 @@
-"""The scripted coordinator of the consumers' tests, for what administrators ask of groups."""
+"""The scripted coordinator from the consumer tests, reused for admin requests about groups."""
 
 from tests.unit.client.consumer.group.conftest import coordinator, member_of, topic
 

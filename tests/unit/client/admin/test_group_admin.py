@@ -33,7 +33,7 @@ async def admin(cluster):
 
 @pytest.fixture
 async def member(topic, member_of):
-    """Somebody in group g, who reads topic t of two partitions with five records each."""
+    """A member of group g that reads topic t, which has two partitions with five records each."""
     topic("t", 2, records=5)
     async with member_of(enable_auto_commit=False) as consumer:
         consumer.subscribe(["t"])

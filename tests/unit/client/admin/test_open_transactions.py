@@ -1,4 +1,4 @@
-"""Which open transactions hang, and what holds a partition back, with the answers of an administrator's client."""
+"""Finding hanging transactions and what blocks a partition, using a fake admin client."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def producer(number: int, start: int, *, at: int = AT) -> ActiveProducer:
 
 
 class FakeAdmin:
-    """`looks`: the producers of partitions at each question, the last one again and again."""
+    """`looks` holds the partitions' producers for each successive request; the last entry repeats."""
 
     def __init__(self, *looks, transactions=(), leader: int = 1) -> None:
         self.looks, self.leader = list(looks), leader
@@ -68,7 +68,7 @@ async def test_only_what_no_coordinator_will_end_is_hanging():
         (T0, 3, True),  # no coordinator knows the producer
         (T0, 5, False),
         (T1, 1, True),  # the id has expired meanwhile
-        (T1, 9, True),  # the producer's transaction does not have this partition
+        (T1, 9, True),  # the producer's transaction does not include this partition
     ]
 
 

@@ -1,4 +1,4 @@
-"""What is throttled while partitions move: the replicas that are there lead, those that are added follow."""
+"""Throttles during a reassignment: existing replicas are throttled as leaders, added ones as followers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Transactions for administrators, with scripted answers of brokers."""
+"""Transaction administration, with scripted broker responses."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ SPEC = AbortTransactionSpec(topic_partition=T0, producer_id=7, producer_epoch=2)
 
 
 class Brokers:
-    """`answers[kind]` are given one after the other, and the last one again and again."""
+    """The responses in `answers[kind]` are returned in order; the last one repeats."""
 
     def __init__(self, cluster) -> None:
         self.cluster, self.coordinator = cluster, 2
@@ -166,7 +166,7 @@ def marked(code):
 
 
 async def test_a_hanging_transaction_is_aborted_by_a_marker_of_an_operator(admin, brokers):
-    """A leader that has moved has written nothing: the next one is asked."""
+    """A broker that is no longer the leader has written nothing, so the client asks the new leader."""
     brokers.answers[WriteTxnMarkers] = [marked(ErrorCode.NOT_LEADER_OR_FOLLOWER), marked(ErrorCode.NONE)]
     await admin.abort_transaction(SPEC)
     assert len(brokers.asked) == 2
@@ -180,7 +180,7 @@ async def test_a_hanging_transaction_is_aborted_by_a_marker_of_an_operator(admin
 
 
 async def test_a_marker_whose_answer_is_lost_is_not_sent_again(admin, brokers):
-    """It could end the producer's next transaction."""
+    """A second marker could end the producer's next transaction."""
     brokers.answers[WriteTxnMarkers] = [RequestTimedOutError("no answer in time")]
     with pytest.raises(ApiError, match="the outcome is unknown"):
         await admin.abort_transaction(SPEC)

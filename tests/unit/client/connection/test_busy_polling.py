@@ -1,4 +1,4 @@
-"""Who asks for busy polling gets it, in microseconds; what makes no sense is refused where it is said."""
+"""Busy polling is enabled on request, in microseconds; invalid values are refused where they are given."""
 
 from __future__ import annotations
 

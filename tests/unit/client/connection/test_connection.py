@@ -1,4 +1,4 @@
-"""The client's connection against a scripted broker: order, timeouts, closing, where bytes land."""
+"""The client's connection against a scripted broker: order, timeouts, closing, and receive buffers."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ VERSIONS = ApiVersionsResponse(api_keys=())
 
 
 class ScriptedBroker:
-    """Collects requests; the test says when and what is answered."""
+    """Collects requests; the test decides when and how they are answered."""
 
     def __init__(self) -> None:
         self.session = ServerSession(request_max_bytes=64 << 20)
@@ -105,7 +105,7 @@ async def test_records_of_all_sizes_arrive_and_stay_valid(broker, connection):
     for index, size in enumerate(sizes):
         broker.answer(index, fetched(bytes([index]) * size))
     answers = await asyncio.gather(*futures)
-    # Looked at after all have come: a view of a buffer that was used again would show.
+    # Checked after all responses have arrived, to expose any view into a reused buffer.
     assert [bytes(a.partitions[0].records) for a in answers] == [bytes([i]) * size for i, size in enumerate(sizes)]
 
 

@@ -79,7 +79,7 @@ async def test_dead_and_deaf_nodes_do_not_stand_in_the_way(cluster):
     cluster.dead = {1}
     cluster.deaf = {2}
     router = await started(cluster)
-    async with asyncio.timeout(1.5):  # a deaf node alone would take two seconds
+    async with asyncio.timeout(1.5):  # waiting for an unresponsive node alone would take two seconds
         for _ in range(3):
             await router.updated()
     assert set(router.view.brokers) == {1, 2, 3}
@@ -120,7 +120,7 @@ async def test_refreshes_in_a_row_keep_their_distance(cluster):
 
 
 async def test_a_node_that_is_cut_off_is_not_asked_for_ever(cluster):
-    """It still answers, with the leader it knew; the others know better, and are not connected yet."""
+    """The node still reports the old leader; the others know the new one, but are not connected yet."""
     (partition,) = cluster.add_topic("t", 1)
 
     def stale(node_id, request):
@@ -148,7 +148,7 @@ async def test_a_node_that_is_cut_off_is_not_asked_for_ever(cluster):
 
 
 async def test_a_node_that_cannot_help_is_not_asked_alone(cluster):
-    """One that has lost the controller refuses at once, however often it is asked."""
+    """A node that has lost the controller refuses every request immediately."""
     cluster.script = lambda node_id, request: (
         ApiError(ErrorCode.NOT_CONTROLLER) if node_id == 1 and isinstance(request, InitProducerId) else NotImplemented
     )
@@ -162,7 +162,7 @@ async def test_a_node_that_cannot_help_is_not_asked_alone(cluster):
     for _ in range(20):
         with contextlib.suppress(ApiError):
             answers.append(await router.ask_any(InitProducerId(), timeout_s=2))
-    # Once somebody has helped, it is asked again.
+    # Once a node has answered successfully, the router keeps using it.
     assert len(answers) > 10
     await router.stop()
 

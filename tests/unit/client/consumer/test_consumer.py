@@ -197,13 +197,13 @@ async def test_the_next_fetch_runs_while_the_application_works(cluster):
         def asked() -> int:
             return sum(isinstance(request, Fetch) for _, request in cluster.requests)
 
-        async with asyncio.timeout(60):  # the application works
+        async with asyncio.timeout(60):  # the application is busy
             while asked() < 2 or not consumer._fetcher.states[T0].buffered:
                 await asyncio.sleep(0.001)
 
 
 async def test_a_quiet_partition_does_not_hold_up_a_busy_one(cluster):
-    """Both have one leader; the busy one's buffer is often full, and a long poll for the other must not delay its refill."""
+    """Both share a leader. The busy one's buffer is often full; a long poll for the other must not delay its refill."""
     busy, _ = cluster.add_topic("t", 1, 1)
     for _ in range(40):
         fill(busy, bytes(1_000))
@@ -436,7 +436,7 @@ async def test_it_reads_from_the_replica_near_by_and_its_watermark_does_not_go_b
         assert await collect(consumer, 1) == [b"b"]
         assert consumer.high_watermark(T0) == 2
         assert len(fetches(cluster, 1)) == before
-        # It starts again and knows less for a while: what the application was shown stays.
+        # Node 3 restarts with a lower watermark: the watermark shown to the application does not go back.
         cluster.followers[3] = 1
         fill(part, b"c")
         assert await collect(consumer, 1) == [b"c"]

@@ -18,7 +18,7 @@ TP = TopicPartition("t", 0)
 
 
 def log(*counts: int, start: int = 0, gap: int = 0) -> bytes:
-    """Batches of so many values each; values are their offsets in decimal."""
+    """One batch per count, with that many values; each value is its offset in decimal."""
     out, offset = b"", start
     for count in counts:
         batch = encode_values([b"%d" % number for number in range(offset, offset + count)], timestamp_ms=1)
@@ -45,8 +45,8 @@ def buffered_from(offset: int, *chunks: bytes) -> Buffered:
     limits=st.lists(st.sampled_from([0, 1, 2, 7, -1, -3, -9]), min_size=1, max_size=40),
 )
 def test_whichever_way_they_are_read_every_offset_comes_once_and_in_order(counts, skip, limits):
-    """A limit of 0 reads values, 7 reads raw, a negative one steps through a run, others read records; each way goes on
-    where the last stopped, and what a run had left is not given any more.
+    """A limit of 0 reads values, 7 reads raw batches, a negative one iterates a run, and others read records. Each read
+    continues where the last one stopped, and an earlier run yields nothing more.
     """
     end = sum(counts)
     start = min(skip, end)

@@ -1,4 +1,4 @@
-"""The compiled step of a producer against the Python one: the same records, counters and refusals."""
+"""The compiled appender matches the Python one: the same records, counters and errors."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class NoFuture:
 
 
 class Producer:
-    """What an Appender works on, of either kind."""
+    """The producer state that either kind of Appender works on."""
 
     def __init__(self, kind, *, named=False, now_ms=lambda: 7) -> None:
         self.kind = kind
@@ -44,7 +44,7 @@ class Producer:
         self.waiting.append(batch)
 
     def act(self, action, argument):
-        """What came of it, in a form that both kinds share."""
+        """Run the action and return its outcome in a form common to both kinds."""
         if action == "append":
             delivery = self.appender(argument)
             return None if delivery is None else (type(delivery), delivery.index, delivery.outcome)
@@ -104,7 +104,7 @@ def test_the_clock_may_change_everything(kind):
     producer = Producer(kind, now_ms=lambda: producer.waiting.clear() or 8)
     producer.open()
     (batch,) = producer.waiting
-    producer.appender(b"x")  # kept by one kind, refused by the other; neither may count what it has not taken
+    producer.appender(b"x")  # one kind keeps it, the other refuses it; neither may count a refused record
     taken = len(batch.records)
     assert producer.room.used_bytes == taken * (RECORD_OVERHEAD_MAX + 1)
     assert batch.size_bytes == 61 + producer.room.used_bytes

@@ -1,4 +1,4 @@
-"""The futures that `send` gives behave as any other, though most are never set up."""
+"""The futures that `send` returns behave like any other, although most are never fully initialized."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Idempotent produce on the client's side: one copy, in order, under numbers that are never used for anything else."""
+"""Idempotent produce in the client: one copy, in order, with sequence numbers that are never reused."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def id_requests(cluster) -> int:
 
 
 class Faults:
-    """Answers the first produce requests as told: `lose` appends and closes, a code appends or not and refuses."""
+    """Scripts the first produce requests: each fault may append, then returns its code or closes the connection."""
 
     def __init__(self, cluster, *faults) -> None:
         self.cluster, self.left = cluster, list(faults)
@@ -129,7 +129,7 @@ def test_settings_that_contradict_it_are_refused(settings):
 
 
 async def test_a_batch_that_is_given_up_leaves_no_gap_behind(cluster):
-    """Its outcome is unknown; what follows begins a new epoch and is never taken for it."""
+    """The batch's outcome is unknown, so later batches start a new epoch and are never mistaken for it."""
     cluster.add_topic("t", 1)
     Faults(cluster, *[(False, ErrorCode.REQUEST_TIMED_OUT)] * 10_000)
     async with producer_of(cluster, delivery_timeout_ms=30) as producer:
@@ -158,7 +158,7 @@ async def test_a_broker_that_knows_other_numbers_gets_a_new_epoch(cluster, code)
 
 
 async def test_a_doubtful_batch_never_gets_other_numbers(cluster):
-    """Nobody knows whether it was written, so under new numbers it might be there twice."""
+    """The batch may have been written, so new sequence numbers could duplicate it."""
     cluster.add_topic("t", 1)
     Faults(cluster, LOST_BEFORE, (False, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER))
     async with producer_of(cluster) as producer:
@@ -193,7 +193,7 @@ async def test_a_request_that_was_written_in_part_is_sent_one_by_one(cluster):
     cluster.add_topic("t", 1)
 
     def script(node, request):
-        """The first batch of the first request arrives by another way."""
+        """Append the first batch of the first request directly, as if it had arrived earlier."""
         if isinstance(request, Produce):
             (part,) = request.partitions
             ((_, header), *_) = iter_headers(part.records)
@@ -303,7 +303,7 @@ async def test_five_batches_of_a_partition_are_under_way_in_several_requests(clu
 
 
 async def test_nothing_follows_before_the_broker_knows_the_producer(cluster):
-    """It takes any sequence from a producer that it does not know: the second batch might be written first."""
+    """The broker accepts any sequence from an unknown producer, so the second batch might be written first."""
     cluster.add_topic("t", 1)
     under_way = UnderWay(cluster)
     under_way.may_answer.clear()
@@ -334,7 +334,7 @@ async def test_what_is_less_than_a_batch_waits_for_the_answer(cluster):
 @pytest.mark.parametrize("code", [ErrorCode.NOT_ENOUGH_REPLICAS, ErrorCode.REQUEST_TIMED_OUT])
 @pytest.mark.parametrize("nth", [0, 1, 2, 3])
 async def test_what_followed_a_failed_request_is_sent_again_in_order(cluster, nth, code):
-    """Refused for the gap, or written: either way it goes back behind what failed."""
+    """Whether it was refused for the gap or written, the later batch is requeued behind the failed one."""
     cluster.add_topic("t", 1)
     values = [b"%06d" % number for number in range(600)]
     came = 0
@@ -411,7 +411,7 @@ async def test_answers_out_of_order_are_settled_in_order():
     queue.flights[1].outcome = Delivered(7, -1)
     queue.flights[0].outcome = Failed(ApiError(ErrorCode.REQUEST_TIMED_OUT), in_doubt=True, at_once=False)
     assert queue.put_back().error.code is ErrorCode.REQUEST_TIMED_OUT
-    # The later one was written, so the earlier one was too: all leave together again, and the broker says where they stand.
+    # The later flight was written, so the earlier one was too: all are resent together, and the broker gives offsets.
     assert list(queue.waiting) == [*batches, last]
     assert [batch.doubtful for batch in queue.waiting] == [True] * 5 + [False]
     assert queue.take(1 << 20, at_least_one=True) == batches
@@ -431,7 +431,7 @@ async def test_behind_what_was_not_written_nothing_is_in_doubt():
 @pytest.mark.parametrize("delay_s", [0.0, 0.001])
 @pytest.mark.parametrize("seed", range(12))
 async def test_under_random_faults_there_is_one_copy_in_send_order(cluster, seed, delay_s):
-    """Lost answers, refusals before and after the append, and batches that are given up."""
+    """Lost responses, refusals before and after the append, and abandoned batches."""
     cluster.add_topic("t", 1)
     cluster.delay_s = delay_s
     random = Random(seed)
@@ -465,7 +465,7 @@ async def test_under_random_faults_there_is_one_copy_in_send_order(cluster, seed
 
 
 async def test_what_followed_a_repetition_may_have_been_written():
-    """Else it would get another number with the next epoch, and be written again (seed 821099)."""
+    """Otherwise the batch would get a new sequence number in the next epoch and be written again."""
     queue = PartitionQueue(TopicPartition("t", 0))
     repetition = ApiError(ErrorCode.DUPLICATE_SEQUENCE_NUMBER, "2 of 2 batches have been written before")
     for error, in_doubt in ((repetition, False), (ApiError(ErrorCode.REQUEST_TIMED_OUT), True)):

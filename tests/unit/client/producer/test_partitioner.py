@@ -28,7 +28,7 @@ def test_hashes_as_the_java_client(key, hashed):
 
 
 def test_ten_thousand_hashes_of_the_java_client():
-    """Kafka's own client made the file; the rule of the keys stands in tests/conformance/GoldenFiles.java."""
+    """Kafka's own client generated the file; tests/conformance/GoldenFiles.java defines the keys."""
     golden = (Path(__file__).parents[3] / "golden" / "murmur2-10000.bin").read_bytes()
     hashes = [each for (each,) in iter_unpack(">i", golden)]
     assert len(hashes) == 10_000

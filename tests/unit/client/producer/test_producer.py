@@ -109,7 +109,7 @@ async def test_order_holds_when_any_request_may_fail(cluster, code):
     def script(node, request):
         if not isinstance(request, Produce) or random.random() < 0.5:
             return NotImplemented
-        if random.random() < 0.3:  # appended, but the answer says no
+        if random.random() < 0.3:  # appended, but the response is an error
             for part in request.partitions:
                 cluster.produce(node, part)
         return ProduceResponse(partitions=tuple(cluster.refuse(part, code) for part in request.partitions))
@@ -237,7 +237,7 @@ async def test_a_refusal_fails_the_guilty_batch_alone(cluster):
 
 @pytest.mark.parametrize("answer", ["lost", "retriable"])
 async def test_a_refused_repetition_leaves_the_outcome_unknown(cluster, answer):
-    """The first request was carried out and its answer did not say so; the second meets a leader with a wrong clock."""
+    """The first request was written but not acknowledged; the retry reaches a leader with a wrong clock."""
     (part,) = cluster.add_topic("t", 1)
     asked = 0
 

@@ -28,9 +28,9 @@ from raftkafka.transaction import decide
 
 
 class Transactions:
-    """Node 1 coordinates "shop" by the rules of the broker. `faults` are met by the next EndTxn requests.
+    """Node 1 coordinates "shop" by the broker's rules. `faults` apply to the next EndTxn requests.
 
-    "lost": carried out, and the connection breaks; an error code: the answer, and nothing is done.
+    "lost": the request is executed and the connection breaks. An error code: it is returned and nothing is done.
     """
 
     def __init__(self, cluster) -> None:
@@ -38,7 +38,7 @@ class Transactions:
         self.known = None
         self.faults: list[str | ErrorCode] = []
         self.ends: list[tuple[int, bool]] = []
-        """Epoch and outcome asked for, of each EndTxn."""
+        """The epoch and requested outcome of each EndTxn."""
         self.outcomes: list[bool] = []
         self.refuse_produce: ErrorCode | None = None
         cluster.script = self

@@ -25,7 +25,7 @@ COOKIE = "raftkafka_test"
 
 
 class Pages:
-    """Stands for the console: says what was asked, streams for ever at /stream, and answers at /slow when told to."""
+    """A fake console: echoes the request, streams forever at /stream, and responds at /slow when released."""
 
     def __init__(self) -> None:
         self.asked: list[str] = []
@@ -65,7 +65,7 @@ class Pages:
 
 @dataclass
 class World:
-    """A listener, and everything that it was made of."""
+    """A listener and the parts that it was built from."""
 
     server: HttpServer
     access: Access
@@ -84,7 +84,7 @@ Make = Callable[..., Awaitable[World]]
 
 @pytest.fixture
 async def make() -> AsyncIterator[Make]:
-    """`await make(token=..., hosts=..., limits=..., listener=..., console=True)`: started, and stopped in the end."""
+    """`await make(token=..., hosts=..., limits=..., listener=..., console=True)` starts a listener until teardown."""
     made: list[World] = []
 
     async def build(
@@ -121,7 +121,7 @@ async def world(make: Make) -> World:
 
 
 async def exchange(port: int, request: bytes) -> bytes:
-    """Everything the server says to `request`, until it closes its side."""
+    """Send `request` and return all that the server sends until it closes its side."""
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
     try:
         writer.write(request)

@@ -1,4 +1,4 @@
-"""Who asks over HTTP: sessions, tokens, names and origins, and everything a page of somebody else may try."""
+"""HTTP access control: sessions, tokens, host names, origins, and cross-site requests."""
 
 from __future__ import annotations
 
@@ -137,7 +137,7 @@ def test_the_name_in_a_host(host: str, name: str) -> None:
         ("http://localhost", "localhost:9644", False),
         ("null", "localhost:9644", False),
         ("", "", False),
-        ("http://", "", True),  # nothing is served without a name, so this is no way in
+        ("http://", "", True),  # harmless: requests without a host name are never served
         ("file://localhost:9644", "localhost:9644", False),
         ("http://localhost:9644.evil.example", "localhost:9644", False),
         ("http://evil.example/localhost:9644", "localhost:9644", False),
@@ -186,7 +186,7 @@ async def test_changes_need_a_session_and_its_token(world: World) -> None:
 async def test_pages_of_others_read_nothing_either(world: World) -> None:
     request = request_of("/api/v1/topics", Sec_Fetch_Site="cross-site")
     assert await code(world, request) == (403, "FORBIDDEN_ORIGIN")
-    # But a link to our pages works, as every link.
+    # A link to our pages still works, like any other link.
     assert await code(world, request_of("/", Sec_Fetch_Site="cross-site")) == (200, "")
 
 

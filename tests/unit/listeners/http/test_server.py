@@ -1,4 +1,4 @@
-"""The HTTP listener: two paths, a console behind it, and everything a stranger may try on it."""
+"""The HTTP listener: two paths, the console behind it, and requests from untrusted clients."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ async def test_health(world: World) -> None:
         (request_of("/", Transfer_Encoding="chunked", Content_Length="5"), 400),
         (b"GET / HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n", 400),
         (request_of("/metrics", host="evil.example"), 421),
-        # With the whole address in the request line, its host counts and not the header (RFC 9112, section 3.2.2).
+        # With an absolute URL in the request line, its host overrides the header (RFC 9112, section 3.2.2).
         (request_of("http://127.0.0.1:9644/metrics"), 200),
         (request_of("HTTPS://LocalHost/health/live?why=not"), 200),
         (request_of("http://localhost/metrics", host="evil.example"), 200),
@@ -152,7 +152,7 @@ async def test_a_slow_connection_is_cut_at_its_deadline(make: Make, sent: bytes)
     world = await make(limits=HttpLimits(head_s=0.05, exchange_s=0.05))
     reader, writer = await asyncio.open_connection("127.0.0.1", world.port)
     writer.write(sent)
-    with contextlib.suppress(ConnectionResetError):  # an orderly end is as good as a reset
+    with contextlib.suppress(ConnectionResetError):  # a clean close and a reset are both fine
         assert await asyncio.wait_for(reader.read(), 20) == b""
     writer.close()
     await until(lambda: world.server.connections == 0)

@@ -32,7 +32,7 @@ PASSWORD = b"0123456789abcdef"
 
 
 class Service:
-    """Answers at once, but for changes while `held` and for what `answers` says otherwise."""
+    """Responds immediately, except to changes while `held` is set; `answers` overrides the default replies."""
 
     def __init__(self) -> None:
         self.links = []
@@ -136,7 +136,7 @@ class Client:
 
     async def close(self) -> None:
         self.writer.close()
-        with contextlib.suppress(ConnectionError):  # cut by the server, as some tests want it
+        with contextlib.suppress(ConnectionError):  # some tests expect the server to drop the connection
             await self.writer.wait_closed()
 
 

@@ -323,13 +323,13 @@ async def test_who_does_not_read_his_answers_gets_no_more_of_them(port, service,
 async def test_requests_that_cost_much_hold_up_nobody_else(port, service, monkeypatch):
     await port.start()
     costly, other = await port.connect(), await port.connect()
-    monkeypatch.setattr(module, "TURN_S", 0.0)  # each of them takes longer than a turn may
+    monkeypatch.setattr(module, "TURN_S", 0.0)  # every request exceeds the time limit of a turn
 
     def answer(request: GetData) -> Reply:
         return Reply(answer=ErrorResult(code=ZkErrorCode.NONODE))
 
     service.answers[GetData] = answer
-    asked = 200  # fewer than a turn may hand out
+    asked = 200  # below the request limit of a turn
     costly.send(*(GetData(path="/costly") for _ in range(asked)))
     other.send(Ping())
     assert await other.answers(1) == [Done()]

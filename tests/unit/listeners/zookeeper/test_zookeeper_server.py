@@ -1,4 +1,4 @@
-"""The socket of the ZooKeeper port: limits, stopping, four-letter words, and a client that others wrote."""
+"""The socket of the ZooKeeper port: limits, stopping, four-letter words, and a third-party client."""
 
 from __future__ import annotations
 
@@ -170,7 +170,7 @@ async def test_a_port_in_use_is_named(service):
 
 
 async def test_kazoo_works_with_the_port(port, service):
-    """Its threads speak to our loop; what the service answers is what its callers get."""
+    """Kazoo's threads talk to our loop, and its callers get the service's replies."""
     await port.start()
     stat = Stat(czxid=1, mzxid=2, version=3, data_length=2, num_children=1)
     service.answers = {

@@ -1,4 +1,4 @@
-"""Lines of the console producer: every part that was asked for, or the number of the line that lacks it."""
+"""Console producer input: each line yields all requested parts, or the error gives the line number."""
 
 from __future__ import annotations
 

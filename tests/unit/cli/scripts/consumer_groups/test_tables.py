@@ -1,4 +1,4 @@
-"""The tables of kafka-consumer-groups.sh, column by column as Kafka's."""
+"""The tables of kafka-consumer-groups.sh match Kafka's, column by column."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The --zookeeper forms, as far as they go without a server."""
+"""The parts of the --zookeeper forms that need no server."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The scripts' ZooKeeper client against a server of a few lines; tests/integration has the port of real nodes."""
+"""The scripts' ZooKeeper client against a minimal server; tests/integration covers real nodes."""
 
 from __future__ import annotations
 
@@ -31,13 +31,13 @@ PATIENCE_S = 60.0
 
 
 class Server:
-    """Serves one connection after another; the first `silent` ones are closed at once, as by a node without a quorum."""
+    """Serves connections in turn; closes the first `silent` ones at once, like a node without a quorum."""
 
     def __init__(self, silent: int = 0) -> None:
         self.nodes: dict[str, bytes] = {"": b""}
         self.refuse: ZkErrorCode | None = None
         self.cut = False
-        """Close the connection in place of an answer."""
+        """Close the connection instead of responding."""
         self._silent = silent
         self._listening = socket.create_server(("127.0.0.1", 0))
         self.address: tuple[str, int] = self._listening.getsockname()

@@ -75,7 +75,7 @@ class FakeGroup:
 
 
 class FakeCoordinator:
-    """Of all groups, on node `node`. `refuse(kind, code, ...)`: the next answers to such requests."""
+    """Coordinates all groups, on node `node`. `refuse(kind, code, ...)` sets the next responses to such requests."""
 
     def __init__(self, cluster) -> None:
         self.cluster, self.node = cluster, 1
@@ -97,7 +97,7 @@ class FakeCoordinator:
         return [request for request in self.requests if isinstance(request, kind)]
 
     def expire(self, member_id: str, name: str = "g") -> None:
-        """The session of this member ends."""
+        """Expire this member's session."""
         group = self.group(name)
         del group.members[member_id]
         self.rebalance(group)
@@ -373,7 +373,7 @@ def coordinator(cluster) -> FakeCoordinator:
 
 @pytest.fixture
 def member_of(cluster):
-    """`member_of(group_id, **settings)`: a consumer that reads from the beginning and beats fast."""
+    """`member_of(group_id, **settings)`: a consumer that reads from the beginning and sends frequent heartbeats."""
 
     def make(group_id: str | None = "g", **settings) -> Consumer:
         defaults = {
@@ -397,7 +397,7 @@ def fill(part, *values: bytes) -> None:
 
 @pytest.fixture
 def topic(cluster, coordinator):
-    """`topic(name, partitions, records)`: with values `0-0`, `0-1`, ... in partition 0 and so on."""
+    """`topic(name, partitions, records)` creates a topic with values `0-0`, `0-1`, ... in partition 0 and so on."""
 
     def make(name: str = "t", partitions: int = 1, records: int = 0):
         parts = cluster.add_topic(name, *[1] * partitions)

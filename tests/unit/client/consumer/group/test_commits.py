@@ -1,4 +1,4 @@
-"""What is committed, when, and what is said when it cannot be."""
+"""Which offsets are committed and when, and the errors when a commit fails."""
 
 from __future__ import annotations
 
@@ -89,7 +89,7 @@ async def test_auto_commit_commits_what_was_handed_out_before_this_poll(topic, m
         consumer.subscribe(["t"])
         assert len(await read(consumer, 1)) == 1
         await asyncio.sleep(0.05)
-        assert offsets(coordinator).get(T0, 0) == 0  # the application may still be at work on it
+        assert offsets(coordinator).get(T0, 0) == 0  # the application may still be processing the record
         await read(consumer, 1)
         await until(lambda: offsets(coordinator) == {T0: 1})
         sent = len(coordinator.sent(OffsetCommit))
@@ -98,7 +98,7 @@ async def test_auto_commit_commits_what_was_handed_out_before_this_poll(topic, m
             while offsets(coordinator) != {T0: 3}:
                 await consumer.poll(5)
         await consumer.poll(100)
-        assert len(coordinator.sent(OffsetCommit)) <= sent + 2  # not again what has not moved
+        assert len(coordinator.sent(OffsetCommit)) <= sent + 2  # unchanged offsets are not committed again
     assert offsets(coordinator) == {T0: 3}
 
 
@@ -154,7 +154,7 @@ async def test_a_commit_of_somebody_who_is_out_fails_and_the_next_poll_joins(top
             await consumer.commit()
         with pytest.raises(CommitFailedError, match="not a member of group 'g' now"):
             await consumer.commit()
-        assert len(coordinator.sent(OffsetCommit)) == 1  # not as a stranger, whom an empty group would believe
+        assert len(coordinator.sent(OffsetCommit)) == 1  # no non-member commit, which an empty group would accept
         assert await read(consumer, 1)
         await consumer.commit()
     assert offsets(coordinator) == {T0: 1}
@@ -168,7 +168,7 @@ async def test_a_commit_during_a_rebalance_may_be_repeated_after_a_poll(topic, m
         coordinator.refuse(OffsetCommit, ErrorCode.REBALANCE_IN_PROGRESS)
         with pytest.raises(RebalanceInProgressError, match="poll, and commit again"):
             await consumer.commit()
-        await read(consumer, 1)  # it gave up its partition and began at the last commit: nowhere
+        await read(consumer, 1)  # it gave up its partition and, with no committed offset, started over
         await consumer.commit()
     assert offsets(coordinator) == {T0: 1}
 

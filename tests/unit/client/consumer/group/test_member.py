@@ -1,4 +1,4 @@
-"""Members of a group share its partitions, through joins, losses and moves of the coordinator."""
+"""Members of a group share its partitions across joins, member losses and coordinator moves."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ class Reading:
             self.working = False
 
     async def work(self) -> None:
-        """Return when the application has left its poll, and begins with what takes long."""
+        """Return once the application has left its poll and started slow processing."""
         self.free.clear()
         await until(lambda: self.working, self)
 
@@ -154,7 +154,7 @@ async def test_cooperative_members_go_on_with_what_does_not_move(topic, reading,
     settings = {"partition_assignment_strategy": "cooperative-sticky"}
     async with reading(**settings) as one:
         await until(lambda: one.held() == [0, 1, 2, 3], one)
-        coordinator.gate.clear()  # the rebalance takes as long as this test likes
+        coordinator.gate.clear()  # the test controls how long the rebalance takes
         async with reading(**settings) as two:
             await until(lambda: coordinator.group().state == "CompletingRebalance", one, two)
             for number, part in enumerate(parts):
@@ -165,11 +165,11 @@ async def test_cooperative_members_go_on_with_what_does_not_move(topic, reading,
             await until(lambda: len(two.held()) == 2, one, two)
             assert one.listener.heard == [("assigned", [0, 1, 2, 3]), ("revoked", two.held())]
             assert sorted(one.held() + two.held()) == [0, 1, 2, 3]
-            assert not {b"during %d" % number for number in two.held()} & set(two.values)  # one has committed them
+            assert not {b"during %d" % number for number in two.held()} & set(two.values)  # `one` has committed them
 
 
 async def test_records_in_hand_are_committed_before_a_partition_is_given_up(topic, reading, coordinator):
-    """The application works on a batch when the rebalance begins; nobody else gets it before it is done."""
+    """The application is processing a batch when the rebalance begins; no other member gets it until that ends."""
     topic("t", 2, records=5)
     async with reading() as one:
         await until(lambda: len(one.values) == 10, one)
@@ -256,7 +256,7 @@ async def test_the_coordinator_moves(topic, cluster, reading, coordinator, monke
         await until(lambda: len(coordinator.sent(Heartbeat)) > before + 4 and one.values, one)
         await one.consumer.commit()
         assert coordinator.group().offsets[T[0]][0] == 1
-        assert coordinator.group().generation == generation  # nobody had to join again
+        assert coordinator.group().generation == generation  # no member had to rejoin
         assert one.listener.heard == [("assigned", [0])]
 
 
@@ -500,7 +500,7 @@ async def test_a_poll_that_is_cancelled_while_the_group_rebalances_loses_nothing
                     await consumer.poll(5_000)
         coordinator.gate.set()
         assert len((await consumer.poll(5_000))[T[0]]) >= 1
-        assert len(coordinator.sent(JoinGroup)) == 2  # with the member id that was given
+        assert len(coordinator.sent(JoinGroup)) == 2  # the second join uses the assigned member id
 
 
 # Bad input

@@ -1,4 +1,4 @@
-"""Heartbeats from a thread: only beside loops with real sockets."""
+"""The heartbeat thread runs only alongside event loops that use real sockets."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Groups with their topics, as Hypothesis draws them, and what every assignment of them has to be."""
+"""Hypothesis strategies for groups and their topics, and checks that every assignment must pass."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def every_partition(partitions, members):
 
 
 def check_owners(partitions, members, spread) -> None:
-    """Every member has a share, and every partition that somebody wants is in exactly one, of a member that wants it."""
+    """Every member has an assignment, and each subscribed partition goes to exactly one of its subscribers."""
     assert set(spread) == {member.member_id for member in members}
     given = [partition for mine in spread.values() for partition in mine]
     assert len(given) == len(set(given)), "a partition has two owners"

@@ -67,7 +67,7 @@ def test_racks_that_make_no_difference_change_nothing(strategy, racks, of_member
 
 
 def test_topics_that_are_joined_stay_together():
-    """Partition n of each goes to one member; only where their racks agree does the rack count."""
+    """Partition n of each topic goes to the same member; the rack counts only where their racks agree."""
     members = member("m1", "b", "t", "u"), member("m2", "a", "t", "u")
     agreeing = spread("range", racks_of(t="a b a b", u="a b a b"), *members)
     assert agreeing == {"m1": ["t-1", "t-3", "u-1", "u-3"], "m2": ["t-0", "t-2", "u-0", "u-2"]}

@@ -14,7 +14,7 @@ from tests.unit.client.consumer.group.assignors.drawing import check_owners, eve
 
 
 def with_memory(members, spread, generation):
-    """The members as they join again after they were given their shares."""
+    """The members as they rejoin after receiving their assignments."""
     joined = []
     for member in members:
         assignor = StickyAssignor()
@@ -33,7 +33,7 @@ def kept(before, after) -> int:
 
 @st.composite
 def histories(draw):
-    """A group that wants the same topics throughout, and another one some members and partitions later."""
+    """A group whose members all subscribe to the same topics, before and after its members and partitions change."""
     partitions, members = draw(groups(alike=True))
     gone = draw(st.integers(0, len(members) - 1))
     new = draw(st.integers(0, 3))
@@ -52,7 +52,7 @@ def test_sticky_moves_the_fewest_that_an_even_spread_allows(history):
     check_owners(later_partitions, later, after)
     sizes = [len(mine) for mine in after.values()]
     assert max(sizes) - min(sizes) <= 1
-    # No even spread keeps more: each member the lower quota of what it had, and as many as may have one more, one more.
+    # The optimum: each member keeps up to `low` of its partitions, and up to `higher` members keep one more.
     low, higher = divmod(len(every_partition(later_partitions, later)), len(later))
     had = [len(before.get(each.member_id, ())) for each in later]
     assert kept(before, after) == sum(min(each, low) for each in had) + min(higher, sum(each > low for each in had))
@@ -97,7 +97,7 @@ def test_D9_cooperative_gives_nothing_away_that_somebody_still_owns(history):
     owner = {partition: each.member_id for each in later for partition in each.owned}
     first = assignor.assign(later_partitions, later)
     assert all(owner.get(each, name) == name for name, mine in first.items() for each in mine)
-    # Those that lost one join again, and then everything has an owner, and nothing moves that stayed before.
+    # Members that lost a partition rejoin; then every partition has an owner, and the retained ones do not move.
     given_up = with_owned(later, {each.member_id: first[each.member_id] for each in later}, 2)
     second = assignor.assign(later_partitions, given_up)
     check_owners(later_partitions, later, second)
