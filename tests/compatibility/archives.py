@@ -41,7 +41,7 @@ class Archive:
 _DIRECTORIES: Final = tuple(
     dict.fromkeys(line.split()[1].split("/")[0] for line in CHECKSUMS.read_text("ascii").splitlines())
 )
-"""In the order in which they were frozen."""
+"""The archives, in the order in which they were frozen."""
 ARCHIVES: Final = tuple(
     [Archive(FROZEN / name / f"{state}.tar.xz") for name in _DIRECTORIES for state in ("killed", "stopped")]
 )

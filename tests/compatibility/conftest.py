@@ -1,4 +1,4 @@
-"""Tests that hold today's code against what earlier releases have written, and against their nodes."""
+"""Tests of the present code against the data and the nodes of earlier releases."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """The contents of a cluster as plain values, to be compared and stored as JSON.
 
-Runs with the code of a release when frozen data is written, and with the present code in the tests. So it uses the public client only.
+Uses only the public client: it runs with a release when frozen data is written, and with the present code in the tests.
 """
 
 from __future__ import annotations
@@ -87,8 +87,8 @@ async def logs(
 ) -> dict[str, dict[str, Any]]:
     """Per partition: log start, log end, number of records, and a checksum of them.
 
-    For a compacted topic only the last record of each key counts, and tombstones do not: the rest depends on how far a replica has been
-    cleaned.
+    For a compacted topic only the last record of each key counts, and tombstones do not: the rest depends on how far a
+    replica has been cleaned.
     """
     wanted = [TopicPartition(name, number) for name, partitions in topics.items() for number in range(partitions)]
     async with Consumer(bootstrap, auto_offset_reset="none") as consumer, asyncio.timeout(PATIENCE_S):

@@ -1,7 +1,7 @@
 """Frozen lists: one fact per line (`name = value`), sorted, so that a diff shows how a commit affects users.
 
-A fact that disappears or changes its value breaks users. A new fact does not, unless existing callers would have to provide something:
-the value of such a fact starts with `required`.
+A fact that disappears or changes its value breaks users. A new fact does not, unless existing callers would have to
+provide something: the value of such a fact starts with `required`.
 """
 
 from __future__ import annotations
@@ -49,13 +49,13 @@ def difference(frozen: Facts, present: Facts) -> Difference:
 
 
 def _is_called_today(name: str, frozen: Facts, present: Facts) -> bool:
-    """`rk topic create --partitions` belongs to `rk topic create`: scripts that call the command today do not pass a new option."""
+    """`rk topic create --partitions` belongs to `rk topic create`: existing scripts do not pass a new option."""
     owners = [name[:at] for at, end in enumerate(name) if end in _ENDS_OF_OWNERS]
     return next((owner in frozen for owner in reversed(owners) if owner in present or owner in frozen), False)
 
 
 def read(path: Path) -> dict[str, str]:
-    """The facts of a list, without comments (`#`). The order does not matter: git merges the additions of two branches line by line."""
+    """The facts of a list, without comments (`#`). Order does not matter: git merges additions line by line."""
     facts: dict[str, str] = {}
     for line in path.read_text(encoding="utf-8").splitlines() if path.exists() else ():
         if line and not line.startswith("#"):

@@ -1,4 +1,4 @@
-"""Fills a cluster of three nodes with every kind of data that a release stores, then ends the nodes.
+"""Fills a cluster of three nodes with every kind of data that a release stores, then stops or kills the nodes.
 
 `freeze` runs this with the code of the release, for the nodes and for their clients.
 """
@@ -34,7 +34,7 @@ from tests.compatibility.contents import ZNODES, Digest, contents, znodes
 LOAD: Final = "load"
 LOAD_PARTITIONS: Final = 3
 LOAD_RECORDS: Final = 300
-"""The least number of records per partition before the nodes end."""
+"""The minimum number of records per partition before the nodes are stopped or killed."""
 LOAD_GROUP: Final = "reads-under-load"
 SESSION_ZNODE: Final = "/session"
 TIMESTAMP_MS: Final = 1_700_000_000_000
@@ -82,7 +82,7 @@ def voters(name: str) -> dict[int, str]:
 
 
 def record(number: int, *, keyed: bool = False) -> dict[str, Any]:
-    """Every tenth record has no value, every third no key unless `keyed`; every fourth has headers, one of them without a value."""
+    """Every 10th record has no value, every 3rd no key unless `keyed`; every 4th has headers, one without a value."""
     noise = random.Random(number)
     text = " ".join(noise.choices(WORDS, k=noise.randrange(4, 12)))
     headers = [("trace", b"%032x" % number), ("none", None)] if number % 4 == 0 else []
@@ -210,7 +210,7 @@ def _connected(port: int) -> KazooClient:
 
 
 async def change_leaders(cluster: Cluster) -> None:
-    """Restart each node once, one of them after SIGKILL, and write in between: the logs then have several leader epochs."""
+    """Restart each node once (one after SIGKILL) and write in between, so that the logs have several leader epochs."""
     for number, node_id in enumerate(cluster.node_ids):
         if number == 1:
             cluster.kill(node_id)
@@ -242,7 +242,7 @@ async def cleaned(cluster: Cluster) -> None:
 
 
 class Load:
-    """A producer that writes to every partition and keeps a checksum of the acknowledged records, and a group that reads them."""
+    """A producer that writes to all partitions and checksums the acknowledged records, and a group that reads them."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.acknowledged = {partition: Digest() for partition in range(LOAD_PARTITIONS)}
@@ -260,7 +260,7 @@ class Load:
             batch = [record(number + each) for each in range(20)]
             sent = [producer.send(LOAD, partition=partition, **each) for each in batch]
             for future in sent:
-                # After SIGKILL nothing awaits the unanswered ones, and asyncio would log their errors.
+                # After SIGKILL nothing awaits the unanswered sends, and asyncio would log their errors.
                 future.add_done_callback(lambda done: done.cancelled() or done.exception())
             for each, future in zip(batch, sent, strict=True):
                 placed = await future
@@ -361,6 +361,6 @@ async def main(name: str, directory: Path) -> None:
 
 if __name__ == "__main__":
     asyncio.run(main(sys.argv[1], Path(sys.argv[2])))
-    # Without waiting for the threads of the ZooKeeper client, which reconnects for ever.
+    # Exit without waiting for the threads of the ZooKeeper client, which reconnects forever.
     sys.stdout.flush()
     os._exit(0)

@@ -1,4 +1,4 @@
-"""Writes the data of feature levels 3 and 4 on one node and kills it: a user, an ACL, and transactions in each state.
+"""Writes data of feature levels 3 and 4 (a user, an ACL, transactions in each state) on one node and kills it.
 
 `freeze` runs it with the code of a release: `python -m tests.compatibility.fill_transactions DIRECTORY`.
 """

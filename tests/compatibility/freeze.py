@@ -1,8 +1,8 @@
 """Writes frozen data with a release: `python -m tests.compatibility.freeze COMMIT [DIRECTORY]`.
 
-For each state in which a cluster can end, it writes an archive of the nodes' directories and a manifest of what they contain. Archives keep what git,
-editors and ignore files may change: empty files, modification times, names like `*.log`. Space reserved beyond the end of a segment is
-not part of the file, so it is not archived.
+For each state in which a cluster can end, it writes an archive of the nodes' directories and a manifest of their
+contents. Archives preserve what git, editors and ignore files may change: empty files, modification times, names like
+`*.log`. Space reserved beyond the end of a segment is not part of the file, so it is not archived.
 """
 
 from __future__ import annotations

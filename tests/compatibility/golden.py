@@ -1,7 +1,7 @@
-"""Golden bytes: what earlier versions have written, next to the value that it stands for. One file in `golden/` per format.
+"""Golden bytes: what earlier versions wrote, next to the value that it encodes. One file in `golden/` per format.
 
-An entry starts with `[written]` while the present code still writes exactly these bytes, and with `[read]` once it writes a newer version
-of the format. All entries stay readable for ever: none is removed, and no byte changes.
+An entry starts with `[written]` while the present code still writes exactly these bytes, and with `[read]` once it
+writes a newer version of the format. All entries stay readable forever: none is removed, and no byte changes.
 """
 
 from __future__ import annotations
@@ -56,11 +56,11 @@ def read(format_: Format) -> list[Golden]:
 
 
 def lacking(format_: Format) -> list[str]:
-    """What the present code writes without a golden entry: classes, new fields of classes, samples written by hand."""
+    """What the present code writes without a golden entry: classes, new fields of classes, handwritten samples."""
     known = [each for each in read(format_) if each.written]
     made = [kind.__name__ for kind in format_.kinds if not any(_covers(format_, kind, each) for each in known)]
     shown = {(each.name, each.text) for each in known} | {(each.name, each.content) for each in known}
-    # A field that was added later may leave the bytes of a value without it as they were.
+    # Adding a field may leave the bytes unchanged for a value that does not set it.
     return made + [
         name
         for name, value in format_.more().items()
@@ -124,7 +124,7 @@ def _shown(golden: Golden) -> str:
 
 
 def complaint(format_: Format, golden: Golden) -> str:
-    """How the present code mistreats an entry, and how to fix it; empty if it does not."""
+    """How the present code fails on an entry, and how to fix it; empty if it does not fail."""
     place = f"{golden.name} in tests/compatibility/golden/{path_of(format_).name}"
     try:
         value = _value(format_, golden)

@@ -1,4 +1,4 @@
-"""The table of frozen lists: the source of each list, and the effect on users when one of its lines disappears or changes."""
+"""The table of frozen lists: the source of each, and the effect on users when a line disappears or changes."""
 
 from __future__ import annotations
 
@@ -19,9 +19,10 @@ _SHOWN_MAX: Final = 40
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FrozenList:
-    """`effect` says what users see when a line disappears or changes. A `closed` list describes the first release and takes no additions.
+    """`effect` says what users see when a line disappears or changes.
 
-    `still_holds` checks a frozen name that `read` does not report: after a move, a name can be imported from its old module as well.
+    A `closed` list describes the first release and takes no additions. `still_holds` checks a frozen name that `read`
+    does not report: after a move, a name can be imported from its old module as well.
     """
 
     name: str

@@ -1,4 +1,4 @@
-"""Record batches as bytes: read from segments independently of the code under test, modified, and sent again as their producer would.
+"""Raw record batches: read from segments without the code under test, modified, and resent as their producer would.
 
 The layout is that of Kafka's record batches with magic 2. The checksum covers everything from the attributes on.
 """
@@ -60,7 +60,7 @@ def batches(partition: Path, *, only: Path | None = None) -> Iterator[bytes]:
 
 
 def following(batch: bytes, *, left_out: int = 0) -> bytes:
-    """The same records with the next sequence numbers of the producer. `left_out`: the number of sequence numbers to skip."""
+    """The same records with the producer's next sequence numbers. `left_out`: how many sequence numbers to skip."""
     changed = bytearray(batch)
     before = header(batch)
     struct.pack_into(">i", changed, _SEQUENCE_AT, before.base_sequence + before.records_count + left_out)

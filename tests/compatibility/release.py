@@ -52,7 +52,7 @@ def release(commit: str) -> Release:
     with found.directory.with_suffix(".lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         installed = found.directory / ".installed"
-        # The interpreter is a link to one that may have been removed.
+        # The interpreter is a symlink, and its target may have been removed.
         if not installed.exists() or not found.python.exists():
             shutil.rmtree(found.directory, ignore_errors=True)
             _check_out(commit, found.directory)
@@ -80,7 +80,7 @@ def _install(found: Release) -> None:
 
 
 def _modules_alone() -> Path:
-    """A directory from which only the package of this module can be imported: everything else comes from the release."""
+    """A directory from which only this module's package can be imported: everything else comes from the release."""
     alone = CACHE / "modules" / hashlib.sha256(str(ROOT).encode()).hexdigest()[:16]
     (alone / "tests").mkdir(parents=True, exist_ok=True)
     link = alone / "tests" / "compatibility"

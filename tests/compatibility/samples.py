@@ -1,7 +1,7 @@
 """Sample values for golden bytes, generated from the types of fields.
 
-No two parts of a value are equal, so a codec that swaps, moves or drops a field changes the bytes or the value. Numbers are as large as the
-format allows, so a codec with narrower numbers refuses them.
+No two parts of a value are equal, so a codec that swaps, moves or drops a field changes the bytes or the value. Numbers
+are as large as the format allows, so a codec with narrower numbers refuses them.
 """
 
 from __future__ import annotations
@@ -30,13 +30,13 @@ def least(kind: type) -> Any:
 
 
 def parts(kinds: Mapping[str, Any], variant: int) -> dict[str, Any]:
-    """Values by name, for a sample that is assembled by hand. No two parts are equal, and every number needs 64 bits."""
+    """Values by name, for a sample assembled by hand. No two parts are equal, and every number needs 64 bits."""
     making = _Making(full=True, variant=variant, chosen=None)
     return {name: making.value(kind, name) for name, kind in kinds.items()}
 
 
 def variants(kind: type, accepts: Accepts) -> Iterator[Any]:
-    """First a value in which no field has its default. The others contain every choice of a union or enumeration, and tell any two flags apart."""
+    """First a value with no defaults; the others cover each union or enum choice and distinguish any two flags."""
     number = 0
     while True:
         chosen: dict[str, int] = {}
@@ -59,7 +59,7 @@ def variants(kind: type, accepts: Accepts) -> Iterator[Any]:
 
 
 class _Making:
-    """`chosen` selects a candidate per leaf path. Without an entry it is the last one, which every format accepts; with `chosen=None` the first."""
+    """`chosen` selects a candidate per leaf path. Default: the last, which all formats accept; if None, the first."""
 
     def __init__(self, *, full: bool, variant: int, chosen: Mapping[str, int] | None) -> None:
         self._full = full

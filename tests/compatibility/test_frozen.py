@@ -109,7 +109,7 @@ async def session_ends(opened: Opened) -> None:
 
 
 def last_batches(opened: Opened, partition: str) -> list[bytes]:
-    """The last acknowledged batch of each producer, read from the disk of node 1. Some of them are in closed segments."""
+    """The last acknowledged batch of each producer, read from the disk of node 1. Some are in closed segments."""
     end = opened.manifest["logs"][partition]["end"]
     found = raw_batches.batches(opened.cluster.place(1).directory / partition)
     return list({header(each).producer_id: each for each in found if header(each).next_offset <= end}.values())

@@ -1,7 +1,7 @@
 """Every kind of file that a release has written is read correctly.
 
-A whole node recovers from most unreadable files: it rebuilds an index, a checkpoint or a snapshot, and tests of a cluster do not notice
-what that costs users. Here nothing may be rebuilt. The expected values come from the record batches, read by independent code.
+A node recovers from most unreadable files by rebuilding an index, a checkpoint or a snapshot, and cluster tests miss
+what that costs users. Here nothing may be rebuilt. Expected values come from the batches, read by independent code.
 """
 
 from __future__ import annotations
@@ -281,7 +281,7 @@ async def test_logs_of_an_orderly_stop_need_no_repair(frozen: Frozen, disk: OsDi
 
 
 async def test_mark_of_compacted_logs(frozen: Frozen, disk: OsDisk, tmp_path: Path) -> None:
-    """Without it, recovery takes the gaps of compaction for damage when the topic is no longer compacted."""
+    """Without the mark, recovery mistakes compaction gaps for damage when the topic is no longer compacted."""
     key = TopicIdPartition(TopicId(bytes.fromhex(frozen.manifest["topics"]["compacted"]["id"])), PartitionIndex(0))
     for node in ("node-1", "node-2", "node-3"):
         path = shutil.copytree(frozen.directory / node / "compacted-0", tmp_path / node)

@@ -1,4 +1,6 @@
-"""The present code still has everything that users of earlier versions rely on: names, arguments, defaults, fields, settings, metrics."""
+"""The present code keeps all that users of earlier versions rely on: names, arguments, defaults, fields, settings,
+metrics.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A rolling upgrade from the first release to the present code, a downgrade, and the upgrade again, while clients of both versions run."""
+"""A rolling upgrade from the first release, a downgrade, and a second upgrade, while clients of both versions run."""
 
 from __future__ import annotations
 
@@ -49,12 +49,12 @@ class MixedCluster(Cluster):
     def command_prefix(self, node_id: int) -> Sequence[str]:
         if node_id not in self.old:
             return ()
-        # The interpreter of the tests and its arguments follow.
+        # The prefix is followed by the tests' interpreter and its arguments.
         python, directory = shlex.quote(str(self.release.python)), shlex.quote(str(self.release.directory))
         return ("sh", "-c", f'shift; cd {directory} && exec {python} "$@"', "sh")
 
     async def restart(self, node_id: int, *, old: bool) -> None:
-        """Restart one node with the given version, and wait until all its replicas are in sync with the logs that they had."""
+        """Restart one node with the given version, and wait until all its replicas are in sync with their old logs."""
         await self.stop(node_id)
         with self.keeps_logs(node_id):
             (self.old.add if old else self.old.discard)(node_id)
@@ -75,9 +75,9 @@ class MixedCluster(Cluster):
     def keeps_logs(self, node_id: int) -> Iterator[None]:
         """Fail if the node, which is stopped now, gets its logs from the others instead of using its own."""
         with contextlib.ExitStack() as files:
-            # Open files keep their inodes, so a file that is created again cannot pass for the old one.
+            # Open files keep their inodes, so a recreated file cannot be mistaken for the old one.
             paths = self.place(node_id).directory.glob("[!_]*/*.log")
-            deleted = "-delete"  # at the end of the directory of a log that is on its way out
+            deleted = "-delete"  # suffix of the directory of a log that is being deleted
             segments = {
                 path: files.enter_context(path.open("rb")) for path in paths if not path.parent.name.endswith(deleted)
             }

@@ -1,8 +1,8 @@
-"""Clients that run while a cluster is upgraded: a producer with acks=all, and a consumer group of two members that reads its records.
+"""Clients that run during an upgrade: a producer with acks=all, and a group of two consumers that reads its records.
 
-`python -m tests.compatibility.traffic BOOTSTRAP TOPIC` runs with the code of a release or with the present code. For each line on standard
-input it waits until `MORE` further records per partition are acknowledged, then prints a line. At the end of the input it stops writing and
-checks that every record was stored once and read once.
+`python -m tests.compatibility.traffic BOOTSTRAP TOPIC` runs with the code of a release or with the present code. For
+each line on standard input it waits until `MORE` further records per partition are acknowledged, then prints a line. At
+the end of the input it stops writing and checks that every record was stored once and read once.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Values as Python expressions: the readable half of a golden entry.
 
-The text names classes and fields and is independent of every codec. Two values are equal if their texts are equal, which also tells `1`
-from `True` and a list from a tuple.
+The text names classes and fields and is independent of every codec. Two values are equal if their texts are equal,
+which also distinguishes `1` from `True` and a list from a tuple.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""What lies in deploy/ works as it stands: settings load, units pass systemd's own checks, installing knows what it would do.
+"""The files in deploy/ work unchanged: settings load, units pass systemd's checks, a dry run of the installer works.
 
-tests/systemd does all of it for real, on a machine of its own.
+tests/systemd does all of it for real, on a separate machine.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ def test_the_settings_for_three_machines_are_secure(node_id: int) -> None:
 
 @needs_systemd
 def test_systemd_accepts_the_units(tmp_path: Path) -> None:
-    # The check wants programs that exist; the paths of the real installation do not exist here.
+    # The check requires the programs to exist, and the paths of the real installation do not exist here.
     service = (DEPLOY / "raftkafka@.service").read_text(encoding="utf-8")
     assert service.count("/opt/raftkafka/bin/rk ") == 1
     (tmp_path / "raftkafka@.service").write_text(service.replace("/opt/raftkafka/bin/rk", sys.executable))
@@ -83,7 +83,7 @@ def test_systemd_accepts_the_units(tmp_path: Path) -> None:
         timeout=60,
         check=False,
     )
-    # Other units of the machine may have faults of their own; only ours count.
+    # Other units on the machine may have errors too; only ours count.
     ours = [line for line in checked.stderr.splitlines() if "raftkafka" in line]
     assert ours == []
     assert checked.returncode == 0, checked.stderr
@@ -133,7 +133,7 @@ def script(name: str, *options: str, directory: Path = DEPLOY, **environment: st
 
 
 def python_for_services() -> str | None:
-    """A Python that units see, which that of the tests need not be."""
+    """A Python that systemd units can access; the one that runs the tests may be hidden from them."""
     for candidate in (sys.executable, "/usr/bin/python3"):
         fits = "import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 11) or sys.base_prefix.startswith(('/root', '/home', '/tmp')))"
         if os.path.exists(candidate) and not subprocess.run([candidate, "-c", fits], capture_output=True).returncode:
@@ -191,7 +191,7 @@ def test_an_interpreter_that_does_not_fit(tmp_path: Path) -> None:
     install = ("install.sh", "--dry-run", "--from", "checkout", "--python")
     assert "Python 3.9, 3.11 or newer" in one_line(script(*install, str(old)), "install.sh")
     assert "is not installed" in one_line(script(*install, str(tmp_path / "none")), "install.sh")
-    # What units cannot see must not be what they are to run.
+    # The installer refuses a Python that the units cannot access.
     hidden = tmp_path / "hidden"
     hidden.symlink_to(sys.executable)
     if str(Path(sys.executable).resolve()).startswith(("/root/", "/home/")):
@@ -222,7 +222,7 @@ def dist() -> ModuleType:
 
 
 def content(directory: Path, dist: Any) -> Path:
-    """What `make dist` packs, with a wheel that is none."""
+    """What `make dist` packs, with a dummy wheel."""
     (directory / "wheels").mkdir(parents=True)
     for name in dist.FROM_DEPLOY:
         shutil.copy(DEPLOY / name, directory / name)

@@ -1,4 +1,4 @@
-"""Pages that promise something about the code keep it."""
+"""What the documentation says about the code is true."""
 
 from __future__ import annotations
 

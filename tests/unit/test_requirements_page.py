@@ -1,4 +1,4 @@
-"""docs/requirements.md has every row, and no row names a test that is not there."""
+"""docs/requirements.md has every row, and every test that a row names exists."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""docs/systemd.md is of the story that `make test-systemd` tells now, and what it tells of went well."""
+"""docs/systemd.md is a transcript of the current `make test-systemd` scenario, and of a successful run."""
 
 from __future__ import annotations
 

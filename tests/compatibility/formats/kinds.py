@@ -11,8 +11,9 @@ from typing import Any
 class Format:
     """`write` returns the bytes of a value. `read` takes bytes and a value of the expected class.
 
-    `kinds` are classes whose samples are generated from their fields, `more` returns samples written by hand, by name. `names` are the classes
-    that expressions of values use. `effect` says what users see when the present code cannot read old bytes, or writes new ones too early.
+    `kinds` are classes whose samples are generated from their fields; `more` returns handwritten samples, by name.
+    `names` are the classes that expressions of values use. `effect` says what users see when the present code cannot
+    read old bytes, or writes new ones too early.
     """
 
     name: str

@@ -27,7 +27,7 @@ def _images() -> dict[str, Any]:
 
 
 def _image(variant: int) -> image.Image:
-    """Maps are keyed by a field of their values, and partitions are numbered by position. Everything else is generated from the fields."""
+    """Maps are keyed by a field of their values, partitions numbered by position. The rest is generated from fields."""
     own = {"brokers": image.Broker, "topics": image.Topic, "topic_ids": tree.Session, "znodes": tree.Znode}
     made = samples.parts({**get_type_hints(image.Image), **own}, variant)
     broker, topic, session, node = [made.pop(name) for name in own]

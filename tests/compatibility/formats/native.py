@@ -62,7 +62,7 @@ def _read_response(frame: bytes, expected: Any) -> Any:
 
 
 def _usual_requests() -> dict[str, Any]:
-    """The common forms, which the codec writes and reads on separate paths; and changes of znodes, for which generated values are invalid."""
+    """The common forms, which have their own codec paths, and znode changes, for which generated values are invalid."""
     produced = ProducePartition(
         topic_id=_TOPIC_ID, partition=PartitionIndex(3), leader_epoch=LeaderEpoch(5), records=memoryview(b"records")
     )

@@ -1,7 +1,7 @@
-"""The answers of commands: exit codes, and names and types in the documents that `--json` prints.
+"""The output of commands: exit codes, and names and types in the documents that `--json` prints.
 
-The commands run against a cluster of two nodes in this process, which has a group with a member, a partition that moves, quotas, and records
-with keys and headers. So a field is in the list only if a script can see it.
+The commands run against an in-process cluster of two nodes, which has a group with a member, a partition being
+reassigned, quotas, and records with keys and headers. So a field is in the list only if a script can see it.
 """
 
 from __future__ import annotations
@@ -159,7 +159,7 @@ def _lines(text: str) -> list[str]:
 
 
 def _files(directory: Path) -> dict[str, str]:
-    """Paths for the words in capitals."""
+    """Paths for the uppercase placeholders."""
     words = {name: str(directory / name.lower()) for name in ("LINES", "BINARY", "MOVE", "OFFSETS", "WRONG", "DAMAGED")}
     Path(words["OFFSETS"]).write_text(_OFFSETS, encoding="utf-8")
     Path(words["BINARY"]).write_bytes(b"\xff:\xfe\n")

@@ -1,4 +1,4 @@
-"""The command lines of `rk` and of Kafka's scripts: commands, arguments, and options with types, defaults, choices and variables."""
+"""The command lines of `rk` and Kafka's scripts: commands, arguments, options (types, defaults, choices, variables)."""
 
 from __future__ import annotations
 

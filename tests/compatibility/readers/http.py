@@ -1,4 +1,4 @@
-"""HTTP routes with parameters, bodies and answers: from the OpenAPI document of the JSON API, and from the node's own routes."""
+"""HTTP routes with parameters, bodies and responses: from the JSON API's OpenAPI document and the node's own routes."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ class _Reading:
                     yield from self.value(f"{route} answer", _content(answer), asked=False)
 
     def value(self, name: str, schema: Schema, *, asked: bool, required: bool = False) -> Found:
-        """`asked`: the client sends the value, so a new required field breaks it. In an answer, `required` is a promise of the node."""
+        """`asked`: clients send it, so a new required field breaks them. In responses, `required` is a promise."""
         choices = [
             self.components[each["$ref"].rpartition("/")[2]] if "$ref" in each else each
             for each in schema.get("anyOf", [schema])

@@ -1,4 +1,4 @@
-"""The package: console scripts, extras, entry points, the pytest plugin, the required Python, and environment variables."""
+"""The package: console scripts, extras, entry points, pytest plugin, required Python, and environment variables."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """The Python API: everything that a program uses of `raftkafka.client` and `raftkafka.testing`.
 
-That is what both packages export, and every class in a signature: a program also reads the fields of what `describe_topics` returns. Facts
-name no modules, because code may move between them; the places to import from are facts of their own.
+That is what both packages export, and every class in a signature: a program also reads the fields of what
+`describe_topics` returns. Facts name no modules, because code may move between them; import paths are separate facts.
 """
 
 from __future__ import annotations
@@ -98,7 +98,7 @@ def imports() -> Found:
 
 
 def can_import(statement: str) -> bool:
-    """Whether `import MODULE` or `from MODULE import NAME` works, wherever the name is defined by now."""
+    """Whether `import MODULE` or `from MODULE import NAME` works, wherever the name is defined now."""
     _, module, *name = statement.replace(" import ", " ").split()
     try:
         found = import_module(module)
@@ -181,7 +181,7 @@ def _class(name: str, thing: type[Any]) -> Found:
 
 
 def _constructor(thing: type[Any]) -> inspect.Signature:
-    """Value classes may be built by compiled code, which has no signature; their fields say the same."""
+    """Value classes may be built by compiled code, which has no signature, so it is derived from their fields."""
     if dataclasses.is_dataclass(thing):
         return inspect.Signature(
             [

@@ -1,4 +1,4 @@
-"""Keys of `server.properties` and configs of topics: type, default, accepted values, and whether they change while a node runs.
+"""Keys of `server.properties` and topic configs: type, default, accepted values, and whether they are dynamic.
 
 The accepted values are found by trying: the smallest number, the largest number, and a list of words.
 """
@@ -131,7 +131,7 @@ def _taken(name: str, config: DescribedConfig, takes: Takes) -> Iterator[tuple[s
 
 
 def _end(takes: Takes, inside: int, outside: int) -> int:
-    """The last accepted number between `inside`, which is accepted, and `outside`. Where -1 is accepted and 0 is not, it is -1."""
+    """The last accepted number between `inside` (accepted) and `outside`. If -1 is accepted and 0 is not, it is -1."""
     if takes(str(outside)):
         return outside
     while abs(outside - inside) > 1:

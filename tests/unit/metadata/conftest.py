@@ -1,4 +1,4 @@
-"""Images to start from, and strategies for commands: every kind, with values that often hit and often miss."""
+"""Initial images, and strategies for all commands, with values that often match the image and often do not."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def register(
     disks: tuple[int, ...] | None = None,
     held: dict[TopicId, tuple[int, ...]] | None = None,
 ):
-    """`disks` are numbers that stand for directory ids; a broker has one of its own unless said otherwise."""
+    """`disks` are numbers that stand for directory ids; by default each broker has one of its own."""
     logs = None
     if held is not None:
         logs = tuple(
@@ -89,7 +89,7 @@ def register(
 
 
 class Cluster:
-    """An image that is built command by command, each in an entry of its own; `index` is the last one."""
+    """An image that is built command by command, one command per entry; `index` is that of the last entry."""
 
     def __init__(self) -> None:
         self.image = Image.empty()
@@ -110,7 +110,7 @@ class Cluster:
         self.unfence(node_id)
 
     def register(self, node_id: int, **facts):
-        """A new start of a broker that was killed, with the same disks, unless `facts` say otherwise."""
+        """Restart a killed broker with the same disks; `facts` override these defaults."""
         known = self.image.brokers.get(NodeId(node_id))
         replaces = NO_BROKER_EPOCH if known is None else known.epoch
         facts = {"incarnation": self.index % 256, "synced": True, "replaces": replaces, **facts}
@@ -158,11 +158,11 @@ class Cluster:
         return topic.partitions[index]
 
     def isr(self, *node_ids: int) -> tuple[IsrMember, ...]:
-        """Members with the broker epochs in force."""
+        """Members with their current broker epochs."""
         return tuple(IsrMember(node_id=NodeId(each), broker_epoch=self.epoch(each)) for each in node_ids)
 
     def reassign(self, name: str, replicas, *, index: int = 0, expect: ErrorCode = ErrorCode.NONE):
-        """To these replicas; None cancels."""
+        """Reassign the partition to `replicas`; None cancels."""
         partition = self.partition(name, index)
         return self.apply(
             ReassignPartition(
@@ -392,7 +392,7 @@ commands = st.one_of(
 
 @pytest.fixture(scope="session")
 def any_command() -> st.SearchStrategy:
-    """Arbitrary well-typed commands over few ids, so that they meet."""
+    """Arbitrary well-typed commands over few ids, so that they often refer to the same objects."""
     return commands
 
 

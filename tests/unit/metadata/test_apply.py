@@ -1,4 +1,4 @@
-"""Applying: what follows from each fact, which stale facts are refused, and that no command can break an image."""
+"""Applying commands: the effect of each, which stale ones are refused, and that no command can break an image."""
 
 from __future__ import annotations
 
@@ -147,12 +147,12 @@ def test_defaults_that_cannot_be_change_nothing(cluster):
     assert not cluster.defaults(min_insync_replicas=2).changes
 
 
-# Eligible leader replicas, and disks that come back otherwise
+# Eligible leader replicas, and brokers that return with changed disks
 
 
 @pytest.fixture
 def promising(cluster):
-    """A cluster that commits nothing with fewer than two in sync, and a topic whose ISR has shrunk to broker 1."""
+    """A cluster that needs two in-sync replicas to commit, and a topic whose ISR has shrunk to broker 1."""
     cluster.defaults(min_insync_replicas=2)
     cluster.create("a", (1, 2, 3))
     cluster.fence(3)
@@ -204,7 +204,7 @@ def test_a_kill_loses_nothing_that_was_synced(promising):
 def test_a_kill_may_lose_what_was_not_synced(promising):
     promising.register(1, synced=False)
     assert promising.eligible("a") == (NO_NODE, (), (2,))
-    # The last one is no worse than anybody else.
+    # The last eligible replica stays eligible: no other replica is a better choice.
     promising.register(2, synced=False)
     assert promising.eligible("a") == (NO_NODE, (), (2,))
 
@@ -246,7 +246,7 @@ def test_only_the_logs_of_a_lost_directory_are_lost(cluster):
     assert cluster.eligible("kept") == (NO_NODE, (), (1,))
     assert cluster.eligible("lost") == (NO_NODE, (), ())
     assert lost != kept
-    # Directories that are added, or named in another order, say nothing of the logs.
+    # Adding or reordering directories does not imply that logs were lost.
     cluster.register(1, disks=(13, 12, 1))
     assert cluster.eligible("kept") == (NO_NODE, (), (1,))
 
@@ -397,7 +397,7 @@ def test_nobody_but_a_leader_extends_an_isr(cluster):
         cluster.change("a", isr=cluster.isr(2), leader=leader, expect=ErrorCode.INELIGIBLE_REPLICA)
 
 
-# The whole
+# The image as a whole
 
 
 @pytest.mark.long

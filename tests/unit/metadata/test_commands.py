@@ -1,4 +1,4 @@
-"""Bytes of commands: exact, strict, and a stop at what is not known."""
+"""Encoding of commands: exact bytes, strict decoding, and an unknown type or version stops the node."""
 
 from __future__ import annotations
 
@@ -89,5 +89,5 @@ def test_damage_is_an_error_of_ours_or_another_entry(any_command, noise, positio
 
 
 def test_the_bytes_stay_what_they_are():
-    # Written entries live in the journals of running clusters.
+    # Entries with these bytes exist in the journals of running clusters.
     assert encode([DeleteTopic(topic_id=TopicId(bytes(16)))]).hex() == "8183070150" + "00" * 16

@@ -1,4 +1,4 @@
-"""Configs in the image: what is altered, what is refused, and what follows for partitions."""
+"""Configs in the image: what is altered, what is refused, and the effect on partitions."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def test_the_default_of_all_brokers_goes_before_what_the_controllers_file_says(c
     cluster.create("own", (1, 2), configs={"min.insync.replicas": "1"})
     assert cluster.apply(brokers(min_insync_replicas="2")).changes.broker_configs
     assert cluster.image.defaults == Defaults(min_insync_replicas=2)
-    # A controller with another file does not undo it.
+    # A controller with a different properties file does not override the dynamic default.
     cluster.defaults(min_insync_replicas=1, unclean=True)
     assert cluster.image.defaults == Defaults(min_insync_replicas=2, unclean_leader_election=True)
     cluster.fence(2)

@@ -1,4 +1,4 @@
-"""Snapshots with something else in them than was written: one clear error, or an image that can be written again."""
+"""A damaged snapshot gives one clear error, or an image that can be written again."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ VALUES: st.SearchStrategy[Any] = st.recursive(
 
 @cache
 def written() -> bytes:
-    """An image with something of everything."""
+    """An image with every kind of content."""
     cluster = Cluster()
     cluster.apply(InitializeCluster(cluster_id="c", feature_level=2))
     for node_id in (1, 2, 3):

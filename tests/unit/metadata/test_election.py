@@ -1,4 +1,4 @@
-"""Who is eligible and who leads: every rule by itself."""
+"""Eligibility and leader election: each rule in isolation."""
 
 from __future__ import annotations
 
@@ -181,7 +181,7 @@ def test_an_eligible_replica_takes_over_from_the_last_member_in_one_step():
     assert (state(after), after.leader_epoch, after.partition_epoch) == ((3, (3,), (1,)), 1, 1)
 
 
-# A broker that has started again
+# A broker that has restarted
 
 
 @pytest.mark.parametrize(
@@ -233,7 +233,7 @@ def test_where_unclean_elections_are_allowed_a_lost_disk_is_replaced_at_once():
     assert state(after) == (2, (2,), ())
 
 
-# A replica that is lost while its broker lives
+# A replica that is lost while its broker keeps running
 
 
 def test_a_lost_follower_leaves_the_isr_and_nothing_it_reported_counts_any_more():

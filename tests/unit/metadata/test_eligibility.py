@@ -1,8 +1,8 @@
-"""I4 under any sequence of starts, losses and ISR changes: who is eligible has every committed record.
+"""I4 under any sequence of starts, losses and ISR changes: every eligible replica has every committed record.
 
-The model knows what the image cannot: how many of the committed records each disk really has. Its leader commits as
-`replica.leader` does, by a view of the partition that may be older than the image, and by a `min.insync.replicas` of its own that
-need not be the controller's.
+Unlike the image, the model knows how many of the committed records each disk really has. Its leader commits as
+`replica.leader` does, using a view of the partition that may be older than the image, and its own
+`min.insync.replicas`, which may differ from the controller's.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ NODES = st.integers(1, 3)
 
 
 def rules(least, unclean):
-    """Both configs that eligibility goes by; None takes one away."""
+    """The two configs that determine eligibility; None removes a config."""
     return {
         "min.insync.replicas": None if least is None else str(least),
         "unclean.leader.election.enable": None if unclean is None else str(unclean).lower(),
@@ -52,7 +52,7 @@ class Eligibility(RuleBasedStateMachine):
 
     @property
     def unclean(self):
-        """The topic goes before the default of all brokers, that before the controller's file."""
+        """The topic config overrides the default of all brokers, which overrides the controller's file."""
         return next(each for each in self.unclean_by.values() if each is not None)
 
     def learn(self):
@@ -67,7 +67,7 @@ class Eligibility(RuleBasedStateMachine):
         return {*self.partition.isr, *self.partition.elr}
 
     def carry_out(self, change):
-        """Apply, and let an unclean election make its leader's log the truth, to which everybody truncates."""
+        """Apply the change. After an unclean election, all replicas truncate to the new leader's log."""
         before, eligible = self.partition, self.eligible
         change()
         after = self.partition
@@ -135,7 +135,7 @@ class Eligibility(RuleBasedStateMachine):
     def it_starts_again_without_what_was_not_synced(self, node, lost):
         self.has[node] = max(0, self.has[node] - lost)
         if self.eligible == {node}:
-            # Nobody has more that counts: this is what the promise of the other flush policies costs.
+            # No other eligible replica has the records, so they are lost: the cost of the weaker flush policies.
             self.truncate(self.has[node])
         self.register(node, synced=False)
 
@@ -178,7 +178,7 @@ class Eligibility(RuleBasedStateMachine):
             self.has[node] = 0
         self.carry_out(lambda: self.cluster.lose("a", node, damaged=damaged))
         if damaged and self.eligible == {node}:
-            # The last eligible one stays, so that nobody else passes for it: it serves nothing that is damaged.
+            # The last eligible replica stays eligible, so that no other replaces it. It serves no damaged data.
             self.truncate(self.has[node])
 
     # What the operator does

@@ -1,4 +1,4 @@
-"""What is remembered of a partition: causes, times, and a bound."""
+"""The history of a partition: causes, times, and a size limit."""
 
 from __future__ import annotations
 

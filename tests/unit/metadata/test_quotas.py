@@ -1,4 +1,4 @@
-"""Client quotas in the image: who may have one, and which one counts."""
+"""Client quotas in the image: which entities may have one, and which quota applies."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reassignments as they are applied: the union while in progress, done when the target is in sync, nothing lost on the way."""
+"""Applying reassignments: the union of replicas while in progress, done when the target is in sync, no data lost."""
 
 from __future__ import annotations
 
@@ -161,7 +161,7 @@ def test_cancelling_goes_back(six):
 
 
 def test_cancelling_waits_for_as_many_as_the_records_were_promised(six):
-    """Kafka would let broker 2 alone decide about records that two have acknowledged."""
+    """Kafka would leave broker 1 as the only in-sync replica of records that required two acknowledgements."""
     six.create("a", (1, 2, 3))
     six.reassign("a", (4, 5, 6))
     six.change("a", isr=six.isr(1, 4, 5))
@@ -195,7 +195,7 @@ def test_a_second_reassignment_replaces_the_first(six):
     six.reassign("a", (3, 4))
     six.change("a", isr=six.isr(1, 2, 3))
     six.reassign("a", (5, 1))
-    # 4 holds nothing that counts and goes; 3 is in the ISR and stays until 5 is.
+    # 4 is not in the ISR and is removed; 3 is in the ISR and stays until 5 has joined it.
     assert replicas_of(six) == ((5, 1, 3, 2), (5, 3), (3, 2))
     assert six.partition("a").leader_epoch == 1
     six.reassign("a", None)
@@ -217,7 +217,7 @@ def test_targets_that_cannot_be(cluster):
     cluster.apply(command, expect=ErrorCode.INVALID_UPDATE_VERSION)
 
 
-# Partitions that are added
+# Added partitions
 
 
 def add(cluster, first, *partitions, topic_id=None, expect=ErrorCode.NONE):

@@ -1,4 +1,4 @@
-"""Two replicas of the image under random requests: one applies what was decided, the other only ever sees bytes."""
+"""Two replicas of the image under random requests: one applies the decided commands, the other only their bytes."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ NAMES = st.sampled_from(["a", "b", "c.d", "c_d"])
 
 
 class Replicas(RuleBasedStateMachine):
-    """Decisions are made on an image that may be older than the one they are applied to, as after a change of controller."""
+    """Decisions may be made on an older image than the one they are applied to, as after a change of controller."""
 
     @initialize(seed=st.integers(0, 1 << 20))
     def begin(self, seed):
@@ -93,7 +93,7 @@ class Replicas(RuleBasedStateMachine):
             assert new.leader == old.leader or new.leader_epoch > old.leader_epoch
 
     def look(self):
-        """The image that a decision is made on: mostly the newest."""
+        """The image that a decision is made on: usually the newest."""
         if self.random.random() < 0.8:
             self.known = self.image
         return self.known

@@ -1,4 +1,4 @@
-"""The pace against a model of librdkafka: a queue that an application drains, and a pause whenever it is full."""
+"""Pacing against a model of librdkafka: a queue that an application drains, and a pause whenever it is full."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ ROUND_TRIP_S = 0.001
 
 
 def throughput(speed, *, paced, record_bytes=100, backoff_s=1.0):
-    """The share of its `speed`, in queues per second, that an application reaches in a minute, and the longest delay."""
+    """The fraction of `speed` (queues per second) that an application reaches in a minute, and the longest delay."""
     records = RESPONSE_BYTES // record_bytes
     response = max(records / QUEUE_RECORDS, RESPONSE_BYTES / QUEUE_BYTES)
     pace, now, queued, taken, longest_s = ConsumerPace(0), 0, 0, 0, 0

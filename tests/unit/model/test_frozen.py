@@ -1,4 +1,4 @@
-"""Values made by a call that runs no Python code, against the same classes made in the general way."""
+"""Values built by the compiled constructor, which runs no Python code, against the same classes built without it."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ CALLS += [((), {**GIVEN, "unknown": 1}), ((), {"number": 1, "parts": (), "unknow
 
 
 def apart(name: str) -> str:
-    """The same name, but not the same object as every other one of it."""
+    """An equal string that is a distinct object."""
     return "".join(list(name))
 
 

@@ -1,4 +1,4 @@
-"""The compiled modules are built and used by interpreters that they are right for, and by no others."""
+"""The compiled modules are built and used only by interpreters that they support."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def test_the_versions_that_are_supported_have_all(monkeypatch: pytest.MonkeyPatc
 @pytest.mark.parametrize("why", UNSUITABLE)
 def test_others_build_none_and_use_none(monkeypatch: pytest.MonkeyPatch, why: str) -> None:
     modules = [frozen, codec, producer, sync_threads]
-    # Imported before the interpreter seems to be another one: what they import looks at the version, too.
+    # Import these before faking another interpreter: their own imports check the version too.
     specs = [importlib.util.spec_from_file_location(f"{each.__name__}_elsewhere", each.__file__) for each in modules]
     again = [importlib.util.module_from_spec(spec) for spec in specs if spec is not None]
     with monkeypatch.context() as patch:

@@ -1,4 +1,4 @@
-"""Text files of several systems: decoded, and encoded again as they were."""
+"""Text files from different operating systems are decoded, and encoded back to the same bytes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The dashboards for Grafana: as generated, sound, and about metrics and labels that a node has."""
+"""The Grafana dashboards match their generator, are valid, and use only metrics and labels that a node has."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ RULES = {name: rule["expr"] for name, rule in RECORDED.items()}
 MODELS: dict[str, Any] = {path.name: json.loads(path.read_text()) for path in sorted(GRAFANA.glob("dashboards/*.json"))}
 EXAMPLES = {"cluster": "main", "node": "n1:9644", "topic": "orders", "group": "billing", "__rate_interval": "1m"}
 UNSEEN = {"raftkafka_node_info"}
-"""What is chosen among at the top of the broker's dashboard."""
+"""Used only by the node selector at the top of the broker's dashboard."""
 
 
 def by_id(value: Dashboard | PanelQuery) -> str:
@@ -61,7 +61,7 @@ def test_queries_look_at_what_is_chosen_and_nothing_else(query: PanelQuery) -> N
         assert name in variables.keys() | OF_GRAFANA
     for label, operator, name in re.findall(r'(\w+)(=~|!=|!~|=)"\$(\w+)"', query.expr):
         assert label == variables[name].label
-        # What may be several values is a regular expression.
+        # A variable that allows several values is matched as a regular expression.
         assert operator == ("=~" if variables[name].several else "=")
     # One Prometheus may watch several clusters.
     selectors = re.findall(r"([a-zA-Z_:][\w:]*)(\{[^{}]*\})?", re.sub(r'"[^"]*"', '""', query.expr))
@@ -119,7 +119,7 @@ def test_the_model_is_one_that_grafana_reads(name: str) -> None:
     variables = model["templating"]["list"]
     known = {each["name"] for each in variables}
     assert variables[0] == {**variables[0], "name": "datasource", "type": "datasource", "query": "prometheus"}
-    # A variable asks with those in front of it.
+    # The query of a variable uses only earlier variables.
     for number, variable in enumerate(variables):
         if variable["type"] == "query":
             earlier = {each["name"] for each in variables[:number]}

@@ -1,4 +1,4 @@
-"""The rules for Prometheus: sound, tested, and about metrics that exist."""
+"""The Prometheus rules are valid, tested, and use only metrics that exist."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Every test of the codec runs twice: as it is installed, and in Python alone."""
+"""Every test of the codec runs twice: as installed, and in pure Python."""
 
 from __future__ import annotations
 

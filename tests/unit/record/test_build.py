@@ -18,7 +18,7 @@ fields = st.tuples(
     st.integers(min_value=-(10**6), max_value=10**6).map(NOW.__add__),
     st.lists(st.tuples(names, contents), max_size=3).map(tuple),
 )
-same_sort = st.tuples(  # what the columns take: no nulls, no headers, times close together
+same_sort = st.tuples(  # records that the columnar path accepts: no nulls, no headers, close timestamps
     st.binary(max_size=100), st.binary(max_size=300), st.integers(min_value=NOW, max_value=NOW + 60), st.just(())
 )
 

@@ -1,6 +1,6 @@
-"""The compiled codec against the Python one: equal results, and where Python raises, None.
+"""The compiled codec against the Python one: the results are equal, and it returns None where Python raises.
 
-With a compiler this is the only thing that makes the compiled one trustworthy; without one there is nothing to test.
+These tests are the only evidence that the compiled codec is correct. Without a compiler there is nothing to test.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ fields = st.tuples(contents, contents, times, headers.map(tuple) | headers)
 
 @pytest.fixture(autouse=True)
 def codec() -> None:
-    """Not the one of conftest: here each test calls both."""
+    """Overrides the fixture of conftest: here each test calls both codecs."""
 
 
 INT64 = range(-(1 << 63), 1 << 63)
@@ -128,7 +128,7 @@ def test_garbage_is_read_alike(section: bytes, count: int, last_delta: int) -> N
     [
         ("18 00 80 00 80 80 00 81 00 82 00 61 00", 1, 0),  # varints with needless bytes
         ("22 00 80 80 80 80 80 80 80 80 80 02 00 01 02 61 00", 1, 0),  # a time of 65 bits
-        ("22 00 ff ff ff ff ff ff ff ff ff 01 00 01 02 61 00", 1, 0),  # the least time of 64 bits
+        ("22 00 ff ff ff ff ff ff ff ff ff 01 00 01 02 61 00", 1, 0),  # the smallest 64-bit time
         ("0e 00 00 00 01 fe ff ff ff 0f 00", 1, 0),  # a value of 2 GiB
         ("fe ff ff ff 0f 00 00 00 01 02 61 00", 1, 0),  # a record of 2 GiB
         ("10 00 00 00 01 02 61 80 00", 1, 0),  # no headers, in two bytes
@@ -165,7 +165,7 @@ def test_offsets_and_times_beyond_64_bits_are_left_to_python() -> None:
 
 
 class Odd(bytes):
-    """Bytes whose length is not what `len` says."""
+    """Bytes for which `len` returns a wrong length."""
 
     def __len__(self) -> int:
         return 1 << 40
@@ -208,7 +208,7 @@ def test_wrong_arguments_are_refused() -> None:
 
 
 def test_nothing_is_kept() -> None:
-    """Neither results nor what was made before a section turned out to be malformed."""
+    """No memory leaks, neither from results nor from objects built before a section turned out to be malformed."""
     records: list[RecordFields] = [(b"k%d" % at, b"v" * 50, NOW + at, (("h", b"c"),)) for at in range(50)]
     section = bytes(encode_records(records)[HEADER_BYTES:])
     broken = section[:-1] + b"\x07"

@@ -1,4 +1,4 @@
-"""The four codecs: Kafka's own bytes are read, ours come back, damage and bombs end in one clear error."""
+"""The four codecs: Kafka's bytes are read, ours round-trip, and damage and decompression bombs give one clear error."""
 
 import struct
 import tracemalloc
@@ -27,7 +27,7 @@ def plain_of(number: int) -> bytes:
 
 @pytest.mark.parametrize("name", ["gzip", "snappy", "lz4", "zstd"])
 def test_what_the_java_client_wrote_is_read(name: str) -> None:
-    """The rule by which these records are made stands in tests/conformance/GoldenFiles.java."""
+    """tests/conformance/GoldenFiles.java defines how these records are generated."""
     batch = (GOLDEN / f"batch-{name}.bin").read_bytes()
     assert read_header(batch).compression == codecs.codec_of(name)
     records = decode_records(batch)
@@ -58,7 +58,7 @@ def test_sections_of_several_blocks_come_back(codec: int, size: int) -> None:
 
 
 def test_snappy_without_framing_is_read() -> None:
-    """As librdkafka writes it."""
+    """librdkafka writes this format."""
     assert codecs.decompress(SNAPPY, b"\x09\x08abc\x09\x03") == b"abcabcabc"
 
 
@@ -71,7 +71,7 @@ def test_snappy_is_framed_as_by_the_java_client() -> None:
 
 
 def test_lz4_blocks_are_independent() -> None:
-    """Java readers refuse others. Incompressible blocks are stored as they are."""
+    """Java readers refuse dependent blocks. Incompressible blocks are stored uncompressed."""
     assert bytes(codecs.compress(LZ4, b"a"))[:7].hex() == "04224d18604082"
     noise = b"".join(crc32c(b"%d" % at).to_bytes(4, "big") for at in range(30_000))
     packed = bytes(codecs.compress(LZ4, noise))
@@ -81,7 +81,7 @@ def test_lz4_blocks_are_independent() -> None:
 
 @pytest.mark.parametrize("codec", ALL)
 def test_a_bomb_ends_early_and_in_bounded_memory(codec: int) -> None:
-    """A hundred times the bound, and one byte too many."""
+    """Data of a hundred times the limit, and data one byte over the limit."""
     bomb = bytes(codecs.compress(codec, bytes(100 << 20)))
     exact = bytes(codecs.compress(codec, bytes(1 << 20)))
     tracemalloc.start()
@@ -113,7 +113,7 @@ def test_a_zstd_frame_that_wants_too_much_memory_is_refused() -> None:
 
 
 def unfold_foreign(codec: int, packed: bytes) -> None:
-    """Bytes, or one of the two errors; nothing else may come out of a decompressor."""
+    """A decompressor must return bytes or raise one of the two expected errors."""
     try:
         assert len(codecs.decompress(codec, packed, max_bytes=1_000)) <= 1_000
     except (CorruptionError, ApiError) as error:

@@ -1,7 +1,7 @@
 """The format, pinned by bytes written out by hand from Kafka's description, independent of the encoder.
 
-https://kafka.apache.org/documentation/#recordbatch and #record. The checksum is computed by the bit-by-bit CRC32C below, so
-that the table or the instruction behind the library is pinned as well.
+https://kafka.apache.org/documentation/#recordbatch and #record. The checksum is computed by the bit-by-bit CRC32C
+below, so that the library's table or CPU instruction is checked as well.
 """
 
 from raftkafka.record.build import encode_records, encode_values

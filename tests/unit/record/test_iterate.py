@@ -80,7 +80,7 @@ def test_damage_behind_a_valid_checksum_is_corruption_or_other_records(
     except CorruptionError:
         return
     assert len(records) == header.records_count
-    # Whatever the fast way accepts, the careful way reads alike.
+    # If the fast path accepts a batch, the careful path reads the same records.
     walked = walk(bytes(damaged), HEADER_BYTES, len(damaged), header)
     assert [record.value for record in records] == walked.values
     assert [record.offset for record in records] == walked.offsets
@@ -145,12 +145,12 @@ def test_varints_with_needless_bytes_are_read() -> None:
         ("0e 00 00 01 01 02 61 00", 1, 0),  # a negative offset delta
         ("0e 00 00 00 01 02 61 00 00", 1, 0),  # a byte after the last record
         ("10 00 00 00 01 02 61 00 00", 1, 0),  # a byte after the last field
-        ("0e 00 00 00 01 04 61 00", 1, 0),  # a value over the end of its record
+        ("0e 00 00 00 01 04 61 00", 1, 0),  # a value that extends past the end of its record
         ("0e 00 00 00 03 02 61 00", 1, 0),  # a key of -2 bytes
         ("0e 00 00 00 01 03 61 00", 1, 0),  # a value of -2 bytes
-        ("0f 00 00 00 01 02 61 00", 1, 0),  # a negative record
+        ("0f 00 00 00 01 02 61 00", 1, 0),  # a negative record length
         ("ff ff ff ff ff 0f 00 00", 1, 0),  # a varint of six bytes
-        ("0e 00 00 00 01 02 61 02", 1, 0),  # a header that is not there
+        ("0e 00 00 00 01 02 61 02", 1, 0),  # a missing header
         ("12 00 00 00 01 02 61 02 01 01", 1, 0),  # a header without a name
         ("14 00 00 00 01 02 61 02 02 ff 01", 1, 0),  # a header's name that is not UTF-8
     ],

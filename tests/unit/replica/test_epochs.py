@@ -42,7 +42,7 @@ def test_epoch_at_names_the_writer_of_an_offset(runs, offset):
     expected = -1 if offset < 0 or not epochs else epochs[min(offset, len(epochs) - 1)]
     assert history.epoch_at(offset) == expected
     epoch, end = history.span_at(offset)
-    # A batch that begins before the history is the one that the log start lies in.
+    # A batch that begins before the history is the one that contains the log start offset.
     assert epoch == (epochs[0] if epochs and offset < 0 else expected)
     assert end == next((entry.start_offset for entry in history.entries() if entry.start_offset > offset), None)
 

@@ -1,4 +1,4 @@
-"""The asking side of a fetch session: what is spelled out when, and when everything is again."""
+"""The client side of a fetch session: what an incremental request lists, and when a full request is sent again."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Following: whatever two logs have lived through, cutting by epochs makes them agree, and cuts nothing they share."""
+"""For any history of two logs, truncation by epochs makes them agree and removes no record that they share."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def diverging(leader: list[int], last_epoch: int, fetch_offset: int) -> EpochEnd
     follower_tail=st.lists(st.integers(0, 12), max_size=8),
 )
 def test_truncation_ends_where_the_logs_agree_and_keeps_what_they_share(shared, leader_tail, follower_tail):
-    # One epoch is written by one leader: the tails of both logs use different epochs, even here, odd there.
+    # Each epoch has one leader, so the two tails use different epochs: even in one log, odd in the other.
     shared = sorted(shared)
     leader = shared + sorted(6 + 2 * epoch for epoch in leader_tail)
     follower = shared + sorted(7 + 2 * epoch for epoch in follower_tail)

@@ -1,4 +1,4 @@
-"""The leader's view: what moves the high watermark, who is in sync, and what must never happen on the way."""
+"""The leader's view: what moves the high watermark, which replicas are in sync, and the invariants."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ def test_nothing_is_committed_beside_eligible_leader_replicas_whatever_this_node
     leader = lead(isr=(1,), elr=(2,), min_insync=1)
     assert not local(leader, 10)
     assert (leader.high_watermark, leader.can_commit) == (0, False)
-    # 2 is back, and the controller counts on nobody outside the ISR any more.
+    # 2 is back, and the controller no longer has eligible replicas outside the ISR.
     assert not fetch(leader, 2, 10)
     assert leader.on_isr_committed(nodes(1, 2), PartitionEpoch(8), ())
     assert (leader.high_watermark, leader.can_commit) == (10, True)
@@ -159,7 +159,7 @@ def test_a_proposed_member_holds_the_watermark_before_it_is_committed():
 
 
 def test_a_refusal_that_shows_a_newer_epoch_does_not_end_the_proposal():
-    # An earlier try of the same proposal may have been committed, and its answer lost.
+    # An earlier attempt of the same proposal may have been committed, and its response lost.
     leader = lead(isr=(1,), replicas=(1, 2))
     local(leader, 10)
     fetch(leader, 2, 10)
@@ -303,7 +303,7 @@ def test_the_leader_is_always_in_its_proposal(isr):
 
 
 class Leadership(RuleBasedStateMachine):
-    """One leadership next to the truth: a controller that commits, refuses, or loses what the leader proposes."""
+    """One leadership against a model controller that commits, refuses, or loses the leader's proposals."""
 
     @initialize(min_insync=st.integers(1, 3), isr=st.sampled_from([(1,), (1, 2), (1, 2, 3)]))
     def begin(self, min_insync, isr):
@@ -341,7 +341,7 @@ class Leadership(RuleBasedStateMachine):
             return
         members = ids(proposal)
         for joined in set(members) - set(self.leader.isr):
-            # I4: who joins holds everything committed, and is allowed to.
+            # I4: a replica that joins has all committed records and is allowed to join.
             assert joined in eligible
             assert self.counted[joined] >= self.leader.high_watermark
         self.leader.on_isr_proposed(proposal)
@@ -378,7 +378,7 @@ class Leadership(RuleBasedStateMachine):
         if self.leader.partition_epoch == self.controller_epoch:
             assert set(self.leader.isr) == set(self.controller_isr)
         counted = set(self.leader.isr) | set(self.leader.proposed_isr or ())
-        # A controller may only remove members on its own account; it adds none that was not proposed (I5).
+        # On its own, a controller may only remove members; it adds none that was not proposed (I5).
         assert set(self.controller_isr) <= counted
 
     @invariant()
@@ -396,7 +396,7 @@ class Leadership(RuleBasedStateMachine):
 TestLeadership = Leadership.TestCase
 
 
-# Replicas that come and go
+# Replicas that are added and removed
 
 
 def test_a_replica_that_is_added_counts_once_it_is_in_the_isr_and_not_before():

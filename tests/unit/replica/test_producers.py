@@ -1,4 +1,4 @@
-"""Kafka's rules for idempotent producers, one by one, and the table that can be taken back."""
+"""Kafka's rules for idempotent producers, one by one, and the rollback of the producer table."""
 
 import pytest
 
@@ -16,7 +16,7 @@ def header(producer_id, epoch, sequence, count=1):
 
 
 def write(table, *headers):
-    """What a leader does: check, then note; the answer of the check."""
+    """Check the batches, then record them, as a leader does. Returns the result of the check."""
     found = table.check(headers)
     if found is None:
         for each in headers:

@@ -1,4 +1,4 @@
-"""The token bucket passes its rate in the long run, whatever the batches, and the list names who is held up."""
+"""The token bucket keeps its long-run rate for any batch sizes, and the list names the throttled replicas."""
 
 from __future__ import annotations
 

@@ -81,7 +81,7 @@ def test_open_transactions_do_not_expire() -> None:
 
 @given(st.lists(st.tuples(st.integers(0, 5), st.booleans(), st.booleans()), max_size=60), st.data())
 def test_aborted_transactions_between_two_offsets(steps: list[tuple[int, bool, bool]], data: st.DataObject) -> None:
-    """Each consumer is told of exactly those that reach into what it reads."""
+    """A consumer gets exactly the aborted transactions that overlap the range it reads."""
     table, index, every = ProducerTable(0), AbortedTransactions(), []
     for producer_id, ends, commits in steps:
         if ends:

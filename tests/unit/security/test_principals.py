@@ -1,4 +1,4 @@
-"""From the names in certificates to users."""
+"""Mapping of certificate names to users."""
 
 from __future__ import annotations
 

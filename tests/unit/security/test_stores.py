@@ -1,4 +1,4 @@
-"""Keystores and truststores as keytool and openssl write them; those in stores/ were made by keytool of Java 17."""
+"""Keystores and truststores as keytool and openssl write them; those in stores/ come from keytool of Java 17."""
 
 from __future__ import annotations
 

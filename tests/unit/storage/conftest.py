@@ -1,7 +1,7 @@
-"""A disk in memory that forgets what was not synced, and the batches and logs that the tests put on it.
+"""An in-memory disk that loses unsynced data, and the batches and logs that the tests put on it.
 
-The disk is pessimistic as a journalling file system may be: what an application did not sync may be gone after a crash
-or there in part, but within one file, and within one directory, earlier operations survive before later ones.
+The disk is as pessimistic as a journalling file system may be: after a crash, unsynced data may be missing or partial,
+but within one file, and within one directory, earlier operations survive before later ones.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ PAGE_BYTES = 4096
 
 
 class Inode:
-    """A file's content: what is seen, what is durable, and the operations between the two."""
+    """A file's content: what is visible, what is durable, and the operations between the two."""
 
     def __init__(self) -> None:
         self.modified_ms = 0
@@ -33,14 +33,14 @@ class Inode:
         self.durable = b""
         self.pending: list[bytes | int] = []  # bytes: an append; a number: a truncation
         self.has_lost_pages = False
-        """A sync failed: the content is seen, and nothing will ever write it."""
+        """A sync failed: the content is visible but will never be written."""
 
     def sync(self) -> None:
         self.durable = bytes(self.content)
         self.pending.clear()
 
     def crash(self, random: Random | None) -> None:
-        """Without `random` exactly the durable content stays; with it also some of what was under way."""
+        """Without `random` only the durable content survives; with it, some pending operations survive too."""
         content = bytearray(self.durable)
         if random is not None:
             survivors = random.randint(0, len(self.pending))
@@ -60,7 +60,7 @@ def _replay(content: bytearray, operation: bytes | int) -> None:
 
 
 class Directory:
-    """Names: what is seen, what is durable, and the changes between the two (name -> node, None for a removal)."""
+    """Names: the visible ones, the durable ones, and the changes between the two (name -> node, None for a removal)."""
 
     def __init__(self) -> None:
         self.entries: dict[str, Node] = {}
@@ -106,7 +106,7 @@ def _rename(entries: dict[str, Node], changes: dict[str, Node | None]) -> None:
 
 
 class MemoryFile:
-    """An open file; worthless after a crash."""
+    """An open file; invalid after a crash."""
 
     def __init__(self, disk: MemoryDisk, path: str, inode: Inode) -> None:
         self.inode = inode
@@ -170,7 +170,7 @@ class MemoryLock:
 
 
 class MemoryDisk(SyncsThen):
-    """`ports.disk` in memory. Faults are attributes; `crash` is a loss of power followed by a start."""
+    """`ports.disk` in memory. Attributes inject faults; `crash` simulates a power loss and a restart."""
 
     def __init__(self) -> None:
         self.root = Directory()
@@ -193,11 +193,11 @@ class MemoryDisk(SyncsThen):
         self.append_error = self.sync_error = None
 
     def sync_all(self) -> None:
-        """Everything reaches the platter, as it does some time after an orderly stop."""
+        """Make everything durable, as happens some time after a clean shutdown."""
         self.root.sync_all()
 
     def flip(self, path: str, position: int, mask: int = 1) -> None:
-        """Damage one byte, also on the platter."""
+        """Damage one byte, in the durable content too."""
         inode = self._inode(path)
         inode.content[position] ^= mask
         inode.sync()
@@ -309,7 +309,7 @@ class MemoryDisk(SyncsThen):
         if self.boots != began:
             raise StorageError("the machine went down")
         if self.sync_error is not None:
-            # The kernel drops the dirty pages: they are seen until the crash and never written.
+            # The kernel drops the dirty pages: they are visible until the crash but never written.
             for file in wanted:
                 file.inode.has_lost_pages = True
             raise self.sync_error
@@ -325,7 +325,7 @@ class MemoryDisk(SyncsThen):
         return bytes(file.inode.content[position : position + count])
 
     def _sync_names(self, path: str) -> None:
-        """Make the way from the root to the directory `path` durable, and the directory's own names."""
+        """Make the path from the root to the directory `path` durable, and the directory's own entries."""
         node: Node = self.root
         for name in _parts(path):
             assert isinstance(node, Directory)
@@ -367,7 +367,7 @@ def _used(node: Node) -> int:
 
 
 class Logs:
-    """Makes batches and opens logs with short calls."""
+    """Shortcuts for building batches and opening logs."""
 
     KEY = TopicIdPartition(TopicId(bytes(range(16))), PartitionIndex(0))
     PATH = "/data/orders-0"
@@ -379,7 +379,7 @@ class Logs:
         return disk
 
     def batch(self, *values: bytes, timestamp: int = 1_000) -> memoryview:
-        """A produced batch, writable as the connection's ring is."""
+        """A produced batch, writable like the connection's ring buffer."""
         return memoryview(encode_records([(b"key", value, timestamp + at, ()) for at, value in enumerate(values)]))
 
     def fetched(self, offset: int, epoch: int, *values: bytes) -> bytes:
@@ -424,7 +424,7 @@ class Logs:
         )
 
     def append(self, log: Log, *values: bytes, epoch: int = 0, now_ms: int = 1_000, timestamp: int = 1_000) -> bytes:
-        """Append one batch as leader; the bytes as they stand in the log."""
+        """Append one batch as leader; returns the bytes as stored in the log."""
         batch = self.batch(*values, timestamp=timestamp)
         log.append_as_leader(batch, leader_epoch=LeaderEpoch(epoch), now_ms=TimestampMs(now_ms))
         return bytes(batch)

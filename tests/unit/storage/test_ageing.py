@@ -1,4 +1,4 @@
-"""How segments grow old: by the times of their records, as in Kafka, whatever the broker's clock and its restarts do."""
+"""Segments age by the timestamps of their records, as in Kafka, regardless of the broker's clock and restarts."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def append(log, timestamp: int, *, now_ms: int = NOW_MS, size: int = 1) -> None:
 
 @pytest.fixture(params=["running", "stopped", "killed"])
 def restarted(request, logs, disk):
-    """Goes on with a log after the restart that the parameter names."""
+    """Continues with a log after the kind of restart that the parameter names."""
 
     async def restart(log, now_ms: int, **config):
         if request.param == "running":
@@ -124,7 +124,7 @@ async def test_segments_roll_at_their_age_less_the_jitter(logs, disk):
 
 @pytest.mark.parametrize(("rising", "entries"), [(False, 6), (True, 3)])
 async def test_segments_roll_when_an_index_is_full(logs, disk, rising, entries):
-    """48 bytes are six entries of an offset index, or four of a time index, of which the last is for the roll."""
+    """48 bytes hold six entries of an offset index, or four of a time index, with the last reserved for the roll."""
     log = await logs.open(disk, index_interval_bytes=0, index_size_max_bytes=48)
     for at in range(40):
         append(log, NOW_MS + at * rising)
@@ -161,7 +161,7 @@ async def test_a_damaged_time_index_does_not_put_records_into_the_future(logs, d
 
 
 async def test_the_active_segment_stays_while_an_older_one_does(logs, disk):
-    """Else each look at a log whose first record is from the future would leave one more segment."""
+    """Otherwise each check of a log whose first record has a future timestamp would add a segment."""
     log = await logs.open(disk, retention_ms=HOUR_MS, segment_bytes=250)
     append(log, NOW_MS + DAY_MS, size=150)
     append(log, 1, size=150)

@@ -1,4 +1,4 @@
-"""Compaction of logs with transactions: consumers with `read_committed` see the last committed values, and a recovery finds no other state."""
+"""Compaction with transactions: `read_committed` consumers see the last committed values, also after a recovery."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Compaction against a model: a dict of last values. And the power fails at every step of the disk."""
+"""Compaction against a model (a dict of last values), and with a power loss at every disk operation."""
 
 from __future__ import annotations
 
@@ -154,7 +154,7 @@ async def _play(logs, steps):
         for offset, of_batch in epochs.items():
             if offset >= log.log_start_offset:
                 assert log.epochs.epoch_at(offset) == of_batch
-    # Lookups agree with a walk, gaps or not.
+    # Lookups agree with a sequential scan, with or without gaps.
     found = await everything(log)
     for timestamp in (0, 1_000, 1_002):
         expected = next((offset for offset, record in found.items() if record.timestamp_ms >= timestamp), None)
@@ -163,7 +163,7 @@ async def _play(logs, steps):
     newest = max((record.timestamp_ms for record in found.values()), default=None)
     answer = log.max_timestamp_offset(log.log_end_offset)
     assert (None if answer is None else answer[0]) == newest
-    # A follower that comes late has the same records.
+    # A follower that starts late gets the same records.
     other = await logs.open(disk, "/data/follower-0", **SMALL)
     while other.log_end_offset < log.log_end_offset:
         at = max(other.log_end_offset, log.log_start_offset)
@@ -174,7 +174,7 @@ async def _play(logs, steps):
         )
         records = result.records
         if read_header(records).base_offset < other.log_end_offset:
-            break  # the log start lies within a batch: a follower takes it whole from there on
+            break  # the log start is inside a batch: a follower would copy the whole batch
         other.append_as_follower(bytes(records), now_ms=now_ms)
     else:
         assert await everything(other) == {
@@ -278,7 +278,7 @@ async def test_the_last_batch_of_a_producer_stays_without_its_records(logs, disk
     kept = {header.producer_id: header for header in headers if header.producer_id >= 0}
     assert [header.producer_id for header in headers if header.producer_id >= 0] == [7, 8]
     assert (kept[7].records_count, kept[7].base_sequence, kept[7].last_offset) == (0, 1, 2)
-    # Whoever builds the state anew from the log knows what may come next, and when the producer was last heard of.
+    # State rebuilt from the log has the producer's next sequence number and the time of its last write.
     before = log.producers.entries[7].batches[-1]
     log.close()
     for name in disk.list_dir(logs.PATH):
@@ -305,7 +305,7 @@ async def test_what_cannot_be_read_is_left_and_keeps_tombstones(logs, disk):
     batch = memoryview(encode_records([(b"k1", b"unreadable", 1_000, ())]))
     batch[22] |= 4  # as if zstd had written it
     batch[17:21] = crc32c(batch[21:]).to_bytes(4, "big")
-    with pytest.raises(ApiError):  # a leader takes no such batch, but the topic may not have been compacted before
+    with pytest.raises(ApiError):  # a leader refuses such a batch, but it may predate compaction of the topic
         log.append_as_leader(batch, leader_epoch=0, now_ms=DAY_MS)
     stamp(batch, 0, 0, 0)
     log.append_as_follower(batch, now_ms=DAY_MS)
@@ -374,7 +374,7 @@ async def test_a_cleaning_gives_way_to_a_cut_at_any_time(logs, disk, monkeypatch
 
 
 class PowerLossError(BaseException):
-    """The machine is off: nothing that is called reaches the disk any more."""
+    """The machine has lost power: no further call reaches the disk."""
 
 
 def stepwise(logs):
@@ -430,7 +430,7 @@ async def test_the_power_may_fail_at_every_step(logs, seed):
             finished = True
         except PowerLossError:
             finished = False
-        # The recovery may be cut short, too.
+        # The recovery may be interrupted too.
         for left in (random.randint(0, 12), -1):
             disk.left = -1
             disk.crash(random if seed else None)
@@ -464,7 +464,7 @@ async def test_a_damaged_swap_is_not_believed(logs, disk):
     log = await logs.open(disk, recovery_point=40, **SMALL)
     assert log.corruption is None
     assert await everything(log) == before
-    # And where the segments that it stood for are gone already, the hole is seen, however well vouched for.
+    # If the segments that the swap file replaces are already gone, the gap is detected, even below the recovery point.
     disk.open(f"{logs.PATH}/{names[0]}.swap", create=True).append((content[:-1],))
     disk.remove(f"{logs.PATH}/{names[1]}")
     disk.sync_all()
@@ -502,13 +502,13 @@ async def test_a_tombstone_that_was_not_mapped_stays_as_long_as_its_value(logs, 
         put(log, (key, bytes(60)))
     await logs.flush(log, disk)
     for times in range(4):
-        # Room for one key: the first passes do not come as far as the tombstone, which lies in the same segment.
+        # The key map holds one key: the first passes do not reach the tombstone, which is in the same segment.
         await clean(log, DAY_MS + times * 2 * HOUR_MS, key_map_bytes=1)
         assert b"k9" not in last_values(await everything(log))
 
 
 def with_times(batch, base_ms, delta_ms):
-    """The batch of one record, its times replaced by what no honest producer sends; the header's largest stays."""
+    """A one-record batch with its timestamps replaced by invalid ones; the header's max timestamp is unchanged."""
     header = read_header(batch)
     section = bytes(batch[HEADER_BYTES:])
     (record,) = rewrite.raw_records(section, header)
@@ -557,7 +557,7 @@ async def test_the_largest_time_is_that_of_a_record_above_the_log_start(logs, di
     log.advance_log_start(2)
     await logs.flush(log, disk)
     assert log.max_timestamp_offset(log.log_end_offset)[:2] == (5_002, 2)
-    # Of the first batch two records are superseded, and the one that is left lies below the log start.
+    # Two records of the first batch are superseded, and the remaining one is below the log start.
     put(log, (3, bytes(60)), timestamp=800)
     await logs.flush(log, disk)
     await clean(log)

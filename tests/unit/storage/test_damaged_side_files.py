@@ -1,4 +1,4 @@
-"""Whatever stands in the files beside a log (indexes, epochs, snapshots of producers), the log serves each record: they only save work."""
+"""The log serves every record whatever its indexes, epoch file and producer snapshots contain: they only save work."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ NUMBERS = st.one_of(st.integers(0, 40), st.integers(0, 600), st.sampled_from([(1
 
 
 def entries(layout: str, *numbers: st.SearchStrategy[int]) -> st.SearchStrategy[bytes]:
-    """An index of the right form, rising or not."""
+    """A well-formed index whose entries may or may not be ascending."""
     every = st.lists(st.tuples(*numbers), max_size=6)
     return st.one_of(every, every.map(sorted)).map(lambda rows: b"".join(pack(layout, *row) for row in rows))
 
@@ -28,12 +28,12 @@ CONTENTS = st.one_of(
     entries(">qI", st.one_of(st.integers(990, 1_060), st.sampled_from([-1, 0, (1 << 63) - 1])), NUMBERS),
     st.binary(max_size=40),
 )
-"""Not a well-formed history of epochs: that one is believed, as no checksum covers the epoch of a batch."""
+"""Excludes a well-formed epoch history: the log trusts that, because no checksum covers the epoch of a batch."""
 
 
 @cache
 def whole(logs):
-    """The files of a log that was closed in order, and its batches."""
+    """The files of a cleanly closed log, and its batches."""
 
     async def fill():
         disk = logs.disk()
@@ -62,7 +62,7 @@ async def _opened(logs, others: dict[str, bytes], *, asked: int) -> None:
     disk.make_dir(logs.PATH)
     for name, content in (files | others).items():
         if name.endswith(".timeindex"):
-            content += files[name][-12:]  # by its last entry, the largest time, a segment is passed over
+            content += files[name][-12:]  # lookups skip a segment based on its last entry, the largest timestamp
         disk.write_atomic(f"{logs.PATH}/{name}", content)
     log = await logs.open(disk, clean=True, recovery_point=48, **SMALL)
     assert (log.log_start_offset, log.log_end_offset, log.offline) == (0, 48, None)

@@ -1,4 +1,4 @@
-"""Whose directory it is, and what was found in it."""
+"""The ownership of a log directory, and what is found in it on opening."""
 
 import pytest
 from hypothesis import given
@@ -37,7 +37,7 @@ def test_another_brokers_directory_is_refused_with_both_ids_and_the_path(disk):
     open_directory(disk, broker_id=1).close()
     with pytest.raises(StartupError, match=r"/data belongs to broker 1, this is broker 2"):
         open_directory(disk, broker_id=2)
-    open_directory(disk, broker_id=1)  # the refusal has let go of the lock
+    open_directory(disk, broker_id=1)  # the refused open has released the lock
 
 
 def test_another_clusters_directory_is_refused(disk):
@@ -89,7 +89,7 @@ def test_what_was_acknowledged_unsynced_is_in_doubt_until_an_orderly_stop(disk):
 
     assert restarted(unsynced=False, clean=False)
     assert restarted(unsynced=True, clean=False)
-    # The policy of now says nothing of what was acknowledged under the one before.
+    # The current flush policy says nothing about records acknowledged under the previous one.
     assert not restarted(unsynced=False, clean=False)
     assert not restarted(unsynced=False, clean=True)
     assert restarted(unsynced=True, clean=True)
@@ -200,7 +200,7 @@ def test_other_texts_are_no_topic_id(text):
 
 
 async def test_what_a_dead_process_left_unsynced_is_synced_by_the_next(disk):
-    """It lies in the cache and looks finished; records are about to be acknowledged upon it."""
+    """Unsynced state in the page cache looks complete, and records that depend on it are about to be acknowledged."""
     key = TopicIdPartition(NEW, 0)
     first = open_directory(disk)
     disk.sync_error = StorageError("the process died here")

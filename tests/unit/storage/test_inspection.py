@@ -1,4 +1,4 @@
-"""Segments looked at from outside: what is sound is told as sound, and every kind of damage where it is."""
+"""Inspection of segment files: intact ones are reported as intact, and every kind of damage with its position."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ BASE = 100
 
 
 def segment(*sizes: int, base: int = BASE) -> bytearray:
-    """Batches of so many records, back to back; timestamps rise by one from batch to batch."""
+    """Consecutive batches with the given record counts; timestamps rise by one from batch to batch."""
     content, offset = bytearray(), base
     for number, size in enumerate(sizes):
         batch = bytearray(encode_values([b"value"] * size, timestamp_ms=1_000 + number))
@@ -100,9 +100,9 @@ def test_an_index_with_an_entry_for_several_batches_is_sound():
         content = b"".join(pack(">II", offset - BASE, position) for offset, position in of)
         return list(inspection.offset_index_problems(content, seen, base_offset=BASE))
 
-    # As a follower of Kafka writes it: two batches in one append, twice.
+    # As a Kafka follower writes it: two appends of two batches each.
     assert problems((105, positions[1]), (108, positions[3])) == []
-    # A reader that looks for offset 106 would begin behind it.
+    # A reader that looks for offset 106 would start after it.
     assert problems((106, positions[1]), (108, positions[3])) == [
         f"entry 0: the batch at position {positions[1]} ends with offset 102, not with 106"
     ]

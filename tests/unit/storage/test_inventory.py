@@ -1,4 +1,4 @@
-"""The list of the logs that a directory ought to hold, over crashes, full disks and other versions."""
+"""The list of logs that a directory should hold, across crashes, full disks and other versions."""
 
 import pytest
 

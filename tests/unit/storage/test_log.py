@@ -192,13 +192,13 @@ async def test_a_follower_takes_over_the_gaps_of_a_compacted_leader(logs, disk, 
         result = log.read(wanted, max_bytes=1, end=13)
         assert read_header(result.records).base_offset == base, wanted
     await logs.flush(log, disk)
-    # Recovered by reading it, also under a policy that makes no gaps itself.
+    # Recovery by scanning accepts the gaps, even under a cleanup policy that creates none.
     disk.crash()
     log = await logs.open(disk, recovery_point=0, cleanup_policy="delete")
     assert log.corruption is None
     assert await logs.read_all(log) == logs.split(first + second)
     assert log.epochs.entries() == ((1, 3), (4, 12))
-    log.truncate_to(10)  # within a gap: what stays ends where the batch before it does
+    log.truncate_to(10)  # inside a gap: the log then ends where the preceding batch ends
     assert log.log_end_offset == 9
     assert await logs.read_all(log) == logs.split(first)
 
@@ -308,7 +308,7 @@ async def test_a_failed_sync_takes_the_log_offline_and_counts_for_nothing(logs, 
 
 @pytest.mark.parametrize("cut", [lambda log: log.truncate_to(2), lambda log: log.truncate_fully_and_start_at(9)])
 async def test_a_full_disk_leaves_a_log_that_is_to_be_cut_as_it_was(logs, disk, cut):
-    """A follower would have to stay offline until its next start for it."""
+    """Otherwise a follower's replica would stay offline until the next restart."""
     log = await logs.open(disk)
     batches = [logs.append(log, b"a", epoch=epoch) for epoch in range(4)]
     await logs.flush(log, disk)
@@ -373,7 +373,7 @@ async def test_truncating_fully_begins_anew(logs, disk):
 
 
 async def test_a_cut_then_other_records_then_a_crash(logs, disk):
-    """What was synced before a cut vouches for nothing that came to stand in its place."""
+    """A sync before a truncation does not cover the records that later replace the truncated ones."""
     log = await logs.open(disk)
     for _ in range(10):
         logs.append(log, bytes(100), epoch=1)
@@ -490,7 +490,7 @@ def test_timestamps_in_any_order(logs, batches, asked, end, start, reopened):
         assert log.offset_for_timestamp(asked, end=end) == expected
         newest = log.max_timestamp_offset(end)
         largest = max(visible, key=lambda each: each[0], default=None)
-        if end >= len(times):  # a high watermark never stands within a batch
+        if end >= len(times):  # a high watermark is never inside a batch
             assert (newest and newest[0]) == (largest and largest[0])
             assert newest is None or newest in visible
 
@@ -536,13 +536,13 @@ async def test_a_damaged_index_is_rebuilt(logs, disk):
 @pytest.mark.parametrize("policy", ["compact", "delete"])
 @pytest.mark.parametrize("number", [1, 2, 3, 4])
 async def test_an_offset_beyond_its_segment_is_damage_to_whoever_reads_it(logs, disk, policy, number):
-    """Not an empty answer, with which a reader would come back for ever."""
+    """The read must fail: after an empty response the reader would retry forever."""
     log = await logs.open(disk, cleanup_policy=policy, **SMALL)
     batches = [logs.append(log, bytes(100)) for _ in range(20)]
     disk.flip(f"{logs.PATH}/{0:020d}.log", number * len(batches[0]) + 3, 0x01)
 
     async def read():
-        # An index that knows the batch is taken for damaged first, and that is for the slow way.
+        # If the index lists the batch, the index is suspected first, and the read falls back to the slow path.
         if log.read(number, max_bytes=1, end=20) is None:
             await log.read_cold(number, max_bytes=1, end=20)
 
@@ -651,7 +651,7 @@ async def test_a_header_that_tells_a_time_of_no_record_is_refused(logs, disk):
     log = await logs.open(disk, timestamp_after_max_ms=DAY_MS)
     batch = memoryview(encode_records([(b"k", b"v", NOW_MS, ())]))
     HEADER.pack_into(batch, 0, *read_header(batch)._replace(max_timestamp=NOW_MS + 2 * DAY_MS))
-    set_producer(batch, 0, producer_id=-1, producer_epoch=-1, base_sequence=-1)  # renews the checksum
+    set_producer(batch, 0, producer_id=-1, producer_epoch=-1, base_sequence=-1)  # recomputes the checksum
     with pytest.raises(ApiError) as refused:
         log.append_as_leader(batch, leader_epoch=0, now_ms=NOW_MS)
     assert refused.value.code is ErrorCode.INVALID_TIMESTAMP
@@ -724,7 +724,7 @@ async def test_closed_segments_of_all_logs_share_a_budget_of_descriptors(logs, d
             assert await logs.read_all(log) == batches
             closed = [each for log in opened for each in list(log._segments)[:-1]]
             assert len([each for each in closed if each.file is not None]) <= 3
-    # A segment that becomes the active one again is none of the budget's.
+    # A segment that becomes active again does not count against the budget of open files.
     opened[0].truncate_to(2)
     for log in opened[1:]:
         await logs.read_all(log)
@@ -768,7 +768,7 @@ async def test_a_topic_with_a_codec_of_its_own_stores_all_batches_so(logs, disk,
     assert [(each.key, each.timestamp_ms) for each in back] == [
         (b"k%d" % at, 1_000 if stamped else 500 + at) for at in range(100)
     ]
-    # The repetition is known by its numbers, however it is packed.
+    # A duplicate is recognized by its sequence numbers, whatever its compression.
     batch = encode_records(records, compression=3, producer_id=7, producer_epoch=0, base_sequence=100)
     assert log.append_as_leader(memoryview(batch), leader_epoch=0, now_ms=1_000).first_offset == 101
 
@@ -793,7 +793,7 @@ async def test_the_size_counts_after_the_topic_s_codec(logs, disk):
 
 @pytest.mark.parametrize("codec", [1, 2, 3, 4], ids=["gzip", "snappy", "lz4", "zstd"])
 async def test_a_bomb_is_refused_where_the_broker_has_to_unpack(logs, disk, codec):
-    """Topics that keep what producers sent never unpack: there the consumer's bound counts."""
+    """Topics that keep the producer's compression never decompress: there the consumer's limit applies."""
     bomb = encode_records([(b"k", bytes(65 << 20), 1, ())], compression=codec)
     for config in ({"repacks_by": 4 if codec == 3 else 3}, {"cleanup_policy": "compact"}):
         log = await logs.open(disk, f"/data/{next(iter(config))}-0", message_max_bytes=8 << 20, **config)

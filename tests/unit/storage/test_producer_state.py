@@ -1,4 +1,4 @@
-"""Producer state through everything that happens to a log: it is always what the headers of the log say."""
+"""After any operation on a log, the producer state matches the log's batch headers."""
 
 import asyncio
 from random import Random
@@ -32,7 +32,7 @@ def append(log, *args, **more):
 
 
 async def from_headers(logs, log):
-    """The table that the log's own batches give."""
+    """The table rebuilt from the log's batches."""
     table = ProducerTable(log.log_start_offset)
     for batch in await logs.read_all(log):
         for _, header in iter_headers(batch):
@@ -164,7 +164,7 @@ async def test_a_snapshot_above_the_log_is_dropped(logs, disk):
 
 
 async def test_a_snapshot_that_a_cut_has_outdated_never_comes_back(logs, disk):
-    """Cut below a snapshot, other records in its place, a crash: the log decides."""
+    """Truncate below a snapshot, append other records, crash: the state comes from the log."""
     log = await logs.open(disk, segment_bytes=200)
     for sequence in range(8):
         append(log, 1, 0, sequence)
@@ -268,7 +268,7 @@ STEP = st.one_of(
 @settings(max_examples=examples(150))
 @given(st.lists(STEP, max_size=40), st.sampled_from([150, 400, 10_000]))
 def test_what_is_kept_live_is_what_the_log_says(logs, steps, segment_bytes):
-    """Random appends, cuts, clean restarts and crashes: the table is always that of the log's own headers."""
+    """Random appends, truncations, clean restarts and crashes: the table always matches the log's headers."""
     asyncio.run(_play(logs, steps, segment_bytes))
 
 

@@ -1,4 +1,4 @@
-"""What comes back after a crash: everything synced, nothing damaged, and a decision about what is neither."""
+"""Recovery after a crash keeps all synced data, serves no damaged data, and decides what to do with the rest."""
 
 import asyncio
 from random import Random
@@ -33,10 +33,10 @@ async def test_a_tail_torn_at_any_byte_is_cut_off(logs):
 
 
 async def test_a_flip_in_the_last_batch_is_damage_and_no_torn_tail(logs):
-    """It may have been acknowledged: to cut it off would let an intact replica be cut to it (I1)."""
+    """The batch may have been acknowledged: dropping it could make an intact replica truncate it too (I1)."""
     for position in range(68):
         if 12 <= position < 16:
-            continue  # the leader epoch: no checksum covers it, the history is what batches say
+            continue  # the leader epoch: no checksum covers it, and the history is built from the batches
         disk = logs.disk()
         log = await logs.open(disk)
         kept = logs.append(log, b"a")
@@ -82,7 +82,7 @@ async def test_a_flip_before_valid_batches_is_kept_and_marked(logs):
     whole = reference.read_file(LOG)
     for position in range(size, 2 * size):
         if 12 <= position - size < 16:
-            continue  # the leader epoch: no checksum covers it, the history is what batches say
+            continue  # the leader epoch: no checksum covers it, and the history is built from the batches
         disk = logs.disk()
         disk.make_dir(logs.PATH)
         disk.open(LOG, create=True).append([whole])
@@ -168,7 +168,7 @@ async def test_an_orderly_start_reads_little(logs, disk, monkeypatch):
 async def test_a_missing_segment_below_the_recovery_point_is_damage(logs, disk):
     names = await _without_second_segment(logs, disk)
     log = await logs.open(disk, recovery_point=20, **SMALL)
-    assert log.corruption is None  # what is closed below the recovery point is not read at the start
+    assert log.corruption is None  # closed segments below the recovery point are not read at startup
     with pytest.raises(CorruptionError):
         await logs.read_all(log)
     log = await logs.open(disk, recovery_point=int(names[1][:20]) + 1, **SMALL)
@@ -197,7 +197,7 @@ async def _without_second_segment(logs, disk):
 
 
 async def test_damage_at_the_end_of_a_closed_segment_is_kept(logs, disk):
-    """Whole but wrong, or with a wrong length: a short file is the only sign that it was never synced."""
+    """Wrong content or a wrong batch length is damage: only a short file shows that the segment was never synced."""
     log = await logs.open(disk, **SMALL)
     batches = [logs.append(log, bytes(200)) for _ in range(6)]
     names = [name for name in disk.list_dir(logs.PATH) if name.endswith(".log")]
@@ -253,7 +253,7 @@ async def test_epochs_come_back_from_the_batches(logs, disk):
 
 
 async def test_an_idle_log_waits_for_no_device_when_it_is_closed_or_opened(logs, disk, monkeypatch):
-    """A node has tens of thousands of them, and each sync on its event loop would hold up all others."""
+    """A node has tens of thousands of logs, and each sync on its event loop would block all the others."""
     log = await logs.open(disk, **SMALL)
     logs.append(log, b"one", epoch=0)
     await logs.flush(log, disk)
@@ -290,7 +290,7 @@ def test_no_synced_record_is_lost_whatever_the_crash(logs, seed):
 
 
 async def _crash_often(logs, random):
-    """A broker's life: it appends, syncs, checkpoints, cuts and forgets, and loses power in between."""
+    """Simulate a broker that appends, syncs, checkpoints, truncates and deletes, with power losses in between."""
     disk = logs.disk()
     log = await logs.open(disk, retention_bytes=2_000, **SMALL)
     written: dict[int, bytes] = {}  # base offset -> batch; every batch has one record
@@ -362,7 +362,7 @@ async def test_what_a_failed_sync_left_in_the_cache_is_not_believed(logs):
     with pytest.raises(StorageError):
         await logs.flush(log, disk)
     disk.sync_error = None
-    # The process starts again on a machine that goes on: its page cache still shows the record.
+    # The process restarts without a reboot: the page cache still has the record.
     log = await logs.open(disk)
     assert log.log_end_offset == 1
     assert await logs.read_all(log) == [kept]

@@ -1,4 +1,4 @@
-"""Transactions through everything that happens to a log: open and aborted ones are always what its batches say (T12)."""
+"""After any operation on a log, its open and aborted transactions match its batches (T12)."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ async def sync(disk, log) -> None:
 
 
 async def scanned(logs, log) -> tuple[int, list]:
-    """The last stable offset and the aborted transactions that the batches of the log give."""
+    """The last stable offset and the aborted transactions, computed from the log's batches."""
     table, aborted = ProducerTable(log.log_start_offset), AbortedTransactions()
     for chunk in await logs.read_all(log):
         for position, _ in iter_headers(chunk):

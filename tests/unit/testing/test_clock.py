@@ -1,4 +1,4 @@
-"""The clock follows the system's, and goes where the test moves it."""
+"""The clock follows the system clock, and a test can move it."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def test_it_moves_and_goes_on() -> None:
 
 
 def _between(clock: MovableClock, moved_ms: int) -> bool:
-    """Exactly `moved_ms` ahead of the system's clock, as far as two looks at it can tell."""
+    """Whether the clock is exactly `moved_ms` ahead, as far as two readings of the system clock can tell."""
     before = time.time_ns() // 1_000_000
     now = clock.now_ms()
     return before <= now - moved_ms <= time.time_ns() // 1_000_000

@@ -1,4 +1,4 @@
-"""A cluster in the test's own process does what it says: it is up in a moment, breaks as told, and leaves nothing."""
+"""An in-process cluster starts quickly, injects the requested faults, and leaves nothing behind."""
 
 from __future__ import annotations
 
@@ -90,7 +90,7 @@ async def test_a_stopped_node_says_that_it_was_stopped(tmp_path: Path) -> None:
         assert mark.exists()
         await cluster.restart(1)
         assert not mark.exists()
-        await cluster.restart(1)  # while it is up: stopped in order first
+        await cluster.restart(1)  # a running node is shut down cleanly first
         assert await read(cluster) == [b"one"]
 
 
@@ -119,14 +119,14 @@ async def test_a_leader_that_is_cut_off_is_replaced_and_follows_when_the_cut_is_
             await producer.send_and_wait("t", b"before")
             for other in set(cluster.node_ids) - {old}:
                 await cluster.partition(old, other)
-            # What it takes on its own is never acknowledged, and the producer finds the new leader.
+            # The isolated leader never acknowledges what it appends, and the producer finds the new leader.
             await producer.send_and_wait("t", b"meanwhile")
-        # The old one is up and still tells its clients that it leads.
+        # The old leader is up and still tells its clients that it leads.
         assert await cluster.leader("t") != old
         await cluster.heal()
 
         async def known_everywhere() -> bool:
-            # A moment after the cut the old leader may still answer, with what it knew before.
+            # Just after the partition the old leader may still respond with stale state.
             return await read(cluster) == [b"before", b"meanwhile"] and await isr(cluster) == {1, 2, 3}
 
         await eventually(known_everywhere)
@@ -134,7 +134,7 @@ async def test_a_leader_that_is_cut_off_is_replaced_and_follows_when_the_cut_is_
 
 @pytest.mark.long
 async def test_a_cut_between_a_leader_and_one_follower_is_survived_and_mended() -> None:
-    """One of them leaves the ISR, or the third leads: where the controller is decides. Clients may ask any of them first."""
+    """One of the two leaves the ISR or the third leads, depending on the controller. Clients may ask any node."""
     async with Cluster(nodes=3, topics=["t"], properties={"replica.lag.time.max.ms": "500"}) as cluster:
         leader = await cluster.leader("t")
         follower = next(each for each in cluster.node_ids if each != leader)
@@ -149,7 +149,7 @@ async def test_a_cut_between_a_leader_and_one_follower_is_survived_and_mended() 
 
 
 async def test_time_goes_where_the_test_moves_it() -> None:
-    """Retention is due at once; what is younger than the time that went by stays."""
+    """Retention runs immediately; records that are still within the retention time stay."""
     async with Cluster(topics=["t"], properties={"log.retention.hours": "24"}) as cluster:
         partition = TopicPartition("t", 0)
         await write(cluster, b"old")
@@ -254,7 +254,7 @@ async def test_a_node_that_ends_of_its_own_is_told_at_the_end() -> None:
         await fail()
 
 
-# With a thread of its own
+# A cluster in its own thread
 
 
 def test_a_blocking_cluster_serves_a_test_without_a_loop() -> None:

@@ -1,4 +1,4 @@
-"""Nodes are known by their first bytes, whatever pieces those come in; everybody else is a stranger, and soon."""
+"""Nodes are identified by their first bytes, however these are split; other peers are quickly classed as strangers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The disk without syncs keeps what the port promises beside them."""
+"""The disk that skips syncs keeps all other guarantees of the disk port."""
 
 from __future__ import annotations
 

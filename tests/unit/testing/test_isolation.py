@@ -21,7 +21,7 @@ def test_a_mocked_sleep_does_not_reach_the_nodes(rk_cluster):
 
 
 def test_no_module_of_a_node_uses_the_name_that_tests_mock():
-    """Users patch `asyncio.sleep` to test their retries. Code that runs in their process imports it from `asyncio.tasks`."""
+    """Users patch `asyncio.sleep` to test retries. Code that runs in their process imports it from `asyncio.tasks`."""
     modules = [
         each for each in ROOT.glob("raftkafka/**/*.py") if each.relative_to(ROOT).parts[1] not in ("cli", "console")
     ]

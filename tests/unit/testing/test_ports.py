@@ -1,4 +1,4 @@
-"""A reserved port refuses whoever connects, is nobody else's, and lets our own servers come and go."""
+"""A reserved port refuses connections, is not given to other sockets, and lets our servers bind it repeatedly."""
 
 from __future__ import annotations
 

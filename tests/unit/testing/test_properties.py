@@ -1,4 +1,4 @@
-"""Every node of a cluster under test gets valid settings, and the test's own keys go first."""
+"""Every node of a cluster under test gets valid settings, and the test's own keys take precedence."""
 
 from __future__ import annotations
 

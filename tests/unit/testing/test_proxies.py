@@ -1,4 +1,4 @@
-"""A gate loses, invents and reorders nothing, holds up those who are cut off, and is gone when its node is."""
+"""A gate never loses, adds or reorders bytes, blocks peers that are cut off, and closes when its node stops."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def first_byte(received: bytes) -> int | None:
 
 
 class Behind:
-    """What stands behind the gate: it echoes, and notes what it has received."""
+    """The server behind the gate: it echoes and records what it receives."""
 
     def __init__(self) -> None:
         self.received = bytearray()
@@ -130,7 +130,7 @@ async def test_a_cut_holds_up_both_ways_and_healing_lets_all_of_it_arrive(
     gate.refresh()
     writer.write(b"there")
     behind.writers[0].write(b"back")
-    # Another connection takes the same way after them: what was not held up would have arrived before it.
+    # A later connection takes the same path: any bytes that were not blocked would have arrived before its bytes.
     other_reader, other = await connect(door)
     other.write(b"\x02")
     async with asyncio.timeout(PATIENCE_S):
@@ -165,7 +165,7 @@ async def test_a_new_connection_of_one_who_is_cut_off_is_taken_and_not_answered(
 
 
 async def test_a_slow_reader_holds_up_the_sender(gate: Proxy, door: Door, behind: Behind) -> None:
-    """The gate must not become a buffer without bound."""
+    """The gate must not become an unbounded buffer."""
     _, writer = await connect(door)
     # Nothing is read from this end beyond the reader's own small buffer.
     behind.echoes = False

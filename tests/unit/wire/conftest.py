@@ -69,7 +69,7 @@ _RANGES = {
 
 def _of(hint: object, name: str, owner: type | None = None) -> st.SearchStrategy:
     if name == "node_id" and owner is broker_lifecycle.IsrMember:
-        return _INT32  # a member is never "none"
+        return _INT32  # an ISR member always has a node id
     if name == "mechanism" and hint is int:
         return st.integers(0, 2)
     if name in _RANGES:

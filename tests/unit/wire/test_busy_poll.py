@@ -1,4 +1,4 @@
-"""Polling before sleeping: learned from the gaps between frames, bounded in time, never against who else wants the core."""
+"""Polling before sleeping adapts to the gaps between frames, is time-limited, and yields to other users of the core."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from raftkafka.wire.busy_poll import LATE_NEEDED_MAX, MISSED, SCORE_MAX, SCORE_M
 
 MAX_S = 200e-6
 LOOK_S = 3e-6
-"""What one turn of the loop takes here."""
+"""The simulated duration of one loop iteration."""
 
 
 class Core:
-    """A processor's time, a loop's queue of callbacks, and what others on this core take when they are let run."""
+    """A simulated core: its clock, a loop's callback queue, and the time that other processes take on a yield."""
 
     def __init__(self) -> None:
         self.now = 1_000.0
@@ -36,7 +36,7 @@ class Core:
         return bool(self._soon)
 
     def turn(self) -> None:
-        """The next turn of a loop in which nothing has come."""
+        """Run one loop iteration in which no frame arrives."""
         self.now += LOOK_S
         soon, self._soon[:] = list(self._soon), []
         assert len(soon) <= 1, "there is one look at a time"
@@ -45,7 +45,7 @@ class Core:
             call()
 
     def idle(self, seconds: float) -> int:
-        """No frame for so long; how often the loop looked instead of sleeping."""
+        """Let `seconds` pass without a frame; returns how often the loop polled instead of sleeping."""
         end, before = self.now + seconds, self.looks
         while self.polls and self.now < end:
             self.turn()
@@ -53,7 +53,7 @@ class Core:
         return self.looks - before
 
     def frame(self, gap_s: float) -> int:
-        """One comes after `gap_s` and is dealt with; how often the loop looked before."""
+        """Handle a frame that arrives after `gap_s`; returns how often the loop polled before it."""
         looked = self.idle(gap_s)
         self.poll.woke()
         self.now += 50e-6
@@ -100,10 +100,10 @@ def test_a_frame_ends_the_polling_at_once(core):
 def test_work_in_several_pieces_keeps_one_look(core):
     for _ in range(5):
         core.frame(10e-6)
-    for _ in range(3):  # more frames of the same turn, as from several connections
+    for _ in range(3):  # more frames in the same iteration, as from several connections
         core.poll.woke()
         core.poll.rest()
-    core.turn()  # asserts that there is one
+    core.turn()  # asserts that at most one poll is scheduled
     assert core.polls
 
 
@@ -116,7 +116,7 @@ def test_a_paced_client_is_not_waited_for(core):
 
 
 def test_what_comes_late_to_who_sleeps_is_tried_awake(core):
-    """Asleep, a frame takes longer by what waking both sides costs."""
+    """When the loop sleeps, a frame takes longer by the time needed to wake both sides."""
     core.poll.rest()
     late_s = MAX_S + WAKING_S - 10e-6
     assert core.frame(late_s) == 0
@@ -126,13 +126,13 @@ def test_what_comes_late_to_who_sleeps_is_tried_awake(core):
 
 
 def test_what_comes_late_to_who_is_awake_is_slept_for(core):
-    """Tried again, but more and more rarely."""
+    """Polling is retried, but less and less often."""
     core.poll.rest()
     late_s = MAX_S + WAKING_S - 10e-6
     polled = [core.frame(late_s) > 0 for _ in range(2_000)]
     assert sum(polled[:100]) >= 2
     assert 1 <= sum(polled[1_000:]) <= 1_000 // (MISSED * LATE_NEEDED_MAX) + 1
-    # What has become faster is soon noticed, and what then is late to a sleeper is believed to be in time again.
+    # Faster frames are soon noticed, and frames that are late during sleep count as worth polling for again.
     assert all([core.frame(MAX_S / 2) for _ in range(20)][-10:])
 
 
@@ -145,7 +145,7 @@ def test_one_frame_that_comes_in_pieces_is_judged_once(core):
         core.poll.woke()
         core.now += 1e-3
     core.poll.rest()
-    assert core.polls  # one frame that did not come in time, not five
+    assert core.polls  # counted as one late frame, not five
 
 
 def test_the_pieces_of_a_fast_frame_are_no_proof_that_the_next_one_is_fast(core):
@@ -172,7 +172,7 @@ def test_a_look_that_is_interrupted_is_not_the_last_one(core):
 
 @pytest.mark.parametrize("hits", [1, 2])
 def test_pairs_and_threes_with_pauses_are_not_worth_it(core, hits):
-    """A long-poll that is answered and asked again at once, a thousand times a second."""
+    """A long poll that is answered and immediately reissued, a thousand times a second."""
     for _ in range(50):
         for _ in range(hits):
             core.frame(20e-6)
@@ -216,7 +216,7 @@ def test_where_somebody_else_wants_the_core_the_loop_sleeps(core):
     core.taken_by_others = 1.2 * SHARED_S
     assert core.idle(1) == 1
     assert not core.polls
-    # With every frame in time it is tried one time in three.
+    # With every frame on time, polling is tried for one frame in three.
     before = core.looks
     for _ in range(400):
         core.frame(50e-6)

@@ -1,4 +1,4 @@
-"""Metadata written by hand: what it means, what is remembered of it, and what is refused."""
+"""The handwritten Metadata codec: what it encodes, what it caches, and what it refuses."""
 
 from __future__ import annotations
 

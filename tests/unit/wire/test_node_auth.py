@@ -1,4 +1,4 @@
-"""Nodes prove the secret to each other; nobody else can, and no proof works twice."""
+"""Nodes prove to each other that they know the secret; a peer without it cannot, and no proof can be replayed."""
 
 from __future__ import annotations
 

@@ -324,7 +324,7 @@ def test_a_response_out_of_turn_is_refused():
     ids=["strings", "numbers deep inside", "structures"],
 )
 def test_a_client_asks_for_so_many_things_and_no_more(request_of):
-    """Hundreds of thousands fit into a header, and each costs the event loop a while."""
+    """Hundreds of thousands of items fit into a header, and each one costs time on the event loop."""
     frames = [view(frame_of(request_of(count))) for count in (ROWS_MAX - 8, ROWS_MAX + 1)]
     session = opened(8 << 20)
     (allowed,) = session.receive(frames[0]).requests
@@ -336,6 +336,6 @@ def test_a_client_asks_for_so_many_things_and_no_more(request_of):
     ours = client()
     ours.encode_request(1, "test", request_of(1))
     assert ours.receive(answer, stable=True)[0][0].response.code is ErrorCode.INVALID_REQUEST
-    # What a node asks for is not bounded: it follows every partition that it is given.
+    # Requests from nodes have no limit: a node follows every partition that is assigned to it.
     session.rows_max = 1 << 62
     assert session.receive(frames[1]).requests[0].error is None

@@ -1,4 +1,4 @@
-"""Registration, fencing, controlled shutdown: who is let in, who is refused, and what they are told."""
+"""Registration, fencing, controlled shutdown: which brokers are accepted or refused, and with which response."""
 
 from __future__ import annotations
 
@@ -127,7 +127,7 @@ def test_of_two_starts_at_the_same_time_one_is_refused(cluster, request_of):
     second = decide_register(cluster.image, two, alive=False)
     assert carry_out(cluster, first).error_code is ErrorCode.NONE
     cluster.apply(*second.commands, expect=ErrorCode.DUPLICATE_BROKER_REGISTRATION)
-    # An earlier life of the same broker may have come between: only asking again will tell, so this is not final.
+    # An earlier incarnation of the broker may have intervened. Only a retry can tell, so the error is not final.
     assert second.respond(cluster.image).error_code is ErrorCode.INVALID_UPDATE_VERSION
 
 
@@ -185,7 +185,7 @@ def test_a_broker_with_all_or_none_of_its_directories_need_not(cluster, request_
 
 @pytest.mark.parametrize("level", [1, 2])
 def test_the_last_log_leads_again_when_it_comes_back_with_its_disk(new_cluster, request_of, level):
-    """As far as all nodes know the command for it."""
+    """Only at a feature level at which all nodes know the required command."""
     cluster = new_cluster()
     carry_out(cluster, decide_initialize_cluster(cluster.image, "c", feature_level=level))
 

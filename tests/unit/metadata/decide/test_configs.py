@@ -1,4 +1,4 @@
-"""IncrementalAlterConfigs: one clear line for every bad value, and commands that say what will be."""
+"""IncrementalAlterConfigs: a clear one-line error for every bad value, and commands that carry the resulting values."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def decide(cluster, *resources, **fields):
 
 
 def answer(cluster, *resources, **fields):
-    """The codes and messages, with the commands carried out."""
+    """Apply the commands and return the error codes and messages."""
     decision = decide(cluster, *resources, **fields)
     if decision.commands:
         cluster.apply(*decision.commands)

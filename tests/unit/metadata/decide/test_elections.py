@@ -1,4 +1,4 @@
-"""ElectLeaders, and the balance of leaders: who leads again, when, and who is left alone."""
+"""ElectLeaders and leader balancing: which replica leads again, when, and which partitions stay unchanged."""
 
 from __future__ import annotations
 
@@ -84,11 +84,11 @@ def test_what_was_decided_on_an_older_image_is_not_called_done(cluster):
     assert topic.partitions[0].error_code is ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE
 
 
-# The balance
+# Leader balancing
 
 
 def restart(cluster, node_id):
-    """Its leaderships move away; then it is in sync again everywhere."""
+    """The broker loses its leaderships, then rejoins every ISR."""
     cluster.start(node_id, incarnation=1)
     for index, partition in enumerate(cluster.image.topic_by_name("a").partitions):
         if node_id in partition.replicas:

@@ -1,4 +1,4 @@
-"""The feature level rises only as far as every registered broker knows it."""
+"""The feature level rises only to a level that every registered broker supports."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def update(level: int, **fields) -> UpdateFeatures:
 
 
 def knowing(image, **highest: int):
-    """The image with brokers `b1`, ... that know levels up to the given ones."""
+    """The image with brokers `b1`, ... that support levels up to the given ones."""
     brokers = dict(image.brokers)
     for name, level in highest.items():
         node_id = NodeId(int(name[1:]))

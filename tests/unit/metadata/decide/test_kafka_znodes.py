@@ -1,4 +1,4 @@
-"""Tools write Kafka's nodes as in the ZooKeeper era, and what they mean happens; what means nothing leaves nothing behind."""
+"""Tools write Kafka's znodes as in the ZooKeeper era: meaningful writes take effect, and others leave no trace."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ from tests.unit.metadata.soundness import check
 SESSION = 9
 CODE = ZkErrorCode
 THEIR_ID = "yPUvV6wPQsG2oe1dZ1ZAAg"
-"""A topic id as Kafka 2.8 draws and writes it."""
+"""A topic id as Kafka 2.8 generates and writes it."""
 
 
 def text(**fields) -> bytes:
@@ -107,7 +107,7 @@ class Tool:
         return result.code
 
     def upkeep(self) -> bool:
-        """Whether there was something to do."""
+        """Run the upkeep; returns whether it produced commands."""
         commands = list(upkeep(self.image, delete_topic_enable=self.enabled))
         if commands:
             self.cluster.apply(*commands)
@@ -152,7 +152,8 @@ def test_who_asks_for_the_stat_of_a_new_topic_gets_it(tool):
 
 
 def test_configs_that_were_written_first_are_those_of_the_topic(tool):
-    # kafka-topics and CMAK write the configs, even without any, before the topic (`AdminUtils.createOrUpdateTopicPartitionAssignmentPathInZK`).
+    # kafka-topics and CMAK write the configs, even if empty, before the topic
+    # (`AdminUtils.createOrUpdateTopicPartitionAssignmentPathInZK`).
     assert isinstance(tool.ask(new("/config/topics/t", configs(retention_ms="5"))), CreateResult)
     assert isinstance(tool.ask(SetData(path="/config/topics/t", data=configs(retention_ms=" 7"))), SetDataResult)
     tool.ask(new("/brokers/topics/t", assignment({0: [1]})))
@@ -220,7 +221,7 @@ def test_of_two_who_write_on_the_same_version_one_is_told_so(tool):
     tool.ask(new("/config/brokers/1", configs(log_retention_ms="7")))
 
     def race(*operations):
-        """All are decided upon before any is applied."""
+        """Decide all operations before applying any."""
         commands = []
         for at, operation in enumerate(operations):
             request = Request(broker_id=NodeId(1), session_id=SESSION, cxid=at, identities=(), change=operation)
@@ -455,7 +456,7 @@ def test_rendered_nodes_have_the_access_control_list_of_their_directory(tool):
     assert tool.refusal(SetAcl(path=topic, acl=mine)) is CODE.INVALIDACL
     assert tool.refusal(SetAcl(path=topic, acl=mine), who=me) is CODE.NOAUTH
     assert isinstance(tool.ask(SetAcl(path="/brokers/topics", acl=mine), who=me), SetAclResult)
-    # As a tool goes on that sets them all, from above.
+    # Continue like a tool that sets all ACLs from the top down.
     assert isinstance(tool.ask(SetAcl(path=topic, acl=mine), who=me), SetAclResult)
     assert isinstance(tool.ask(SetAcl(path=f"{topic}/partitions", acl=mine), who=me), SetAclResult)
     assert tool.refusal(SetAcl(path=topic, acl=mine, version=3), who=me) is CODE.BADVERSION
@@ -487,7 +488,7 @@ def test_versions_of_rendered_nodes_can_be_checked(tool):
 
 
 def codes(result) -> list[ZkErrorCode]:
-    """Of a transaction that was refused."""
+    """The error codes of a refused transaction."""
     assert isinstance(result, MultiResult)
     assert result.failed
     return [each.code for each in result.results]
@@ -530,7 +531,7 @@ def test_a_transaction_takes_one_rendered_node_and_others_that_are_not_kafkas(to
     ):
         two = Multi(operations=(new("/b"), new("/brokers/topics/v", assignment({0: [1]})), other))
         assert codes(tool.ask(two)) == [CODE.OK, CODE.NOAUTH, CODE.RUNTIMEINCONSISTENCY]
-    # Whichever of them is refused, nothing is left of the others.
+    # If any operation is refused, the others have no effect.
     late = Multi(operations=(new("/brokers/topics/v", assignment({0: [1]})), Delete(path="/none")))
     assert codes(tool.ask(late)) == [CODE.OK, CODE.NONODE]
     assert codes(tool.ask(Multi(operations=(new("/c"), topic)))) == [CODE.OK, CODE.NODEEXISTS]
@@ -563,7 +564,7 @@ def test_a_transaction_checks_rendered_nodes_when_it_is_applied(tool):
     assert codes(tool.ask(wanted("/b", path="/brokers/topics/none"))) == [CODE.NONODE, CODE.RUNTIMEINCONSISTENCY]
     change = ChangeZnodes(session_id=SESSION, node_id=NodeId(1), operation=wanted("/b"))
     decided = meant(tool.image, change, tool.rules())
-    # In one entry, as the controller packs them: what comes first counts.
+    # Both commands in one entry, as the controller batches them: the second sees the effect of the first.
     broker = tool.image.brokers[NodeId(1)]
     applied = tool.cluster.apply(BeginControlledShutdown(node_id=NodeId(1), epoch=broker.epoch), decided)
     assert codes(applied.outcomes[0].result) == [CODE.BADVERSION, CODE.RUNTIMEINCONSISTENCY]

@@ -1,5 +1,5 @@
-"""Whatever a tool writes to Kafka's nodes: it is taken whole, or refused with one error and nothing is changed. The controller parses it, so
-nothing may stop it, nor the nodes that apply what it has made of it.
+"""Any write to Kafka's znodes is either accepted whole, or refused with one error and no change. The controller parses
+the data, so no input may crash it or the nodes that apply the resulting commands.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ KEYS = st.sampled_from(
 
 
 def documents(**fields: st.SearchStrategy[Any]) -> st.SearchStrategy[Any]:
-    """Objects with these fields, of which one may be missing or another value."""
+    """Objects with these fields, one of which may be missing or have a different value."""
     return st.one_of(
         st.fixed_dictionaries(fields),
         st.fixed_dictionaries(fields),

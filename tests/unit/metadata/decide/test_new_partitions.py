@@ -1,4 +1,4 @@
-"""CreatePartitions: topics only grow, onto brokers that are there, within limits."""
+"""CreatePartitions: topics only grow, on existing brokers and within limits."""
 
 from __future__ import annotations
 

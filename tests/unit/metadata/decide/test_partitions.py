@@ -1,4 +1,4 @@
-"""AlterPartition: who may change an ISR, and which answer tells a leader what."""
+"""AlterPartition: which broker may change an ISR, and what each response tells the leader."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Blocks of producer ids: each id is given once, whoever asks and whatever went stale."""
+"""Blocks of producer ids: each id is allocated once, for any requesting broker and despite stale state."""
 
 from __future__ import annotations
 

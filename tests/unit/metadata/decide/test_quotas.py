@@ -1,4 +1,4 @@
-"""AlterClientQuotas and DescribeClientQuotas: one clear line for every bad value, and answers to every question."""
+"""AlterClientQuotas and DescribeClientQuotas: a clear one-line error for every bad value, and every kind of query."""
 
 from __future__ import annotations
 

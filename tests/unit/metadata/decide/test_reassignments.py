@@ -1,4 +1,4 @@
-"""AlterPartitionReassignments and ListPartitionReassignments: what is refused, in which words, and what is shown."""
+"""AlterPartitionReassignments and ListPartitionReassignments: refusals, their messages, and what is listed."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from raftkafka.model.ids import NodeId, PartitionIndex
 
 
 def ask(*wanted, **fields):
-    """Each of `wanted`: topic, partition, replicas."""
+    """Each item of `wanted` is (topic, partition, replicas)."""
     topics = {}
     for name, index, replicas in wanted:
         topics.setdefault(name, []).append(
@@ -109,7 +109,7 @@ def test_another_replication_factor_only_where_it_is_allowed(cluster):
     assert refused.error_code is ErrorCode.INVALID_REPLICATION_FACTOR
     (moved,) = answer(cluster, ask(("a", 0, (2, 3)), **fixed))
     assert moved.error_code is ErrorCode.NONE
-    # While that goes on there are three replicas, but the factor is still two.
+    # During the reassignment there are three replicas, but the replication factor is still two.
     (again,) = answer(cluster, ask(("a", 0, (1, 3)), **fixed))
     assert again.error_code is ErrorCode.NONE
 
@@ -160,7 +160,7 @@ def test_what_is_in_progress_is_listed(cluster):
 
 
 def test_the_leader_that_completes_a_reassignment_is_told_what_came_of_it(cluster):
-    """It asked for an ISR of three and gets one of two, and another leader where it is not among them itself."""
+    """The leader asks for an ISR of three and gets one of two, and a new leader if it is not in the target."""
     for target, code in (((2, 3), ErrorCode.NEW_LEADER_ELECTED), ((1, 3), ErrorCode.NONE)):
         name = f"t{target[0]}"
         cluster.create(name, (1, 2))

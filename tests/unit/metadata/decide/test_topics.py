@@ -1,4 +1,4 @@
-"""CreateTopics and DeleteTopics: what is refused, with which words, and what is created."""
+"""CreateTopics and DeleteTopics: refusals, their messages, and what is created."""
 
 from __future__ import annotations
 

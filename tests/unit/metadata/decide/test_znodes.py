@@ -107,7 +107,7 @@ RULES = Rules(delete_topic_enable=True, new_topic_id=lambda: TopicId(bytes(16)),
 
 
 def outcome(image: Image, operation):
-    """The image after a client has asked for this, and what came of it."""
+    """The image after a client has requested the operation, and the result."""
     request = ChangeZnodes(broker_id=NodeId(1), session_id=7, cxid=3, identities=(), change=operation)
     applied = apply_all(image, RaftIndex(9), decide_change_znodes(image, request, RULES).commands)
     (told,) = applied.outcomes

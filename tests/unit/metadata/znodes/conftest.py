@@ -1,4 +1,4 @@
-"""A tree that is built operation by operation, each in an entry of its own."""
+"""A tree that is built operation by operation, one operation per entry."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ PASSWORD = bytes(range(16))
 
 
 class Tree:
-    """`image` after the last entry, `index` and `time_ms` of it; entries go through their bytes."""
+    """`image`, `index` and `time_ms` are those of the last entry. Each entry is encoded and decoded."""
 
     def __init__(self) -> None:
         self.image = Image.empty()
@@ -94,7 +94,7 @@ class Tree:
         session: int = SESSION,
         identities: tuple[Identity, ...] = (),
     ) -> str:
-        """The path that the node got."""
+        """Returns the path of the created node."""
         wanted = Create(path=path, data=data, acl=acl, mode=mode, ttl_ms=ttl_ms)
         result = self.ask(wanted, session=session, identities=identities)
         assert isinstance(result, CreateResult), result

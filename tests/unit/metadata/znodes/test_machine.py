@@ -1,6 +1,6 @@
-"""The tree against a model: a dict of nodes, changed in place and copied for a Multi, with ZooKeeper's rules written down plainly.
+"""The tree against a model: a dict of nodes, changed in place and copied for a Multi, with ZooKeeper's rules.
 
-Two replicas run beside it. One applies each entry alone, the other some at a time and with a snapshot now and then: they stay equal.
+Two replicas must stay equal: one applies entries singly, the other in batches and with occasional snapshots.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ class Node:
     pzxid: int = 0
     version: int = 0
     creations: int = 0
-    changes: int = 0  # of children: what a Stat shows as cversion
+    changes: int = 0  # changes of children: the cversion of a Stat
     children: set[str] = field(default_factory=set)
 
     def stat(self) -> Stat:
@@ -67,7 +67,7 @@ class Refused(Exception):
 
 
 class Model:
-    """Below /t, which is there from the beginning."""
+    """The nodes below /t, which exists from the start."""
 
     def __init__(self, zxid: int, now: int) -> None:
         self.nodes = {"/t": Node(b"", zxid, now, 0, mzxid=zxid, mtime=now, pzxid=zxid)}
@@ -223,7 +223,7 @@ class TreeAndModel(RuleBasedStateMachine):
         expected = self.model.do(wanted, session_id, node_id, self.index, self.now)
         ((_, _, result),) = applied.outcomes
         results = result.results if isinstance(result, MultiResult) else (result,)
-        # An empty Multi of a session that has moved is a success that changes nothing; nobody can tell.
+        # An empty Multi of a moved session changes nothing and cannot be distinguished from a success.
         got = [each.code.name if isinstance(each, ErrorResult) else "ok" for each in results]
         assert got == expected or not expected
         created = {event.path for event in applied.changes.znode_events if event.kind is EventType.NODE_CREATED}

@@ -1,4 +1,4 @@
-"""What operations do to the tree, and which error comes first: as ZooKeeper 3.8 answers (`PrepRequestProcessor`)."""
+"""The effect of operations on the tree, and which error comes first, as in ZooKeeper 3.8 (`PrepRequestProcessor`)."""
 
 from __future__ import annotations
 
@@ -101,7 +101,7 @@ def test_sequential_nodes_are_numbered_per_parent_by_all_its_creations(tree):
 
 
 def test_the_root_counts_its_first_child_as_zookeeper_does(tree):
-    # ZooKeeper's own node was never created, so a tree of nothing else has a root with cversion -1.
+    # ZooKeeper's own node was never created, so the root of an otherwise empty tree has cversion -1.
     before = tree.stat("/")
     assert before.cversion == before.num_children - 2
     tree.create("/a")

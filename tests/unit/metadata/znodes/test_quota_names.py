@@ -1,4 +1,4 @@
-"""Nodes of quotas get the names that Kafka gives them when the feature level rises, and not before: released nodes apply the same entries."""
+"""Quota znodes get Kafka's names only when the feature level rises, because released nodes apply the same entries."""
 
 import json
 from urllib.parse import quote

@@ -1,4 +1,4 @@
-"""What goes by itself: containers, times to live, old notifications."""
+"""Znodes that are deleted automatically: containers, nodes with a TTL, old notifications."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the watches of Kafka's nodes hear: exactly what a client would see differ if it read all nodes before and after."""
+"""Watch events of Kafka's znodes match exactly the differences that a client sees by reading all before and after."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ DATA_CHANGED, CHILDREN_CHANGED = EventType.NODE_DATA_CHANGED, EventType.NODE_CHI
 
 
 def everything(image: Image, path: str = "/"):
-    """Each node that a client finds by going down from the root."""
+    """Every node that a client finds by walking down from the root."""
     found = view.find(image, path)
     assert found is not None, path
     nodes = {path: found}
@@ -38,14 +38,14 @@ def everything(image: Image, path: str = "/"):
 def events_of(before: Image, after: Image, changes: Changes):
     events = [*changes.znode_events, *rendered_events(before, after, changes)]
     for event in events:
-        # Who hears of it: who may read the node, as it is or as it was.
+        # An event goes to clients that may read the node, before or after the change.
         nodes = [node for image in (before, after) if (node := view.find(image, event.path)) is not None]
         assert not nodes or event.acl in [node.acl for node in nodes], event
     return [(event.kind, event.path) for event in events]
 
 
 def check_events(before: Image, after: Image, changes: Changes) -> None:
-    """Every difference has its event and every event a difference."""
+    """Every difference has an event, and every event has a difference."""
     old, new = everything(before), everything(after)
     events = set(events_of(before, after, changes))
     for path in old.keys() | new.keys():
@@ -71,7 +71,7 @@ def test_watches_hear_what_differs_and_nothing_else(any_command, data):
     image = Image.empty()
     for index in range(1, data.draw(st.integers(2, 14))):
         commands = data.draw(st.lists(any_command, min_size=1, max_size=3))
-        # A topic that came and went within one entry is nothing that anybody can see.
+        # A topic that is created and deleted within one entry is invisible to clients.
         applied = apply_all(image, RaftIndex(index), commands)
         changes = applied.changes
         if not changes.topics_created & changes.topics_deleted:

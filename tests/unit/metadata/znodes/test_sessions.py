@@ -1,4 +1,4 @@
-"""Sessions live in the image: they move with their clients, and their ephemeral nodes go with them."""
+"""Sessions are part of the image: they move with their clients, and their ephemeral nodes are deleted with them."""
 
 from __future__ import annotations
 

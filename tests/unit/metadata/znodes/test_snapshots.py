@@ -1,4 +1,4 @@
-"""The tree in snapshots, and what its watches hear when one is restored."""
+"""The tree in snapshots, and the watch events when a snapshot is restored."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The persistent map: equal to a dict after any changes, and older ones stay as they were."""
+"""The persistent map equals a dict after any changes, and older versions stay unchanged."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Kafka's nodes: what they show, and that version, mzxid and times move when that moves and not otherwise (Kafka 2.4, `ZkData`)."""
+"""Kafka's znodes: their content; version, mzxid and times change exactly when it does (Kafka 2.4, `ZkData`)."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def stat(image, path):
 
 @pytest.fixture
 def kafka(new_cluster):
-    """Three brokers; every entry says its time, 10 ms behind the last one, and goes into a snapshot and out of it."""
+    """Three brokers. Each entry has a time 10 ms after the previous one and is followed by a snapshot round trip."""
 
     class Kafka(new_cluster):
         def apply(self, *commands, expect=ErrorCode.NONE):

@@ -1,4 +1,4 @@
-"""Settings that change at run time: each has a row, is checked by its own parser, and lies over the file's."""
+"""Settings that change at run time: each has a row, is checked by its own parser, and overrides the file."""
 
 from __future__ import annotations
 

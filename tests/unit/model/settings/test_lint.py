@@ -25,7 +25,7 @@ zookeeper.connect={zookeeper}
 zookeeper.connection.timeout.ms=6000
 group.initial.rebalance.delay.ms=0
 """
-"""As Kafka 2.4 ships it, with what the document changes."""
+"""The file that Kafka 2.4 ships, with the changes from the user's documentation."""
 TRUSTED = "allow.insecure.listeners=true\n"
 
 ZOOKEEPER = "192.168.137.101:2181, 192.168.137.102:2181, 192.168.137.103:2181 "
@@ -79,7 +79,7 @@ def test_E4_a_log_directory_that_is_emptied_at_boot_is_a_warning():
 
 
 def test_E5_a_listener_on_every_interface_is_an_error_until_it_is_allowed():
-    """It is an error now; docs/requirements.md still has the old name."""
+    """The finding is an error; docs/requirements.md still has the old name."""
     (error,) = found(server(), trusted=False)
     assert error.startswith("server-1.properties:4: error: listeners: ")
     assert "allow.insecure.listeners=true" in error

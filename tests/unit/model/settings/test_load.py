@@ -1,4 +1,4 @@
-"""`server.properties` as users write it, and the sentences they get when it cannot be used."""
+"""`server.properties` as users write it, and the error messages when it is invalid."""
 
 from __future__ import annotations
 

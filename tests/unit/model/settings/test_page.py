@@ -1,4 +1,4 @@
-"""The page about configuration tells the truth."""
+"""The configuration page matches the code."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Java properties: what becomes a key, what a value, and on which line."""
+"""Parsing of Java properties: keys, values and line numbers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Files of Kafka's brokers become those of a cluster that starts, and lines that no change names stay as they are."""
+"""Repair turns Kafka's broker files into those of a cluster that starts, and leaves unaffected lines unchanged."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ zookeeper.connect=192.168.137.101:2181, 192.168.137.102:2181, 192.168.137.103:21
 zookeeper.connection.timeout.ms=6000
 delete.topic.enable = True
 """
-"""As the user's documentation has them: one address in all three files."""
+"""The files from the user's documentation: the same address in all three."""
 ADDRESSES = {each: f"192.168.137.10{each}" for each in (1, 2, 3)}
 
 
@@ -33,7 +33,7 @@ def mended(
 
 
 def settings_of(repaired: Repair) -> list[Settings]:
-    """What nodes would start with; the files have no error, each by itself and together."""
+    """The settings that nodes would start with. The files must have no errors, individually or together."""
     assert repaired.questions == ()
     files = [(draft.name, draft.content) for draft in repaired.drafts]
     assert [each for each in lint(files) if each.level is Level.ERROR] == []

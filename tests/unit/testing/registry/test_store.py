@@ -1,4 +1,4 @@
-"""The topic `_schemas`, and the registry's start and end."""
+"""The topic `_schemas`, and the registry's startup and shutdown."""
 
 from __future__ import annotations
 

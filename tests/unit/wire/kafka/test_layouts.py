@@ -1,4 +1,4 @@
-"""Every layout against the tables of another implementation: what that one encodes is read to its end, and written again byte for byte."""
+"""Every layout against another implementation's tables: its encoding is read completely and rewritten byte for byte."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ ROUNDS = 8
 
 @pytest.fixture
 def plain(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Values stay dicts, with all that was read."""
+    """Decoded values stay dicts, with every field that was read."""
     made = Structure._maker
     monkeypatch.setattr(Structure, "_maker", lambda self: made(self) if self.of is tuple else dict)
 

@@ -1,4 +1,4 @@
-"""Requests of another implementation through a session, and its reading of the responses."""
+"""A session reads requests that another implementation encodes, and that implementation reads the responses."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def framed(message, correlation_id: int = 7) -> memoryview:
 
 
 def received(message):
-    """The session, and the one request that it made of the message."""
+    """The session, and the single request that it decoded from the message."""
     server = session()
     data = framed(message)
     got = server.receive(data)
@@ -60,7 +60,7 @@ def received(message):
 
 
 def answered(server, incoming, response):
-    """The response as the other implementation reads it, to its end."""
+    """The response as the other implementation decodes it, with no bytes left over."""
     frame = b"".join(server.encode_response(incoming, response))
     assert struct.unpack_from(">ii", frame) == (len(frame) - 4, 7)
     reader = response_class(REQUESTS[incoming.api_key])
@@ -167,7 +167,7 @@ def test_fetch(version):
 
 @pytest.mark.parametrize("key", sorted(VERSIONS.keys() & REQUESTS.keys()))
 def test_any_request_is_understood_or_refused(key):
-    """A mutated frame is a request, or a ProtocolError; an error in place of a response has a form in every version."""
+    """A mutated frame gives a request or a ProtocolError; every version can encode an error response."""
     rng = random.Random(key)
     for version in range(max(VERSIONS[key][0], 3 if key == PRODUCE else 0), VERSIONS[key][1] + 1):
         data = framed(anything(REQUESTS[key], version, rng))
@@ -187,7 +187,7 @@ def test_any_request_is_understood_or_refused(key):
 
 @pytest.mark.parametrize("version", [0, 1])
 def test_members_of_the_new_consumer_protocol_are_refused(version):
-    """kafka-python does not know the message, so its bytes stand here: the group `g`, no member yet, the topic `orders`."""
+    """Raw bytes, because kafka-python lacks this message: the group `g`, no member yet, the topic `orders`."""
     member = b"\x02g\x01" + struct.pack(">i", 0) + b"\0\0" + struct.pack(">i", 45_000) + b"\x02\x07orders"
     body = member + (b"\0" if version else b"") + b"\0" + b"\x01" + b"\0"
     frame = struct.pack(">hhih", 68, version, 7, 4) + b"shop\0" + body
@@ -257,7 +257,7 @@ def fetch_of(version: int, *, offset: int, epoch: int, partitions=(0,), session_
 
 
 def both(server, message):
-    """The request as a session reads it that has seen others, after it was compared with the reading of a new one."""
+    """Decode the request with a used session and with a new one, check that they agree, and return the first result."""
     data = framed(message, 9)
     again, new = one_at_a_time(server, data), one_at_a_time(session(), data)
     assert (again.request, again.asked, again.parts) == (new.request, new.asked, new.parts)
@@ -271,7 +271,7 @@ def test_repeated_produce(version):
     first = one_at_a_time(server, framed(asked_to_produce(version, names=("orders",))))
     for records in (SENT, b"x" * 300, b"", b"y" * 20_000):
         again = both(server, asked_to_produce(version, records=records, names=("orders",)))
-        assert again.asked[0] is first.asked[0]  # found, not read
+        assert again.asked[0] is first.asked[0]  # cached, not decoded again
     assert both(server, asked_to_produce(version, acks=1, names=("orders",))).request.acks == 1
     assert both(server, asked_to_produce(version)).asked is not first.asked
 

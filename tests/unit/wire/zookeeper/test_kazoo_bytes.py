@@ -1,4 +1,4 @@
-"""What we read and write is what kazoo, a client that others wrote, writes and reads."""
+"""Our codec reads what kazoo, a third-party client, writes, and writes what kazoo reads."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def opened() -> ServerSession:
 
 
 def paired(request):
-    """The request of kazoo that says the same; None where it has none."""
+    """The equivalent kazoo request; None if there is none."""
     match request:
         case ops.Create(ttl_ms=-1) if not request.mode.container:
             kind = kz.Create2 if request.with_stat else kz.Create
@@ -109,7 +109,7 @@ def test_auth_and_check_are_read_as_kazoo_writes_them(request_):
 
 
 def test_an_empty_string_is_null_to_kazoo():
-    """`make_acl("auth", "")` is how a kazoo client asks for nodes of its own."""
+    """A kazoo client uses `make_acl("auth", "")` to restrict a node to its own identity."""
     of_kazoo = kz.Create("/a", None, [ACL(31, Id("auth", ""))], 1)
     (incoming,) = opened().receive(memoryview(by_kazoo(1, of_kazoo))).requests
     assert incoming.request.acl == (Acl(perms=31, scheme="auth", id=""),)
@@ -164,7 +164,7 @@ def read_by_kazoo(of_kazoo, body: bytes):
 
 
 def expected(answer):
-    """What kazoo makes of an answer."""
+    """The value that kazoo decodes from a response."""
     match answer:
         case CreateResult(stat=None):
             return answer.path

@@ -1,4 +1,4 @@
-"""What four-letter words answer, line by line."""
+"""The output of the four-letter commands, line by line."""
 
 from __future__ import annotations
 

@@ -8,9 +8,9 @@ from tests.fuzz import zookeeper as fuzz
 
 @pytest.mark.parametrize("seed", range(4))
 def test_mutated_frames_leave_nothing_but_answers(seed):
-    """A part of `make fuzz`, which feeds a million of them."""
+    """A part of `make fuzz`, which sends a million mutated frames."""
     counts = fuzz.run(frames=5_000, seed=seed)
-    # Mutants reach every outcome, or the run shows nothing.
+    # The mutated frames must reach every outcome, or the run proves nothing.
     for kind in ("read", "refused", "unfinished", "MARSHALLINGERROR", "BADARGUMENTS", "UNIMPLEMENTED"):
         assert counts[kind] > 20
 
