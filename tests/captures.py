@@ -1,4 +1,4 @@
-"""Round trips through `rk capture` that hold for any source cluster. confluent-kafka writes the source and reads both sides."""
+"""Round trips through `rk capture` for any source cluster. confluent-kafka writes the source and reads both sides."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from raftkafka.testing.blocking import BlockingCluster
 
 RK = str(Path(sys.executable).with_name("rk"))
 SAMPLE = Path(__file__).parent / "golden" / "capture-1.rkcap"
-"""Format 1, captured from Apache Kafka 4.4.0. Every later version must load it: never write it again."""
+"""Format 1, captured from Apache Kafka 4.4.0. Every later version must load it, so never regenerate it."""
 LONG_AGO_MS = 1_600_000_000_000
 PATIENCE_S = 60
 

@@ -1,10 +1,10 @@
-"""Fixtures for tests with real processes: a `conftest.py` imports them.
+"""Fixtures for tests with real processes; a `conftest.py` imports them.
 
-When a test fails, the end of every node's log is part of its report. When it passes, no node may have written a traceback:
-whatever a peer, a disk or an operator does wrong has to come out as one clear line.
+The report of a failed test includes the end of every node's log. In a passing test, no node may log a traceback: any
+fault of a peer, a disk or an operator must be reported in one clear line.
 
-A cluster that starts costs a test a second or two. Tests that break nothing take one that is there (`shared_cluster`, `shared_single`):
-it has no topics, no groups and no configs when they begin, and goes to the next test unless this one failed.
+Starting a cluster takes a second or two, so tests that break nothing reuse one (`shared_cluster`, `shared_single`). It
+has no topics, groups or configs when a test begins, and the next test reuses it unless this one fails.
 """
 
 from __future__ import annotations
@@ -31,14 +31,14 @@ __all__ = [
 LOG_TAIL_LINES: Final = 60
 
 QUICK: Final = {"group.initial.rebalance.delay.ms": "0"}
-"""A group waits three seconds for others before its first generation, unless it is told not to."""
+"""By default a group waits three seconds for more members before its first generation."""
 
 ClusterFactory = Callable[..., Cluster]
 
 
 @pytest.fixture
 def new_cluster(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[ClusterFactory]:
-    """`new_cluster(nodes, properties)`: nothing is started yet."""
+    """`new_cluster(nodes, properties)` creates a cluster without starting it."""
     made: list[Cluster] = []
     request.node.stash[_CLUSTERS] = made
 
@@ -64,7 +64,7 @@ async def cluster(new_cluster: ClusterFactory) -> Cluster:
 
 @pytest.fixture
 async def single(new_cluster: ClusterFactory) -> Cluster:
-    """One node that is a whole cluster, and ready."""
+    """A single-node cluster that is ready."""
     made = new_cluster(1, QUICK)
     made.start()
     await made.ready()
@@ -73,7 +73,7 @@ async def single(new_cluster: ClusterFactory) -> Cluster:
 
 @pytest.fixture(scope="session")
 def shared_clusters(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SharedClusters]:
-    """Of this worker."""
+    """The shared clusters of this pytest worker."""
     shared = SharedClusters(tmp_path_factory.mktemp("shared"))
     yield shared
     shared.close()
@@ -81,7 +81,7 @@ def shared_clusters(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shared
 
 @pytest.fixture
 async def shared_cluster(shared_clusters: SharedClusters, request: pytest.FixtureRequest) -> AsyncIterator[Cluster]:
-    """Three nodes that are ready, in no other state than a test before left them: ids and offsets of Raft go on."""
+    """Three ready nodes, reused from earlier tests: ids and Raft offsets are not reset."""
     async with shared_clusters.lent(3, request.node) as cluster:
         yield cluster
 
@@ -93,7 +93,7 @@ async def shared_single(shared_clusters: SharedClusters, request: pytest.Fixture
 
 
 class SharedClusters:
-    """By their number of nodes; each is started when it is first asked for."""
+    """Shared clusters by node count; each is started on first use."""
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
@@ -130,7 +130,7 @@ class SharedClusters:
 
 
 class _NotForOthersError(Exception):
-    """A test has failed: nobody knows in what state its cluster is."""
+    """A test has failed, so the state of its cluster is unknown."""
 
 
 def assert_no_traceback(clusters: Iterable[Cluster]) -> None:

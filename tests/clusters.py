@@ -1,4 +1,4 @@
-"""Clusters of real processes on loopback: started, killed, paused and ended by their ids, whatever happens to the test."""
+"""Clusters of real processes on loopback. Nodes are signalled by pid, and are stopped however the test ends."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from raftkafka.model.errors import ErrorCode, RaftKafkaError
 
 ROOT: Final = Path(__file__).parents[1]
 PATIENCE_S: Final = 60.0
-"""A deadline for what takes a second or two on an idle machine: only a hang may meet it."""
+"""Timeout for steps that take a second or two on an idle machine: only a hang should reach it."""
 POLL_S: Final = 0.05
 LAST_LINES: Final = 40
 PROGRAM: Final = ("-m", "raftkafka.cli.main")
@@ -42,7 +42,7 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 def _numbers() -> Iterator[int]:
-    """Below the range from which the kernel takes ports for outgoing connections: a port stays ours while its node is down."""
+    """Ports below the kernel's ephemeral range, so a port stays free while its node is down."""
     worker = int(re.sub(r"\D", "", os.environ.get("PYTEST_XDIST_WORKER", "")) or 0) % 8
     first = _PORTS_FIRST + worker * _PORTS_PER_WORKER
     start = random.Random(os.getpid()).randrange(_PORTS_PER_WORKER)
@@ -84,7 +84,7 @@ class Cluster:
     """Nodes 1..n with their settings on disk; nothing runs until `start`."""
 
     program: Sequence[str] = PROGRAM
-    """What the interpreter is to run."""
+    """The interpreter arguments that start a node."""
 
     def __init__(self, directory: Path, nodes: int, properties: Mapping[str, str]) -> None:
         self.directory = directory
@@ -98,7 +98,7 @@ class Cluster:
 
     eventually = staticmethod(eventually)
 
-    # Looking
+    # Inspection
 
     def place(self, node_id: int) -> NodePlace:
         return self.places[node_id - 1]
@@ -130,13 +130,13 @@ class Cluster:
         return process is not None and process.poll() is None
 
     def command_prefix(self, node_id: int) -> Sequence[str]:
-        """What goes before the command of a node."""
+        """The prefix of a node's command line."""
         return ()
 
-    # Doing
+    # Actions
 
     def configure(self, node_id: int, properties: Mapping[str, str]) -> None:
-        """Set keys of a node's `server.properties`; they count from its next start."""
+        """Set keys of a node's `server.properties`; they take effect at its next start."""
         path = self.place(node_id).properties
         path.write_text(merged(path.read_text(encoding="utf-8"), properties), encoding="utf-8")
 
@@ -149,7 +149,7 @@ class Cluster:
             )
 
     async def run_other(self, node_id: int, properties: Mapping[str, str], log: Path) -> int:
-        """The exit code of a process beside the cluster's, with a node's settings, some of them changed."""
+        """Run an extra process with a node's settings, overridden by `properties`; return its exit code."""
         settings = log.with_suffix(".properties")
         settings.write_text(merged(self.place(node_id).properties.read_text(), properties), encoding="utf-8")
         process = launch(settings, log)
@@ -158,11 +158,11 @@ class Cluster:
 
     @staticmethod
     def more_ports() -> Ports:
-        """Ports that no node has."""
+        """Ports that no node uses."""
         return _free_ports(1)[0]
 
     def kill(self, *node_ids: int) -> None:
-        """SIGKILL, all of them before any is waited for."""
+        """Send SIGKILL to all the nodes before waiting for any of them."""
         processes = [self._processes.pop(node_id) for node_id in node_ids]
         self.paused.difference_update(node_ids)
         for process in processes:
@@ -180,12 +180,12 @@ class Cluster:
             self._processes[node_id].send_signal(signal.SIGCONT)
 
     async def stop(self, *node_ids: int, allowed: frozenset[int] = frozenset({0})) -> None:
-        """SIGTERM; every node must end by itself, with exit code 0.
+        """Send SIGTERM; every node must exit with code 0.
 
-        -SIGTERM in `allowed` is for a process that may have started a moment ago: without its handlers it ends at once.
+        Add -SIGTERM to `allowed` for a process that has just started: it dies before installing its handlers.
         """
         processes = {node_id: self._processes.pop(node_id) for node_id in node_ids or list(self._processes)}
-        # `close` must end them, whatever becomes of who waits here.
+        # `close` must end them even if this coroutine fails or is cancelled.
         self._others += processes.values()
         for process in processes.values():
             process.terminate()
@@ -194,11 +194,11 @@ class Cluster:
         assert not bad, f"exit codes by node: {bad}\n" + "\n".join(map(self.last_words, bad))
 
     async def exit_code(self, node_id: int) -> int:
-        """Of a node that ends by itself."""
+        """Wait for a node to exit without being stopped, and return its exit code."""
         return await ended(self._processes[node_id])
 
     async def ready(self, *node_ids: int) -> None:
-        """Wait until these nodes (default: all) say that they are."""
+        """Wait until these nodes (default: all) report that they are ready."""
 
         async def all_ready() -> bool:
             for node_id in node_ids or self.node_ids:
@@ -211,7 +211,7 @@ class Cluster:
         await eventually(all_ready, f"nodes {node_ids or self.node_ids} are ready")
 
     async def logged(self, node_id: int, text: str) -> str:
-        """Wait for a line of the node's log that contains `text`; the line."""
+        """Wait for a line of the node's log that contains `text`, and return it."""
 
         async def line() -> str:
             return next((each for each in self.node_log(node_id).splitlines() if text in each), "")
@@ -219,7 +219,7 @@ class Cluster:
         return str(await eventually(line, f"node {node_id} logs {text!r}"))
 
     async def tidy(self) -> None:
-        """As it was when it was new, as far as anybody can see: for the next test that takes it."""
+        """Reset the state that clients can see, so that the next test can reuse the cluster."""
         async with Admin(self.bootstrap) as admin:
 
             async def is_bare() -> bool:
@@ -244,7 +244,7 @@ class Cluster:
         await eventually(are_gone, "the logs of all topics are deleted")
 
     def close(self) -> None:
-        """End every process that is left. SIGCONT goes first: a stopped process would not notice its end."""
+        """End all remaining processes. SIGCONT is sent first: a stopped process would not handle the signal."""
         for node_id in list(self.paused):
             self.resume(node_id)
         processes = [*self._processes.values(), *self._others]
@@ -282,10 +282,10 @@ class Cluster:
                         configs={key.replace("_", "."): value for key, value in configs.items()},
                     )
             except ApiError as error:
-                # A controller that a busy machine holds up for seconds does not know how it ends; who asks again does.
+                # On a busy machine the controller can time out with an unknown outcome; a retry settles it.
                 if error.code is ErrorCode.REQUEST_TIMED_OUT:
                     return False
-                # The client asks again by itself when the controller goes away, which may have created the topic before.
+                # The client retries when the controller fails, and the first attempt may have created the topic.
                 if error.code is not ErrorCode.TOPIC_ALREADY_EXISTS:
                     raise
             return True
@@ -294,7 +294,7 @@ class Cluster:
         await self._replicas_have_logs(name)
 
     async def _replicas_have_logs(self, name: str) -> None:
-        """Each running broker learns of a new topic, and opens its logs, some time after the controller has responded."""
+        """Each running broker learns of a new topic, and opens its logs, some time after the controller responds."""
 
         async def opened() -> bool:
             topic = await self.has_leaders(name)
@@ -350,7 +350,7 @@ class Cluster:
         return int(await eventually(leader, "there is a controller"))
 
     def assert_replicas_equal(self, topic: str, partitions: int) -> None:
-        """I3 on the disks of stopped nodes: the same segments with the same bytes everywhere."""
+        """Check I3 on the disks of stopped nodes: all replicas have the same segments with the same bytes."""
         for partition in range(partitions):
             logs = [
                 {path.name: path.read_bytes() for path in self.partition_dir(each, topic, partition).glob("*.log")}
@@ -428,7 +428,7 @@ class Load:
         return sum(map(len, self._acked.values()))
 
     async def more(self, records: int = 300) -> None:
-        """Wait until so many more have been acknowledged in every partition."""
+        """Wait until `records` more records have been acknowledged in every partition."""
         goals = {partition: len(acks) + records for partition, acks in self._acked.items()}
 
         async def reached() -> bool:
@@ -438,14 +438,14 @@ class Load:
         await eventually(reached, f"{records} more records are acknowledged")
 
     async def end(self) -> None:
-        """Send nothing more, and wait for what is under way."""
+        """Stop sending, and wait for the records in flight."""
         self._ending = True
         async with asyncio.timeout(PATIENCE_S):
             await asyncio.gather(*self._tasks)
 
     async def assert_nothing_lost(self, cluster: Cluster) -> None:
-        """I1: each acknowledged record lies at its acknowledged offset, byte for byte. I8: once, in the order of sending."""
-        acked = self.acked  # before the log is read: the load may be going on
+        """I1: each acknowledged record is at its acknowledged offset, byte for byte. I8: once, in send order."""
+        acked = self.acked  # taken before the log is read: the load may still be running
         found = await cluster.read_all(self.topic, self.partitions)
         for partition, acks in acked.items():
             assert [offset for offset, _ in found[partition]] == list(range(len(found[partition])))

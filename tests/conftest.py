@@ -33,21 +33,21 @@ NOT_TO_BE_INSTALLED: Final = (
     "does not start here",
     "has not built",
 )
-"""Parts of reasons to skip a test that no package cures: a container, a kernel or the distribution is in the way."""
+"""Parts of skip reasons that no package can fix: the cause is the container, the kernel or the distribution."""
 
 
 NEEDLESS_SKIPS_EXIT: Final = 9
-"""The exit code of a run in which nothing failed, but tests were skipped without need. pytest has 0 to 5."""
+"""The exit code of a run with no failures but with avoidable skips. pytest uses 0 to 5."""
 
 
 def pytest_collection_finish() -> None:
-    """Thousands of tests stay until the end: the collector need not look at them again and again."""
+    """Thousands of test items live until the end, so the garbage collector need not rescan them."""
     gc.collect()
     gc.freeze()
 
 
 def pytest_sessionfinish(session: pytest.Session) -> None:
-    """Where every package was installed (`.ci/run` says so), a test that is skipped for want of one is a failure."""
+    """If all packages are installed (`.ci/run` signals this), a skip for a missing package is a failure."""
     if os.environ.get("RAFTKAFKA_SKIPS") == "refused" and _needless(_skipped(session.config)):
         session.exitstatus = session.exitstatus or NEEDLESS_SKIPS_EXIT
 
@@ -63,7 +63,7 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: p
 
 
 def _skipped(config: pytest.Config) -> Counter[str]:
-    """How many tests were skipped for each reason, those of all workers."""
+    """The number of skipped tests per reason, across all workers."""
     reporter = config.pluginmanager.get_plugin("terminalreporter")
     reports = reporter.stats.get("skipped", []) if reporter else []
     return Counter(each.longrepr[2].removeprefix("Skipped: ") for each in reports if isinstance(each.longrepr, tuple))

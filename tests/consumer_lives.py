@@ -1,7 +1,7 @@
-"""Consumers as processes of their own, to be killed: each writes down what it does before and after it commits.
+"""Consumers in separate processes that tests can kill. Each logs its progress before and after it commits.
 
-`python -m tests.consumer_lives` is a nursery: it imports everything once, and forks a consumer for each line of its stdin (a life's
-settings as JSON), whose pid it answers. A fork is ready in a tenth of the time that an interpreter takes to start.
+`python -m tests.consumer_lives` is a fork server: it imports everything once, forks a consumer for each line of stdin
+(its settings as JSON), and prints the pid. A fork is ready ten times faster than a new interpreter.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ ROOT: Final = Path(__file__).parents[1]
 
 
 class Line(NamedTuple):
-    """What a life wrote down: `held`, `read` (before it is processed any further) or `committed`, and offsets from, to below."""
+    """A logged event: `held`, `read` (before any processing) or `committed`, with a half-open offset range."""
 
     what: str
     partition: int
@@ -31,14 +31,14 @@ class Line(NamedTuple):
 
 
 def lines_of(path: Path) -> list[Line]:
-    """A line that a kill cut short was never written."""
+    """The logged events. A line truncated by a kill is ignored."""
     whole = path.read_bytes().rpartition(b"\n")[0] if path.exists() else b""
     fields = [line.split() for line in whole.decode().splitlines()]
     return [Line(what, *map(int, numbers)) for what, *numbers in fields]
 
 
 class Nursery:
-    """In the test's process."""
+    """Controls the fork server from the test's process."""
 
     def __init__(self) -> None:
         self._process = subprocess.Popen(
@@ -50,7 +50,7 @@ class Nursery:
         self._alive: set[int] = set()
 
     def begin(self, path: Path, **settings: Any) -> int:
-        """A consumer that writes to `path`; its pid."""
+        """Start a consumer that logs to `path`, and return its pid."""
         assert self._process.stdin is not None
         assert self._process.stdout is not None
         self._process.stdin.write(json.dumps({"path": str(path), **settings}).encode() + b"\n")
@@ -80,7 +80,7 @@ def main() -> None:
             os.close(0)
             signal.signal(signal.SIGCHLD, signal.SIG_DFL)
             asyncio.run(live(json.loads(line)))
-            os._exit(1)  # it reads for ever
+            os._exit(1)  # `live` never returns
         sys.stdout.write(f"{pid}\n")
         sys.stdout.flush()
 
@@ -112,5 +112,5 @@ async def live(settings: dict[str, Any]) -> None:
 
 
 if __name__ == "__main__":
-    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # nobody waits for the dead
+    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # exited children are reaped automatically
     main()

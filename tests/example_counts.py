@@ -1,4 +1,4 @@
-"""How many examples a property test draws: `make test` draws a part of them, `make test-all` every one."""
+"""How many examples a property test draws: `make test` draws a fraction, `make test-all` all of them."""
 
 from __future__ import annotations
 

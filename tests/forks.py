@@ -10,9 +10,9 @@ from collections.abc import Callable
 
 
 def in_child(work: Callable[[], int], patience_s: float = 20) -> int:
-    """What `work` returns in a forked child, which ends without the tests' own clean-up; it is killed when it does not end."""
+    """Run `work` in a forked child and return its result. The child skips test clean-up, and is killed on timeout."""
     with warnings.catch_warnings():
-        warnings.simplefilter("ignore")  # Python 3.12 warns of forks beside threads
+        warnings.simplefilter("ignore")  # Python 3.12 warns about forking a multi-threaded process
         child = os.fork()
     if child == 0:
         code = 99

@@ -1,4 +1,4 @@
-"""A browser of sorts: keeps its cookie, shows the CSRF token when it changes something, and holds answers against the document."""
+"""A minimal browser: keeps its cookie, sends the CSRF token with changes, and checks responses against OpenAPI."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 class Browser:
-    """Of one node, from the moment it has a session; made in a thread, as everything here that blocks."""
+    """A session with one node. The constructor blocks, so call it in a thread, like all blocking calls here."""
 
     def __init__(self, cluster: Cluster, node_id: int) -> None:
         self.port = cluster.place(node_id).ports.http
@@ -37,7 +37,7 @@ class Browser:
         self.session = json.loads(body)
 
     def log_in(self, token: str) -> str:
-        """The cookie's header."""
+        """Log in and return the cookie header."""
         headers = {"Content-Type": "application/json", "X-CSRF-Token": self.session["csrf_token"]}
         status, answer, body = self.send("POST", "/api/v1/login", json.dumps({"token": token}).encode(), headers)
         assert status == 204, body
@@ -48,7 +48,7 @@ class Browser:
     def send(
         self, method: str, path: str, body: bytes | None, headers: dict[str, str]
     ) -> tuple[int, dict[str, str], bytes]:
-        """Any request whatever, without anything added but the cookie."""
+        """Send an arbitrary request, adding only the cookie."""
         connection = http.client.HTTPConnection(HOST, self.port, timeout=60)
         try:
             own = {"Cookie": self.cookie} if self.cookie else {}
@@ -88,7 +88,7 @@ class Browser:
             yield EventSource(connection)
 
     def _check(self, method: str, path: str, status: int, found: Any) -> None:
-        """The document allows this answer."""
+        """Assert that the OpenAPI document allows this response."""
         import jsonschema
 
         operation = self._operation(method, path.partition("?")[0])
@@ -113,14 +113,14 @@ class Browser:
 
 
 class EventSource:
-    """What a browser makes of a stream of server-sent events; blocks."""
+    """A blocking reader of server-sent events that parses them as a browser does."""
 
     def __init__(self, connection: socket.socket) -> None:
         self._connection = connection
         self._received = b""
 
     def ready(self) -> None:
-        """The stream has begun."""
+        """Wait until the stream has started."""
         while b"retry:" not in self._received:
             self._receive()
         head = self._received
@@ -128,7 +128,7 @@ class EventSource:
         assert b"text/event-stream" in head
 
     def within(self, seconds: float) -> list[tuple[str, Any]]:
-        """The events that come in this time, or the first ones that come at all."""
+        """The first events that arrive within `seconds`."""
         deadline = time.monotonic() + seconds
         found: list[tuple[str, Any]] = []
         while not found and time.monotonic() < deadline:

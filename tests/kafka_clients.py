@@ -1,4 +1,4 @@
-"""What every Kafka client must be able to do here: stories told by the programs in `tests/conformance/clients`."""
+"""Scenarios that every Kafka client must pass, run by the programs in `tests/conformance/clients`."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tests.clusters import ROOT, Cluster, eventually
 
 PROGRAMS: Final = ROOT / "tests" / "conformance" / "clients"
 BUILT: Final = ROOT / ".conformance" / "clients"
-"""`make conformance` puts there what has to be compiled or fetched."""
+"""Where `make conformance` puts the clients that it compiles or fetches."""
 ALL_CODECS: Final = ("none", "gzip", "snappy", "lz4", "zstd")
 PATIENCE_S: Final = 90.0
 PER_CODEC: Final = 20
@@ -37,7 +37,7 @@ class Record(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Client:
-    """`command` starts its program. `once`: its producer is idempotent. `needs` is what must be there to run it."""
+    """`command` starts the client's program. `once`: its producer is idempotent. `needs`: its prerequisites."""
 
     name: str
     command: Sequence[str]
@@ -62,7 +62,7 @@ class Client:
         )
 
     async def run(self, cluster: Cluster, *arguments: object) -> list[list[str]]:
-        """The words of each line that it prints; the test fails unless it ends well, and in time."""
+        """The words of each line that the client prints. The test fails unless the client succeeds in time."""
         process = self.process(cluster, *arguments)
         try:
             out, errors = await asyncio.to_thread(process.communicate, timeout=PATIENCE_S)
@@ -104,7 +104,7 @@ def records(lines: Iterable[Sequence[str]]) -> list[Record]:
 
 
 def in_order(found: Iterable[Record]) -> bool:
-    """Each partition from an offset on, one after the other."""
+    """Whether the offsets in each partition are consecutive."""
     offsets = defaultdict(list)
     for each in found:
         offsets[each.partition].append(each.offset)
@@ -112,7 +112,7 @@ def in_order(found: Iterable[Record]) -> bool:
 
 
 async def tells_its_story(client: Client, cluster: Cluster) -> None:
-    """Topic, records in every compression, a group that goes on where it was, offsets by time; our own client sees the same."""
+    """Create a topic, use each codec, resume a group and look up offsets by time; our own client must agree."""
     topic, group = "orders", "billing"
     await client.run(cluster, "create", topic, PARTITIONS)
     wanted: dict[str, tuple[str, str]] = {}
@@ -135,7 +135,7 @@ async def tells_its_story(client: Client, cluster: Cluster) -> None:
     for time_ms, offsets in ((0, {0}), (4_000_000_000_000, {-1})):
         at = await client.run(cluster, "at", topic, time_ms)
         known = {int(words[2]) for words in at}
-        # Some clients turn "none is so new" into the end of the partition.
+        # Some clients return the end of the partition when no record is that recent.
         assert known == offsets or (
             time_ms and known <= {len(log) for log in (await cluster.read_all(topic, PARTITIONS)).values()}
         )
@@ -158,7 +158,7 @@ async def shares_a_topic(client: Client, cluster: Cluster) -> None:
 
 
 class _Member:
-    """Reads what a member prints, as it comes."""
+    """Reads a member's output as it arrives."""
 
     def __init__(self, process: subprocess.Popen[str]) -> None:
         self.process = process

@@ -1,4 +1,4 @@
-"""Messages of Kafka's protocol as kafka-python encodes them, with random content. Its tables of fields come from Apache Kafka."""
+"""Random Kafka protocol messages, encoded by kafka-python. Its field tables come from Apache Kafka."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import warnings
 from typing import Any
 
 with warnings.catch_warnings():
-    warnings.simplefilter("ignore")  # it reads its tables by an old function of importlib
+    warnings.simplefilter("ignore")  # it loads its tables with a deprecated importlib function
     from kafka.protocol.api_message import ApiMessage
 
     for _module in ("admin", "consumer", "metadata", "producer", "sasl"):

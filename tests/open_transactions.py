@@ -1,4 +1,4 @@
-"""Transactions that stay open, for the tests of what operators see and end."""
+"""Open transactions for the tests of how operators inspect and end them."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ async def open_transaction(
     timeout_ms: int = 60_000,
     written_ms_ago: int = 0,
 ) -> Producer:
-    """The producer, which has written a record to each partition. Keep it: a producer that is forgotten is closed."""
+    """Return a producer that has written a record to each partition. Keep a reference, or it is closed."""
 
     def write() -> Producer:
         made = Producer(

@@ -1,4 +1,4 @@
-"""The real Prometheus, scraping the nodes of a test cluster every second by the rules in ops/, with their times made short."""
+"""A real Prometheus that scrapes a test cluster every second, using the rules in ops/ with shortened durations."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ RULES: Final = ROOT / "ops" / "prometheus" / "rules"
 CONFIGURATION: Final = ROOT / "ops" / "prometheus" / "prometheus.yml"
 FOR: Final = "2s"
 _SHORT: Final = {"5m": "15s", "10m": "20s", "1h": "30s"}
-"""Ranges; what is not named here has no business in a rule."""
+"""Shortened ranges. Rules must not use any other range."""
 
 
 def why_no_prometheus() -> str | None:
@@ -33,7 +33,7 @@ def why_no_prometheus() -> str | None:
 
 
 def shortened(rules: str) -> str:
-    """The rules with what they wait for and look back on in seconds instead of minutes; nothing else changes."""
+    """The rules with their ranges and `for` durations cut from minutes to seconds; nothing else changes."""
     rules = re.sub(r"\[(\w+)\]", lambda found: f"[{_SHORT[found[1]]}]", rules)
     return re.sub(r"(?m)^( +for:) \w+$", rf"\1 {FOR}", rules)
 
@@ -106,7 +106,7 @@ class Prometheus:
         return [(each["metric"], float(each["value"][1])) for each in found]
 
     async def alerts(self) -> dict[str, list[dict[str, Any]]]:
-        """What is pending or firing, by the alert's name."""
+        """The pending and firing alerts, by name."""
         found: dict[str, list[dict[str, Any]]] = {}
         for alert in (await self._ask("alerts"))["alerts"]:
             found.setdefault(alert["labels"]["alertname"], []).append(alert)

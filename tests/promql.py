@@ -27,12 +27,12 @@ _OF_PROCESSES: Final = frozenset(
 _SELECTORS: Final = re.compile(r"([a-zA-Z_:][a-zA-Z0-9_:]*)\{([^{}]*)\}")
 _MATCHERS: Final = re.compile(r"([a-zA-Z_][a-zA-Z0-9_]*)\s*(?:=~|!~|!=|=)")
 _OF_SCRAPES: Final = frozenset({"job", "instance", "cluster"})
-"""What Prometheus adds to every series, by the scrape configuration in ops/."""
+"""The labels that Prometheus adds to every series with the scrape configuration in ops/."""
 _OF_ALERTS: Final = frozenset({"alertname", "alertstate", "severity", "directory", "group", "topic"})
 
 
 def metric_names(expression: str) -> set[str]:
-    """Whatever is neither an operator, a function, a label nor a number."""
+    """The tokens that are not operators, functions, labels or numbers."""
     for noise in (_STRINGS, _BRACES, _RANGES):
         expression = noise.sub("", expression)
     expression = _LABEL_LISTS.sub(" ", expression)
@@ -73,7 +73,7 @@ def _grouped(expression: str) -> list[tuple[str, list[str]]]:
 
 
 def unknown_labels(expression: str, recorded: Mapping[str, str] | None = None) -> set[str]:
-    """Labels that are asked for where no such series has them, as `name{label}` or `by label`."""
+    """Labels that the expression uses but the series lack, as `name{label}` or `by label`."""
     without_strings = _STRINGS.sub('""', expression)
     unknown = {
         f"{name}{{{label}}}"

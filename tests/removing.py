@@ -9,7 +9,7 @@ TRIES = 1_000
 
 
 def remove_in_use(directory: Path | str) -> None:
-    """As `rm -r`, again where a file came into being behind its back; a node soon notices, and writes there no more."""
+    """Like `rm -r`, but retries if a file appears meanwhile. A node soon notices and stops writing there."""
     for _ in range(TRIES):
         shutil.rmtree(directory, ignore_errors=True)
         if not Path(directory).exists():

@@ -1,4 +1,4 @@
-"""Clusters in which everything is encrypted and every client logs in: certificates, tokens and users of their own."""
+"""Clusters with encryption and authentication everywhere, and with their own certificates, tokens and users."""
 
 from __future__ import annotations
 
@@ -27,8 +27,10 @@ AUDIENCE: Final = "kafka"
 
 
 class SecureCluster(Cluster):
-    """Clients log in at the usual ports (SASL_SSL), show a certificate at those of `mutual`, and are nobody at those of `encrypted`. Nodes
-    show each other certificates. The user `admin` may do everything."""
+    """Nodes authenticate each other with certificates. The user `admin` has all rights.
+
+    Clients log in on the usual ports (SASL_SSL), present a certificate on `mutual`, and are anonymous on `encrypted`.
+    """
 
     def __init__(self, directory: Path, nodes: int, properties: Mapping[str, str]) -> None:
         directory.mkdir(parents=True, exist_ok=True)
@@ -45,7 +47,7 @@ class SecureCluster(Cluster):
             self.configure(place.node_id, {**self._security(place.node_id), **properties})
 
     def certify(self, node_id: int, days: int = 365) -> Path:
-        """A new certificate, also for a node that runs."""
+        """Issue a new certificate; the node may be running."""
         return issue_into(self.certs, f"node-{node_id}", hosts=["localhost", HOST], days=days)
 
     def _security(self, node_id: int) -> dict[str, str]:
@@ -68,12 +70,12 @@ class SecureCluster(Cluster):
         }
 
     def admin(self) -> Admin:
-        """As whoever may read the cluster secret."""
+        """An admin client that authenticates with the cluster secret."""
         servers, connect = as_node(str(self.place(1).properties))
         return Admin(servers, connect=connect)
 
     def options(self, user: str = SUPER, password: str = PASSWORD, **more: Any) -> dict[str, Any]:
-        """Of our own clients."""
+        """Connection options for our own clients."""
         return {
             "security_protocol": "SASL_SSL",
             "ssl_cafile": str(self.authority),
@@ -83,7 +85,7 @@ class SecureCluster(Cluster):
         }
 
     async def prepare(self, *principals: str) -> None:
-        """The first user, and everything that clients need for these principals."""
+        """Create the first user, and grant these principals all the rights that clients need."""
         async with self.admin() as admin:
             await admin.set_password(SUPER, PASSWORD)
             await admin.create_acls([right for each in principals for right in everything(each)])
@@ -98,7 +100,7 @@ def everything(principal: str) -> list[AclBinding]:
 
 
 class Tokens:
-    """An issuer; `keys` is the file of its public ones."""
+    """A token issuer; `keys` is the file with its public keys."""
 
     def __init__(self, keys: Path) -> None:
         self.keys = keys
@@ -115,7 +117,7 @@ class Tokens:
 
 
 def stranger(directory: Path, name: str, hosts: tuple[str, ...] = (), days: int = 365) -> Path:
-    """A certificate of somebody else's authority; `stranger-ca.pem` beside it."""
+    """A certificate from an untrusted authority, with `stranger-ca.pem` next to it."""
     now = datetime.now(UTC)
     authority: Issued = new_authority("somebody else", now)
     issued = issue(authority, name, now, hosts=hosts, days=days)

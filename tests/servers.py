@@ -1,4 +1,4 @@
-"""Servers that tests listen with, ended so that no connection outlives the loop."""
+"""Shuts down test servers so that no connection outlives the event loop."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ PATIENCE_S = 30
 async def ended(server: asyncio.Server) -> None:
     """Close the server and wait until each connection that it has accepted is gone; the caller closes those.
 
-    `Server.wait_closed` does that from Python 3.12 on only.
+    `Server.wait_closed` does this only in Python 3.12 and later.
     """
     await stop_accepting(server)
     await asyncio.sleep(0)

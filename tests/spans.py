@@ -1,4 +1,4 @@
-"""Spans in memory, and a little collector that takes them over HTTP as OpenTelemetry's does."""
+"""In-memory spans, and a minimal OpenTelemetry collector that receives spans over HTTP."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ class Collected:
 
 
 class Collector:
-    """`status` is what it answers with; `url` is what goes into `otel.exporter.otlp.endpoint`."""
+    """`status` is the HTTP status that it returns; `url` is the value for `otel.exporter.otlp.endpoint`."""
 
     def __init__(self) -> None:
         self.status = 200

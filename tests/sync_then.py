@@ -1,4 +1,4 @@
-"""`Disk.sync_then` for disks that are not real ones and have `sync` as a coroutine."""
+"""`Disk.sync_then` for fake disks whose `sync` is a coroutine."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Generated values of ZooKeeper's protocol: each operation with answers that may come to it."""
+"""Generated values of ZooKeeper's protocol: each operation with its possible responses."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A broker of Apache Kafka on loopback, from the jars that `make conformance` fetches; it ends with its test."""
+"""An Apache Kafka broker on loopback for one test, from the jars that `make conformance` fetches."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ MISSING: Final = (
 START_S: Final = 120
 STOP_S: Final = 60
 _CLUSTER_ID: Final = "raftkafka-conformance0"
-"""22 characters of base64, as Kafka wants them."""
+"""22 base64 characters, as Kafka requires."""
 
 
 class ApacheKafka:
-    """One node that is broker and controller; `data` is its log directory, `more` are further properties."""
+    """One node that is both broker and controller; `data` is its log directory, `more` holds extra properties."""
 
     def __init__(
         self, directory: Path, *, protocol: str = "PLAINTEXT", more: Mapping[str, str] = MappingProxyType({})
@@ -57,7 +57,7 @@ class ApacheKafka:
 
     @contextlib.contextmanager
     def running(self) -> Iterator[subprocess.Popen[bytes]]:
-        """Stopped in order at the end, or killed where that takes too long."""
+        """Run the broker. On exit it is shut down cleanly, or killed if that takes too long."""
         with self._log.open("ab") as log:
             process = subprocess.Popen(
                 [str(JAVA), "-Xmx1g", "-cp", f"{JARS}/*", "kafka.Kafka", str(self._properties)],

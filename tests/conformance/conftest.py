@@ -1,4 +1,4 @@
-"""Programs that others wrote take minutes: `make conformance` runs them, `make test` does not. They get clusters of their own."""
+"""Third-party programs take minutes, so only `make conformance` runs these tests. They get their own clusters."""
 
 from __future__ import annotations
 

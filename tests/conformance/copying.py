@@ -1,7 +1,8 @@
-"""Programs copy a topic in transactions while they and the nodes are killed in turn: the copy has every record once, in order.
+"""Programs copy a topic in transactions while they and the nodes are killed in turn.
 
-A program reads `SOURCE` as a member of `GROUP`, writes the values to the same partitions of `COPY`, and commits records and offsets
-together. It may end when it has nothing to read: it is started again until the whole source is copied.
+The copy must have every record once, in order. A program reads `SOURCE` as a member of `GROUP`, writes the values to
+the same partitions of `COPY`, and commits records and offsets together. It may exit when it has nothing to read: it is
+restarted until the whole source is copied.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ _PER_STEP: Final = 200
 
 
 async def survives_kills(cluster: Cluster, directory: Path, *commands: Sequence[str], meanwhile: bool = True) -> None:
-    """One program for each command; the output of each is a file in `directory`. `meanwhile`: they go on while a node is down."""
+    """Run one program per command, logging to `directory`. `meanwhile`: they must progress while a node is down."""
     for topic in (SOURCE, COPY):
         await cluster.create_topic(topic, partitions=PARTITIONS, replicas=3)
     progress = Progress(cluster, GROUP, SOURCE, PARTITIONS)
@@ -43,7 +44,7 @@ async def survives_kills(cluster: Cluster, directory: Path, *commands: Sequence[
 
 
 class _Source:
-    """Numbers, from 0 on, in every partition."""
+    """Writes consecutive numbers from 0 to every partition."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.ending = asyncio.Event()
@@ -51,7 +52,7 @@ class _Source:
         self._failures: list[KafkaError] = []
 
     async def write(self) -> int:
-        """How many numbers every partition has in the end."""
+        """Return the final count of numbers in each partition."""
         count = 0
         while not self.ending.is_set():
             for partition in range(PARTITIONS):

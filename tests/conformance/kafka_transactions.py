@@ -1,8 +1,9 @@
-"""Makes tests/golden/kafka-transactions and kafka-transactions-2.8: `python -m tests.conformance.kafka_transactions 4.4 DIRECTORY`, or `2.8`.
+"""Generates tests/golden/kafka-transactions and kafka-transactions-2.8.
 
-`make conformance` fetches the jars. DIRECTORY becomes the log directory of an Apache Kafka broker that was stopped in order while a transaction
-was open, without what belongs to the broker alone. Beside it, `records.txt` has what Kafka's consumers had read, and `dump.txt` (4.4 only) what
-its DumpLogSegments says of each file.
+Run `python -m tests.conformance.kafka_transactions 4.4 DIRECTORY` (or `2.8`); `make conformance` fetches the jars.
+DIRECTORY becomes the log directory of an Apache Kafka broker that was shut down cleanly with a transaction open,
+without the broker-specific files. Next to it, `records.txt` has what Kafka's consumers read, and `dump.txt` (4.4 only)
+has the DumpLogSegments output for each file.
 """
 
 from __future__ import annotations
@@ -66,13 +67,13 @@ def _wait_until_cleaned(data: Path) -> None:
 
 
 def dumped(target: Path, name: str) -> list[str]:
-    """The files of a partition that the tool reads, as from `target`, because it repeats their names."""
+    """The partition's files that the tool reads, relative to `target` because the tool prints their paths."""
     suffixes = (".log", ".index", ".timeindex", ".txnindex", ".snapshot")
     return sorted(str(path.relative_to(target)) for path in (target / name).iterdir() if path.suffix in suffixes)
 
 
 def options(name: str) -> Sequence[str]:
-    """Records of `__consumer_offsets` are no text."""
+    """Records of `__consumer_offsets` are binary."""
     if name.startswith("__consumer_offsets"):
         return ("--deep-iteration",)
     return (

@@ -1,6 +1,7 @@
-"""A pytest plugin: kazoo's own tests, which come with it, against three of our nodes instead of ZooKeeper's servers.
+"""A pytest plugin that runs kazoo's bundled tests against three of our nodes instead of ZooKeeper servers.
 
-`make conformance-kazoo` runs all of them, `tests/integration/test_kazoo_suite.py` a part. The harness of those tests asks for a cluster; what it may do with one is what `_Cluster` can.
+`make conformance-kazoo` runs all of them, `tests/integration/test_kazoo_suite.py` a subset. `_Cluster` implements the
+cluster interface that kazoo's test harness uses.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ import pytest
 from tests.clusters import Cluster, _free_port
 
 for name in ("OpenSSL", "jks"):
-    # Imported by the harness for certificates, which nobody asks for here.
+    # The harness imports these for certificates, which are not used here.
     if find_spec(name) is None:
         sys.modules[name] = ModuleType(name)
 
@@ -57,7 +58,7 @@ class _Server:
 
 
 class _Cluster:
-    """Its nodes stay for the whole run: the harness ends it after each class of tests, and nothing depends on that."""
+    """The nodes stay up for the whole run. The harness terminates them after each class, but no test needs that."""
 
     def __init__(self) -> None:
         self._directory = tempfile.mkdtemp(prefix="kazoo-tests-")
@@ -76,7 +77,7 @@ class _Cluster:
         asyncio.run(self._cluster.ready())
 
     def terminate(self) -> None:
-        """Of the harness, between classes."""
+        """Does nothing. The harness calls it between test classes."""
 
     def get_logs(self) -> list[str]:
         return [self._cluster.last_words(node_id) for node_id in self._cluster.node_ids]

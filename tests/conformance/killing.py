@@ -1,4 +1,4 @@
-"""Nodes and programs that are killed in turn, while a consumer group has to get on."""
+"""Kills nodes and programs in turn while a consumer group must keep making progress."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ SETTINGS: Final = {
 }
 _INTERNAL: Final = ("__consumer_offsets", "__transaction_state")
 _FAILURES_MAX: Final = 3
-"""One for each node: clients give up when a transaction has timed out while a node was down."""
+"""One failure per node: clients give up when a transaction times out while a node is down."""
 
 
 class Program:
-    """Starts again whenever it ends, until `end`. It may end with 0, by `kill`, and a few times by an error."""
+    """Restarts on every exit until `end`. It may exit with 0, be killed by `kill`, or fail a few times."""
 
     def __init__(self, command: Sequence[str], log: Path) -> None:
         self._command = command
@@ -67,7 +67,10 @@ class Program:
 
 @contextlib.asynccontextmanager
 async def running(directory: Path, *commands: Sequence[str]) -> AsyncIterator[list[Program]]:
-    """A program for each command; its output is a file in the directory. One that fails ends the test; in the end all get SIGTERM, and time to follow it."""
+    """Run one program per command, logging to `directory`.
+
+    A program that fails ends the test. On exit, all programs get SIGTERM and time to shut down.
+    """
     programs = [Program(command, directory / f"program-{number}.log") for number, command in enumerate(commands)]
     async with asyncio.TaskGroup() as group:
         tasks = [group.create_task(program.run()) for program in programs]
@@ -93,7 +96,7 @@ class Progress:
         await self._reaches([offset + records for offset in before])
 
     async def end(self) -> None:
-        """Everything that the topic has now."""
+        """Wait until the group has committed everything that is now in the topic."""
         await self._reaches(await asyncio.to_thread(self._ends))
 
     async def _reaches(self, offsets: Sequence[int]) -> None:
@@ -107,7 +110,7 @@ class Progress:
         return [self._consumer.get_watermark_offsets(each, timeout=PATIENCE_S)[1] for each in self._partitions]
 
     async def _committed(self) -> list[int]:
-        """Empty if its coordinator is down."""
+        """The committed offsets; empty if the group's coordinator is down."""
         with contextlib.suppress(KafkaException):
             found = await asyncio.to_thread(self._consumer.committed, self._partitions, timeout=10)
             return [max(0, each.offset) for each in found]
@@ -123,7 +126,7 @@ async def killed_in_turn(
     records: int,
     meanwhile: bool = True,
 ) -> None:
-    """Every node once, each time with one of the programs. So many records are committed before that, and `meanwhile`."""
+    """Kill each node once, with one program. Wait for `records` commits before each kill and, if `meanwhile`, after."""
     for node_id, program in zip(cluster.node_ids, itertools.cycle(programs), strict=False):
         await progress.more(records)
         cluster.kill(node_id)

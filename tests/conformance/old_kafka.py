@@ -36,7 +36,7 @@ class OldKafka:
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
-        """Stopped in order at the end, the broker first."""
+        """Run both servers. On exit they are shut down cleanly, the broker first."""
         with (
             self._process("org.apache.zookeeper.server.ZooKeeperServerMain", "zoo.cfg", self._zookeeper_port),
             self._process("kafka.Kafka", "server.properties", self._port),

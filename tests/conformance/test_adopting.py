@@ -1,4 +1,4 @@
-"""Topics that Apache Kafka has compacted, trimmed and written in transactions are taken over as its own consumer reads them."""
+"""Adopted topics read the same as in Apache Kafka after it has compacted, trimmed and written them in transactions."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ pytestmark = [pytest.mark.skipif(MISSING is not None, reason=MISSING or ""), pyt
 
 PARTITIONS: Final = {"plain": 1, "compacted": 2, "once": 1}
 UNCOMPACTED: Final = {"log.cleaner.backoff.ms": "3600000"}
-"""Our own compaction waits, so that a topic can be compared record by record."""
+"""Delays our own compaction, so that a topic can be compared record by record."""
 CLEANING_S: Final = 60
 POLICIES: Final = {"plain": "delete", "compacted": "compact", "once": "delete"}
 
@@ -82,7 +82,7 @@ def read_transcript(lines: Sequence[str]) -> list[tuple[TopicPartition, Seen]]:
 
 
 async def read(cluster: Cluster) -> dict[TopicPartition, Seen]:
-    """As Kafka's consumer has read the topics, from ours."""
+    """Read the topics from our cluster the same way that Kafka's consumer did."""
     places = [TopicPartition(topic, partition) for topic, count in PARTITIONS.items() for partition in range(count)]
     async with Consumer(cluster.bootstrap, auto_offset_reset="none") as consumer:
         starts, ends = await consumer.beginning_offsets(places), await consumer.end_offsets(places)
@@ -136,7 +136,7 @@ def directories(kafka: Kafka) -> list[str]:
 
 
 async def adopted(cluster: Cluster, kafka: Kafka) -> None:
-    """Empty topics in `cluster`, then the logs of `kafka` in their place."""
+    """Create empty topics in `cluster`, then replace their logs with those of `kafka`."""
     for topic, count in PARTITIONS.items():
         configs = {"cleanup_policy": POLICIES[topic], "retention_ms": "-1", "min_cleanable_dirty_ratio": "0.9"}
         await cluster.create_topic(topic, partitions=count, replicas=1, **configs)
@@ -162,7 +162,7 @@ async def adopted(cluster: Cluster, kafka: Kafka) -> None:
 
 
 def test_these_logs_hold_what_is_hard(kafka: Kafka) -> None:
-    """Otherwise the tests below would show nothing."""
+    """Otherwise the tests below would prove nothing."""
     headers = {}
     for directory in map(Path, directories(kafka)):
         batches = [
@@ -202,7 +202,7 @@ async def test_a_node_goes_on_with_the_logs_of_kafka(kafka: Kafka, new_cluster: 
         assert before[place].records[:-1] == seen.records
         assert before[place].records[-1][3] == as_hex(b"ours")
 
-    # Our own compaction goes on where Kafka's has ended.
+    # Our own compaction resumes where Kafka's stopped.
     await cluster.stop()
     cluster.configure(1, {"log.cleaner.backoff.ms": "100"})
     cluster.start()
@@ -219,7 +219,7 @@ async def test_a_node_goes_on_with_the_logs_of_kafka(kafka: Kafka, new_cluster: 
 
 
 def newest(seen: Seen) -> dict[str, Record]:
-    """The last record of each key that is not deleted by it."""
+    """The last record of each key, unless it is a tombstone."""
     last = {record[2]: record for record in seen.records}
     return {key: record for key, record in last.items() if record[3] != as_hex(None)}
 

@@ -1,4 +1,4 @@
-"""The tests that come with franz-go, against a node: producers, consumers, groups with each balancer, transactions, and administration."""
+"""franz-go's own tests against a node: producers, consumers, groups with each balancer, transactions and admin."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.kafka_clients import PROGRAMS, compiled
 
 MODULE: Final = "github.com/twmb/franz-go"
 NEEDS_MORE: Final = "848|Share|Scram|OAuth|SASL|TLS"
-"""Names of tests for what is not announced: the new group protocol, share groups, and authentication."""
+"""Tests of features that the node does not advertise: the new group protocol, share groups and authentication."""
 RECORDS: Final = 20_000
 
 
@@ -30,7 +30,7 @@ async def test_its_own_tests_pass(new_cluster, tmp_path: Path):
     listed = subprocess.run(
         ["go", "list", "-m", "-f", "{{.Dir}}", MODULE], cwd=PROGRAMS / "go", capture_output=True, text=True, check=True
     )
-    # The module cache is read-only, and its tests have requirements of their own.
+    # The module cache is read-only, and the tests have their own dependencies.
     source = tmp_path / "franz-go"
     shutil.copytree(listed.stdout.strip(), source)
     for path in (source, *source.rglob("*")):

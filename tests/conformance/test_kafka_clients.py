@@ -1,4 +1,4 @@
-"""Clients that others wrote, unmodified, in the versions that people have."""
+"""Unmodified third-party clients, in commonly used versions."""
 
 from __future__ import annotations
 

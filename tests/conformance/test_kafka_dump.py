@@ -54,7 +54,7 @@ def dump(*files: Path, options: tuple[str, ...] = ()) -> list[str]:
 
 
 async def write(path: Path, *, compacted: bool) -> tuple[list[tuple], list[tuple]]:
-    """Make a log of several segments; its batches and its records as we read them."""
+    """Write a log of several segments; return its batches and records as our code reads them."""
     disk = OsDisk()
     log = await Log.open(
         disk,
@@ -152,7 +152,7 @@ async def test_kafka_reads_every_batch_and_record(written):
 async def test_kafka_finds_nothing_wrong_with_the_indexes(written):
     path = written[0]
     indexes = sorted(path.glob("*index"))
-    # Compared with the logs: the tool prints what does not agree.
+    # The tool checks the indexes against the logs and prints any mismatch.
     lines = dump(*indexes)
     assert not [line for line in lines if "mismatch" in line.lower() or "non-consecutive" in line.lower()]
     assert not [line for line in lines if "found" in line.lower()]

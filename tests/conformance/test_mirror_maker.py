@@ -1,4 +1,4 @@
-"""MirrorMaker 2 between Apache Kafka and a node, in both directions: records, and how far the groups have come."""
+"""MirrorMaker 2 copies records and group offsets between Apache Kafka and a node, in both directions."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ pytestmark = [
 
 PARTITIONS: Final = 2
 RECORDS: Final = 60
-"""In each partition."""
+"""Records per partition."""
 PATIENCE_S: Final = 120.0
 
 
@@ -48,14 +48,14 @@ def fill(bootstrap: str, topic: str) -> None:
             reader.commit(offsets=offsets, asynchronous=False)
             break
         except KafkaException as error:
-            # librdkafka gives up while a new cluster still opens the logs of its offsets topic.
+            # librdkafka gives up while a new cluster is still opening the logs of its offsets topic.
             if "COORD" not in error.args[0].name() or time.monotonic() > deadline:
                 raise
     reader.close()
 
 
 def copied(bootstrap: str, topic: str) -> tuple[list[int], list[int]]:
-    """The ends of the copied partitions, and the offsets that the group has there."""
+    """The end offsets of the copied partitions, and the group's offsets in them."""
     reader = Consumer({"bootstrap.servers": bootstrap, "group.id": "billing"})
     partitions = [TopicPartition(topic, number) for number in range(PARTITIONS)]
     try:

@@ -1,4 +1,4 @@
-"""The first commands that people learn, word for word but for the ports, with the tools of Kafka 2.4.1 and of 4.4.0.
+"""The quickstart commands, verbatim except for the ports, with the tools of Kafka 2.4.1 and 4.4.0.
 
 They are rows F2 to F7 of docs/requirements.md. The tools of 2.4.1 administer topics over the ZooKeeper port.
 """
@@ -27,7 +27,7 @@ pytestmark = [
 
 
 class Tools(NamedTuple):
-    """The classes behind the scripts, and how they are told which cluster to administer."""
+    """The classes behind the scripts, and the options that select the cluster to administer."""
 
     jars: Path
     topics: str
@@ -54,7 +54,7 @@ NEW: Final = Tools(
 
 @pytest.fixture
 async def run(new_cluster: Callable[..., Cluster]) -> Callable[..., str]:
-    """`run(tools, command, lines)`: what it prints."""
+    """`run(tools, command, lines)` returns the command's output."""
     cluster = new_cluster(1, {"delete.topic.enable": " True"})
     zookeeper = f"localhost:{_free_port()}"
     cluster.configure(1, {"zookeeper.listener": zookeeper.replace("localhost", "127.0.0.1")})

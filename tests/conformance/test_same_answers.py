@@ -1,7 +1,7 @@
-"""The same requests to a node and to Apache Kafka: where a client can see a difference, there is none, except for those in EXPECTED.
+"""A node and Apache Kafka give the same responses to the same requests, except for the differences in EXPECTED.
 
-Each request is sent in every version that both announce. Compared are error codes and the shape of the response; ids, times, addresses and texts
-differ between any two brokers.
+Each request is sent in every version that both advertise. Only error codes and the shape of the response are compared:
+ids, times, addresses and texts differ between any two brokers.
 """
 
 from __future__ import annotations
@@ -136,7 +136,7 @@ CASES: Final[tuple[tuple[str, str, dict[str, Any]], ...]] = (
     ("ListPartitionReassignments", "none", {"timeout_ms": 5000, "topics": None}),
     ("DescribeCluster", "of brokers", {"endpoint_type": 1}),
     ("DescribeCluster", "of controllers", {"endpoint_type": 2}),
-    # The last one, because versions before 4 create the topic.
+    # This case comes last, because versions before 4 create the topic.
     ("Metadata", "no such topic", {"topics": [{"name": "gone"}], "allow_auto_topic_creation": False}),
 )
 
@@ -147,7 +147,7 @@ EXPECTED: Final = {
         "of a stranger",
     ): "from version 9 on GROUP_ID_NOT_FOUND, which ends a consumer; ILLEGAL_GENERATION lets it join again",
 }
-"""Differences that stay, with the reason."""
+"""Accepted differences, each with its reason."""
 
 
 class Broker:
@@ -183,7 +183,7 @@ class Broker:
 
 
 def prepare(broker: Broker) -> None:
-    """A topic of two partitions, and the log of the groups."""
+    """Create a topic with two partitions, and the offsets topic."""
     new = {"name": TOPIC, "num_partitions": 2, "replication_factor": 1, "assignments": [], "configs": []}
     broker.ask("CreateTopics", 5, topics=[new], timeout_ms=10_000, validate_only=False)
     deadline = time.monotonic() + 60

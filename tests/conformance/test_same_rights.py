@@ -1,7 +1,7 @@
-"""The same requests with the same rights to a node and to Apache Kafka with its standard authorizer: what is allowed and what is refused is the same.
+"""A node allows and refuses the same requests as Apache Kafka with its standard authorizer.
 
-Each API is asked without any right, and with each right alone. Clients are told apart by their address: 127.0.0.2 may do everything, and gives and
-takes the rights of 127.0.0.1. Compared are error codes, and which names of topics a response has.
+Each API is called with no rights, and with each single right. Clients are identified by address: 127.0.0.2 has all
+rights, and grants and revokes those of 127.0.0.1. Error codes and the topic names in a response are compared.
 """
 
 from __future__ import annotations
@@ -174,11 +174,11 @@ EXPECTED: Final[dict[str, str]] = {
     "OffsetCommit, of a stranger": "the code of a commit by nobody differs once it is allowed, see test_same_answers",
     "DescribeQuorum, of the metadata": "a node tells no addresses of controllers: clients reach every node as a broker",
 }
-"""Differences that stay, with the reason."""
+"""Accepted differences, each with its reason."""
 
 
 def ordered(value: Any) -> Any:
-    """Lists of topics and of resources have no order."""
+    """Sort the lists of topics and resources, whose order is unspecified."""
     if isinstance(value, dict):
         return {name: ordered(each) for name, each in value.items()}
     if not isinstance(value, list):
@@ -192,7 +192,7 @@ def ordered(value: Any) -> Any:
 
 
 def names(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
-    """Which topics and groups a response tells of."""
+    """The topics and groups that a response names."""
     if isinstance(value, dict):
         for name, each in value.items():
             yield from names(each, f"{path}.{name}")
@@ -216,10 +216,10 @@ def apache(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
 
 
 def lock(administrator: Broker) -> None:
-    """From now on a client needs a right for everything: there is an ACL for every resource, of somebody else."""
+    """Give every resource an ACL for another client, so that every operation needs an explicit right."""
     some = [(TOPICS, "*"), (GROUPS, "*"), (CLUSTER, NAMES[CLUSTER]), (TRANSACTIONAL_IDS, "*")]
     mine = [acl(kind, name, 2, ADMINISTRATOR) for kind, name in some]
-    # Apache Kafka's broker asks its own controller from there.
+    # Apache Kafka's broker connects to its own controller from this address.
     mine.append(acl(CLUSTER, NAMES[CLUSTER], CLUSTER_ACTION, "127.0.0.1"))
     told = administrator.ask("CreateAcls", 3, creations=mine)
     assert not any(each["error_code"] for each in told["results"]), told
@@ -250,7 +250,7 @@ class Names:
 
 
 def translated(api: str, version: int, values: dict[str, Any], names: Names) -> Request | None:
-    """The same request in the native protocol; None where nothing of it is left for a handler."""
+    """The same request in the native protocol; None if no part of it reaches a handler."""
     cls = MESSAGES[f"{api}Request"]
     message = built(cls, version, **{name: each for name, each in values.items() if name in cls._struct.fields})
     message.with_header(correlation_id=7, client_id="tests")
@@ -260,7 +260,7 @@ def translated(api: str, version: int, values: dict[str, Any], names: Names) -> 
 
 
 def refusals_in(value: object) -> set[int]:
-    """The codes that speak of rights, wherever they stand."""
+    """The authorization error codes anywhere in `value`."""
     if isinstance(value, ErrorCode):
         return {int(value)} & REFUSALS
     parts = value if isinstance(value, tuple | list) else getattr(value, "__dict__", {}).values()
@@ -295,7 +295,7 @@ async def test_both_protocols_refuse_the_same(new_cluster):
             administrator.ask("CreateAcls", 3, creations=[given])
         for api, title, values in (*CASES, *MORE):
             if "no such" in title or "gone" in str(values):
-                continue  # in the native protocol topics have ids, so there is none to ask for
+                continue  # the native protocol uses topic ids, and a missing topic has none
             version = min(
                 REQUESTS[MESSAGES[f"{api}Request"].API_KEY].max_version, 9 if api.startswith("Offset") else 12
             )

@@ -22,7 +22,7 @@ TOOLS = "org.apache.kafka.tools"
 
 @pytest.fixture
 async def node(shared_clusters: SharedClusters, request: pytest.FixtureRequest) -> AsyncIterator[Cluster]:
-    """One node that is a whole cluster: the tools would name several in any order."""
+    """A single-node cluster: the tools would list several nodes in arbitrary order."""
     async with shared_clusters.lent(1, request.node) as cluster:
         yield cluster
 

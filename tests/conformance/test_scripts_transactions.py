@@ -1,4 +1,4 @@
-"""`kafka-transactions.sh` prints what Apache Kafka's own tool prints about the same transactions, and either ends them."""
+"""`kafka-transactions.sh` prints the same as Apache Kafka's own tool, and both can end transactions."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ DURATION = 7
 
 @pytest.fixture
 async def node(new_cluster: ClusterFactory) -> Cluster:
-    """One node that is a whole cluster: the tests delete a topic of its own."""
+    """A single-node cluster that is not shared, because the tests delete an internal topic."""
     made = new_cluster(1)
     made.start()
     await made.ready()

@@ -1,4 +1,4 @@
-"""Every client with every way to prove who it is, by its own documented settings: with the right credentials, and with wrong ones."""
+"""Every client with every authentication method, using its documented settings, with right and wrong credentials."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ USER, PASSWORD = "alice", "wonder=land, 1865"
 STORE_PASSWORD: Final = "changeit"
 COUNT: Final = 5
 REFUSED_S: Final = 12.0
-"""A client that was refused may try again without end; one that is accepted needs a second or two."""
+"""A refused client may retry forever; an accepted one needs a second or two."""
 LOGIN_MODULES: Final = {
     "PLAIN": "org.apache.kafka.common.security.plain.PlainLoginModule",
     "SCRAM-SHA-256": "org.apache.kafka.common.security.scram.ScramLoginModule",
@@ -49,7 +49,7 @@ TOKEN_HANDLERS: Final = {
     "kafka-clients 3.9.2": "org.apache.kafka.common.security.oauthbearer.secured.OAuthBearerLoginCallbackHandler",
     "kafka-clients 4.4.0": "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler",
 }
-"""Older versions only make tokens without a signature."""
+"""Older versions only create unsigned tokens."""
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
@@ -75,7 +75,7 @@ def client(request):
 
 
 def told(cluster: SecureCluster, way: str, *, right: bool, directory: Path) -> dict[str, str]:
-    """What a client has to know: of wrong credentials exactly one part is wrong."""
+    """The client's security settings. In wrong credentials, exactly one part is wrong."""
     if way == "TLS":
         if not right:
             stranger(directory, "x")
@@ -105,7 +105,7 @@ def environment(client: Client, security: Mapping[str, str], directory: Path) ->
 
 
 def java_properties(name: str, security: Mapping[str, str], directory: Path) -> dict[str, str]:
-    """With stores in PKCS #12, which every version reads."""
+    """Uses PKCS #12 stores, which every version can read."""
     secret = BestAvailableEncryption(STORE_PASSWORD.encode())
     trusted = x509.load_pem_x509_certificate(Path(security["ca"]).read_bytes())
     trust = directory / "trust.p12"

@@ -1,4 +1,4 @@
-"""Exactly once, with programs that others wrote: they and the nodes are killed in turn."""
+"""Exactly-once delivery with third-party programs, while they and the nodes are killed in turn."""
 
 from __future__ import annotations
 
@@ -32,12 +32,12 @@ async def cluster(new_cluster: ClusterFactory) -> Cluster:
 
 
 def message_copier(cluster: Cluster, number: int, *more: str) -> list[str]:
-    """Of Apache Kafka's system tests. It ends at what was the end of its partitions when it began."""
+    """The copier from Apache Kafka's system tests. It stops at the end offsets that it saw at startup."""
     return [
         *(*JVM, "-cp", f"{JARS}/*", "org.apache.kafka.tools.TransactionalMessageCopier"),
         *("--broker-list", cluster.bootstrap, "--consumer-group", GROUP, "--transactional-id", f"copier-{number}"),
         *("--input-topic", SOURCE, "--input-partition", str(number), "--output-topic", COPY),
-        # Until the transaction of a copier that was killed times out, the next one does not learn where to begin.
+        # The next copier cannot get its start offset until the killed copier's transaction times out.
         *("--transaction-size", "100", "--transaction-timeout", "10000", "--enable-random-aborts", *more),
     ]
 
@@ -57,7 +57,7 @@ async def test_clients_copy(client: Client, cluster: Cluster, tmp_path: Path) ->
     copiers = [
         [*client.command, cluster.bootstrap, f"copier-{number}", GROUP, SOURCE, COPY] for number in range(PARTITIONS)
     ]
-    # librdkafka can wait for the group's coordinator that it knows to come back, without looking for the new one.
+    # librdkafka may wait for the old group coordinator to return instead of looking for the new one.
     await survives_kills(cluster, tmp_path, *copiers, meanwhile=client.name != "librdkafka")
 
 

@@ -1,4 +1,4 @@
-"""Somebody in front of the console: opens pages, clicks, types, and writes down what the browser complains about."""
+"""A simulated console user: opens pages, clicks, types, and records the browser's errors."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ addEventListener("securitypolicyviolation", (event) => console.error(`blocked by
 
 
 class Visitor:
-    """`page` is Playwright's; the rest says what tests say often."""
+    """`page` is the Playwright page; the methods are shortcuts for common test steps."""
 
     page: Page
 
@@ -29,12 +29,12 @@ class Visitor:
         self._contexts: list[BrowserContext] = []
         self.complaints: list[str] = []
         self.expected_statuses: set[int] = set()
-        """Refusals that a test provokes: Chromium writes each of them on its console."""
+        """Error statuses that a test provokes: Chromium logs each of them to its console."""
 
-    # Coming and going
+    # Setup and teardown
 
     async def enter(self, **options: Any) -> None:
-        """A new window with nothing remembered; options are those of Playwright's `new_context`."""
+        """Open a new window with no stored state; `options` go to Playwright's `new_context`."""
         context = await self._browser.new_context(
             **{"viewport": {"width": 1280, "height": 800}, "locale": "en-US", **options}
         )
@@ -55,7 +55,7 @@ class Visitor:
             self.complaints.append(f"{message.type}: {message.text}")
 
     def _answered(self, response: Response) -> None:
-        # What "Failed to load resource" says, with the address.
+        # The same information as "Failed to load resource", plus the URL.
         if response.status >= 400 and response.status not in self.expected_statuses:
             self.complaints.append(f"{response.status} for {response.request.method} {response.url}")
 
@@ -69,7 +69,7 @@ class Visitor:
         return f"http://127.0.0.1:{self.cluster.place(self.node_id).ports.http}/"
 
     async def open(self, path: str = "/") -> None:
-        """A page, until it shows its answers; `path` is what stands after the #."""
+        """Open a page and wait until it shows its data; `path` is the part after the #."""
         await self.page.goto(f"{self.url}#{path}")
         await self.shows(path.split("?", maxsplit=1)[0])
 
@@ -89,7 +89,7 @@ class Visitor:
         return self.page.get_by_role("region", name=title, exact=True)
 
     def row(self, table: str, key: str) -> Locator:
-        """The row of a table by what its key is: a name, or topic-partition."""
+        """The table row with this key: a name, or topic-partition."""
         return self.page.get_by_role("grid", name=table, exact=True).locator(f'.grid-body > [data-key="{key}"]')
 
     def button(self, name: str) -> Locator:
@@ -102,7 +102,7 @@ class Visitor:
         await self.page.get_by_label(label, exact=True).fill(text)
 
     async def says(self, text: str) -> None:
-        """A notice in the corner."""
+        """Wait for a notification in the corner."""
         await self.page.locator(".notice", has_text=text).first.wait_for()
 
     async def scrolls_sideways(self) -> bool:

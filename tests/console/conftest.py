@@ -1,9 +1,10 @@
-"""One cluster of three processes and one Chromium for all tests of the console; each test has topics and pages of its own.
+"""One three-process cluster and one Chromium for all console tests; each test has its own topics and pages.
 
-What a page says on its console, each error and each violation of the content security policy fails the test that caused it.
-Screenshots lie in tests/console/screenshots afterwards; git ignores them.
+Any browser warning, error or content security policy violation fails the test that caused it. Screenshots are saved in
+tests/console/screenshots, which git ignores.
 
-`make test` runs those that are marked `core`, where there is a browser; all others count as `long`. `make test-console` runs all.
+`make test` runs the tests marked `core` if a browser is installed; the others count as `long`. `make test-console` runs
+all of them.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ def why_not() -> str | None:
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """One event loop: the cluster and the browser are started once for each process of the tests."""
+    """Use one event loop, so that the cluster and the browser start once per test process."""
     reason = why_not()
     for item in items:
         if item.path.is_relative_to(Path(__file__).parent):
@@ -85,7 +86,7 @@ async def browser() -> AsyncIterator[Browser]:
 
 @pytest_asyncio.fixture(loop_scope="session")
 async def visitor(browser: Browser, shared: Cluster, request: pytest.FixtureRequest) -> AsyncIterator[Visitor]:
-    """Somebody in front of the console of node 1."""
+    """A user of node 1's console."""
     async with asyncio.timeout(100):
         visitor = Visitor(browser, shared, SCREENSHOTS / request.node.name)
         try:

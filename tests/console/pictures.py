@@ -1,8 +1,8 @@
-"""Takes pictures of every page of the console, in both languages, light and dark, wide and on a phone.
+"""Takes screenshots of every console page, in both languages, light and dark, at desktop and phone width.
 
     .venv/bin/python -m tests.console.pictures /tmp/pictures [--only messages,topic] [--renew-docs]
 
-It starts three nodes with topics, groups with lag and a little traffic; a second series shows the cluster with one broker down.
+It starts three nodes with topics, lagging groups and light traffic. A second series has one broker down.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ DIALOGS: Final = {
     "export": ("/messages?topic=orders", [".messages header .button"]),
     "plan": ("/reassign?topics=orders,payments", ["section .button.primary"]),
 }
-"""What is pressed (one letter) or clicked on a page to open them."""
+"""The keys (one letter) to press or the elements to click on a page to open each dialog."""
 WITHOUT_A_BROKER: Final = ("overview", "brokers", "topics", "topic", "map", "election", "timeline", "messages")
 SCREENS: Final = {
     "wide": {"viewport": {"width": 1280, "height": 800}},
@@ -69,7 +69,7 @@ SCREENS: Final = {
 LOOKS: Final = ("wide", "phone", "light", "dark", "en", "ko")
 TOPICS: Final = {"orders": 6, "payments": 3, "clicks": 12}
 SETTLED_MS: Final = 1_500
-"""Until charts have two points and a search has its answer; nothing is asserted here."""
+"""Time for charts to get two points and for a search to finish; nothing is asserted here."""
 DOCS: Final = Path(__file__).parents[2] / "docs" / "images"
 
 
@@ -105,7 +105,7 @@ async def write(producer: Producer, random: Random, counts: dict[str, int]) -> N
 
 
 async def commit(cluster: Cluster, group: str, topic: str, share: float) -> None:
-    """As if the group had read this part of the topic."""
+    """Commit offsets as if the group had read this share of the topic."""
     partitions = [TopicPartition(topic, number) for number in range(TOPICS[topic])]
     async with Consumer(cluster.bootstrap, group_id=group) as consumer:
         consumer.assign(partitions)
@@ -115,7 +115,7 @@ async def commit(cluster: Cluster, group: str, topic: str, share: float) -> None
 
 @asynccontextmanager
 async def running(directory: Path) -> AsyncIterator[Cluster]:
-    """A cluster with content, and traffic as long as this lasts."""
+    """A cluster with data, and with traffic until the context exits."""
     cluster = Cluster(directory, 3, {"min.insync.replicas": "2"})
     for node_id, rack in enumerate(["a", "b", "c"], 1):
         cluster.configure(node_id, {"broker.rack": f"zone-{rack}"})
@@ -164,7 +164,7 @@ async def series(
         await visitor.enter(**SCREENS[screen], color_scheme=scheme, locale=language)
         for name in names:
             path, steps = DIALOGS[name] if name in DIALOGS else (PAGES[name], [])
-            await visitor.page.goto("about:blank")  # else a dialog of the same page would stay open
+            await visitor.page.goto("about:blank")  # otherwise a dialog of the same page would stay open
             await visitor.open(path)
             await visitor.page.wait_for_timeout(SETTLED_MS)
             for step in steps:

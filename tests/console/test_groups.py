@@ -1,4 +1,4 @@
-"""Groups in the console: their lag, who owns what, and offsets that move as a client of the cluster then sees them."""
+"""Groups in the console: lag, partition assignments, and offset resets as a client of the cluster sees them."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ RECORDS = 10
 
 
 async def written(visitor: Visitor, topic: str, *, partitions: int = 2) -> None:
-    """RECORDS in each partition."""
+    """Write RECORDS records to each partition."""
     await visitor.cluster.create_topic(topic, partitions=partitions)
     async with Producer(visitor.cluster.bootstrap) as producer:
         for partition in range(partitions):

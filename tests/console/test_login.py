@@ -1,4 +1,4 @@
-"""A node that asks for a token shows a login, and nothing else before it."""
+"""A node that requires a token shows only the login page until the user logs in."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ TOKEN = "f00d-" * 8
 
 @pytest_asyncio.fixture(loop_scope="session")
 async def locked(browser: Browser, tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Visitor]:
-    """One node that listens for HTTP with a token."""
+    """One node whose HTTP listener requires a token."""
     directory = tmp_path_factory.mktemp("locked")
     token = directory / "token"
     token.write_text(TOKEN + "\n")

@@ -1,4 +1,4 @@
-"""The console for fingers, eyes and small screens: keyboard, Korean, dark, phone width, a lost connection, the first paint."""
+"""Console usability: keyboard, Korean, dark theme, phone width, a lost connection, and the first paint."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ async def test_everything_is_reached_by_keys(visitor: Visitor) -> None:
     await visitor.row("Topics", "keys-c").wait_for()
     await eventually(lambda: _rows(visitor, 3), "only the topics that match")
     focused = "document.activeElement.dataset.key"
-    for _ in range(10):  # the heads of columns lie between
+    for _ in range(10):  # Tab goes through the column headers first
         await keys.press("Tab")
         if await visitor.page.evaluate(focused) is not None:
             break
@@ -137,7 +137,7 @@ async def test_dark_is_dark_with_enough_contrast(visitor: Visitor) -> None:
         assert (_luminance(ground) < 0.1) == (scheme == "dark")
         for name, colour, behind in others:
             assert _contrast(colour, behind) >= 4.5, f"{name} in {scheme}: {_contrast(colour, behind):.2f}"
-    await visitor.page.locator("#theme").click()  # from the system's to light
+    await visitor.page.locator("#theme").click()  # from the system theme to light
     await visitor.page.locator("#theme").click()
     await visitor.page.reload()
     await visitor.shows("/")
@@ -164,7 +164,7 @@ _COLOURS: Final = """
 
 
 def _luminance(colour: str) -> float:
-    """Of WCAG 2, from `rgb(r, g, b)`."""
+    """The WCAG 2 relative luminance of `rgb(r, g, b)`."""
     parts = [int(each) / 255 for each in re.findall(r"\d+", colour)[:3]]
     red, green, blue = [each / 12.92 if each <= 0.04045 else ((each + 0.055) / 1.055) ** 2.4 for each in parts]
     return 0.2126 * red + 0.7152 * green + 0.0722 * blue
@@ -223,7 +223,7 @@ async def test_a_lost_connection_is_said_and_its_return_too(visitor: Visitor) ->
         await visitor.cluster.ready(1)
     await visitor.page.locator(".link-state.live").wait_for()
     await visitor.says("The connection is back")
-    # The node has a new secret for its tokens; the page gets one by itself.
+    # The node has a new token secret; the page fetches a new token automatically.
     await visitor.page.keyboard.press("g")
     await visitor.page.keyboard.press("t")
     await visitor.shows("/topics")
@@ -234,7 +234,7 @@ async def test_a_lost_connection_is_said_and_its_return_too(visitor: Visitor) ->
 
 
 async def test_ten_thousand_topics_scroll_without_a_row_too_many(visitor: Visitor) -> None:
-    """The node's answer is made up here: what is tested is the table."""
+    """The node's response is mocked: only the table is under test."""
     topics = [
         {"name": f"topic-{number:05d}", "id": "", "internal": False, "partitions": 3, "replication_factor": 3,
          "under_replicated": 0, "offline": 0, "records": number} for number in range(10_000)
@@ -268,7 +268,7 @@ async def test_ten_thousand_topics_scroll_without_a_row_too_many(visitor: Visito
 
 
 async def test_the_first_paint_is_measured(visitor: Visitor, record_property: Callable[[str, object], None]) -> None:
-    """Reported, not judged: a machine that builds something else at the same time says little about the page."""
+    """The time is reported but not asserted: on a busy machine it says little about the page."""
     figures = []
     for _ in range(5):
         await visitor.enter()

@@ -11,7 +11,7 @@ from tests.clusters import eventually
 from tests.console.browser import Visitor
 
 BIG = 12345678901234567890
-"""A number that a browser cannot hold: it must come through as it is."""
+"""A number too large for JavaScript: it must be shown unchanged."""
 
 
 async def written(visitor: Visitor, topic: str, records: int = 30) -> None:
@@ -29,7 +29,7 @@ async def written(visitor: Visitor, topic: str, records: int = 30) -> None:
 
 
 async def offsets(visitor: Visitor) -> list[int]:
-    """Of the rows in sight, from top to bottom."""
+    """The offsets of the visible rows, from top to bottom."""
     keys = (
         await visitor.page.get_by_role("grid", name="Messages")
         .locator(".grid-body > .grid-row")
@@ -101,7 +101,7 @@ async def test_a_message_is_shown_as_json_and_in_hex(visitor: Visitor) -> None:
     await visitor.row("Messages", "0-1").click()
     assert "00 ff 41 42" in await payload.inner_text()
     assert "|..AB|" in await payload.inner_text()
-    # What a record says stays text.
+    # Record content is rendered as text.
     assert await visitor.page.locator("dialog").get_by_text("<b>bold</b>").count() == 1
     assert await visitor.page.locator("dialog dd b").count() == 0
 
@@ -144,7 +144,7 @@ async def test_new_messages_appear_while_following(visitor: Visitor) -> None:
     await visitor.page.get_by_text("waiting for new messages").wait_for()
     await visitor.row("Messages", "0-4").wait_for(state="detached")
     async with Producer(visitor.cluster.bootstrap) as producer:
-        # The stream may begin a moment after the page says that it waits: what comes until then is not news.
+        # The stream may start just after the page says that it is waiting; it skips earlier records.
         while await visitor.page.get_by_text("live-value").count() == 0:
             await producer.send_and_wait("followed", b"live-value")
     await visitor.button("Follow live").click()
@@ -232,7 +232,7 @@ async def test_a_message_is_copied(visitor: Visitor) -> None:
     await visitor.button("Copy value").click()
     await visitor.page.get_by_text("Copied.").wait_for()
     assert json.loads(await visitor.page.evaluate("navigator.clipboard.readText()"))["order"] == 3
-    # As on a page that came over plain HTTP from another host.
+    # Simulate a page served over plain HTTP from another host.
     await visitor.page.evaluate("Object.defineProperty(navigator, 'clipboard', { value: undefined })")
     await visitor.button("Copy message").click()
     await visitor.page.keyboard.press("Escape")

@@ -1,4 +1,4 @@
-"""Replicas and leaders are moved from the console, and the cluster's own view of them changes."""
+"""Moving replicas and leaders in the console changes the cluster's metadata."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ async def moved(visitor: Visitor) -> bool:
 
 
 async def place(visitor: Visitor, topic: str, *replicas: list[int]) -> None:
-    """The partitions of the topic lie there, everything is in sync, and the first replicas lead."""
+    """Put the topic's partitions on these replicas; wait until all are in sync and the first replicas lead."""
     async with Admin(visitor.cluster.bootstrap) as admin:
         await admin.alter_partition_reassignments(
             {TopicPartition(topic, number): nodes for number, nodes in enumerate(replicas)}
@@ -33,7 +33,7 @@ async def place(visitor: Visitor, topic: str, *replicas: list[int]) -> None:
 
 
 async def reorder(visitor: Visitor, topic: str, *replicas: int) -> None:
-    """Another replica of the only partition is the preferred one now; the leader stays."""
+    """Change the preferred replica of the only partition without changing its leader."""
     async with Admin(visitor.cluster.bootstrap) as admin:
         await admin.alter_partition_reassignments({TopicPartition(topic, 0): replicas})
     await eventually(lambda: moved(visitor), f"{topic} prefers {replicas[0]}")
@@ -82,7 +82,7 @@ async def test_a_plan_can_be_typed_over(visitor: Visitor) -> None:
 
 
 async def test_a_reassignment_is_cancelled(visitor: Visitor) -> None:
-    """A broker that is away keeps the move from ending, so there is something to cancel."""
+    """A broker that is down keeps the move from finishing, so there is something to cancel."""
     await visitor.cluster.create_topic("stuck", replicas=2)
     await place(visitor, "stuck", [1, 2])
     visitor.cluster.kill(3)

@@ -1,4 +1,4 @@
-"""The overview, brokers and the partition map say what the cluster says."""
+"""The overview, the broker pages and the partition map match the state of the cluster."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ async def test_the_overview_shows_the_cluster_as_it_is(visitor: Visitor) -> None
 
 
 async def test_charts_move_by_server_sent_events(visitor: Visitor) -> None:
-    # Figures are those of the node that serves the page: of three partitions it leads one.
+    # The figures come from the node that serves the page, which leads one of the three partitions.
     await visitor.cluster.create_topic("charted", partitions=3)
     await visitor.open("/")
     await visitor.page.locator(".link-state.live").wait_for()
@@ -85,7 +85,7 @@ async def test_a_broker_that_is_away_is_seen_at_once(visitor: Visitor) -> None:
     await visitor.open("/")
     visitor.cluster.kill(3)
     try:
-        # What it says depends on the topics of the other tests: some have two replicas and want both.
+        # The verdict depends on other tests' topics: some have two replicas and require both.
         await visitor.page.locator(".verdict.warn, .verdict.bad").wait_for()
         await visitor.row("Brokers", "3").locator(".pill.warn, .pill.bad").wait_for()
         await visitor.screenshot("broker-away")

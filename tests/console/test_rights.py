@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 @pytest_asyncio.fixture(loop_scope="session")
 async def secured(browser: Browser, tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Visitor]:
-    """In front of a node that encrypts, and knows its users."""
+    """A console user of a node with encryption and authentication."""
     directory = tmp_path_factory.mktemp("secured")
     cluster = SecureCluster(directory / "cluster", 1, {})
     visitor = Visitor(browser, cluster, directory)
@@ -88,7 +88,7 @@ async def test_an_administrator_gives_a_user_rights(secured: Visitor) -> None:
     async with Admin(cluster.bootstrap, **cluster.options("alice", "wonder land")) as admin:
         assert await admin.list_topics() == ["orders"]
 
-    # She sees what she may see, and is told what she may not do.
+    # The user sees only permitted resources, and gets an error for forbidden actions.
     await secured.button("Log out").click()
     await log_in(secured, "alice", "wonder land")
     await secured.open("/topics")

@@ -1,4 +1,4 @@
-"""The API reads the messages of all partitions by time, with and without a search, from both ends and from any moment."""
+"""The API reads all partitions in time order, with or without a search, from either end or from any timestamp."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ FIRST_MS = 1_700_000_000_000
 
 
 def partition_of(number: int) -> int:
-    """Skewed: partition 0 has most of the older half, partition 3 nothing of it."""
+    """Skewed: partition 0 has most of the older half, partition 3 has none of it."""
     return number % PARTITIONS if number > RECORDS // 2 else max(0, number % 20 - 17)
 
 

@@ -1,4 +1,4 @@
-"""The timeline goes back over the metadata log: who led what, when, and why."""
+"""The timeline shows the history in the metadata log: which broker led each partition, when, and why."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ async def test_the_slider_shows_an_earlier_leader_and_why(visitor: Visitor) -> N
         "events"
     ]
     earlier = max(each["time_ms"] for each in events if each["leader"] == 1)
-    for _ in events:  # an event to the left with each press
+    for _ in events:  # each key press moves one event to the left
         await slider.press("ArrowLeft")
         if f"at={earlier}" in await visitor.page.evaluate("location.hash"):
             break

@@ -1,4 +1,4 @@
-"""Topics are created, configured, grown and deleted from the console: seen by a client of the cluster."""
+"""Topics are created, configured, expanded and deleted in the console; a client checks the result."""
 
 from __future__ import annotations
 
@@ -146,7 +146,7 @@ async def test_a_partition_tells_why_it_is_led_as_it_is(visitor: Visitor) -> Non
 async def test_topics_are_sorted_by_what_is_written_and_internal_ones_come_last(visitor: Visitor) -> None:
     for name in ("offsets-quiet", "offsets-busy"):
         await visitor.cluster.create_topic(name)
-    async with Admin(visitor.cluster.bootstrap) as admin:  # a group's offsets make the internal topic
+    async with Admin(visitor.cluster.bootstrap) as admin:  # a group's offsets create the internal topic
         await admin.alter_consumer_group_offsets("rated", {TopicPartition("offsets-busy", 0): 0})
 
     async def names() -> list[str]:

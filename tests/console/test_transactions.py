@@ -1,4 +1,4 @@
-"""Transactions in the console: which are open and where, and that its buttons end them in the cluster."""
+"""The console lists open transactions with their partitions, and its buttons end them in the cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A node goes on with the transactions of a Kafka broker: its logs, its groups and the state of its coordinator.
+"""A node resumes the transactions of a Kafka broker from its logs, its groups and its coordinator state.
 
 The log directory in tests/golden/kafka-transactions is made by tests/conformance/kafka_transactions.py.
 """
@@ -36,7 +36,7 @@ KAFKA: Final = Path(__file__).parents[1] / "golden" / "kafka-transactions"
 TOPICS: Final = ("orders", "stock", "source")
 INTERNAL: Final = {"__consumer_offsets": KEY_TYPE_GROUP, "__transaction_state": KEY_TYPE_TRANSACTION}
 AS_IN_KAFKA: Final = {
-    # Times in the files are those at which they were made: nothing may expire.
+    # The files keep their original timestamps, so nothing may expire.
     "offsets.retention.minutes": "1000000000",
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": "3600000",
     "offsets.topic.num.partitions": "1",
@@ -81,7 +81,7 @@ def seen_in_kafka(topic: str) -> list[str]:
 
 
 async def coordinator_found(cluster: Cluster, key_type: int) -> None:
-    """The first question for a coordinator creates its topic."""
+    """The first coordinator lookup creates the coordinator's topic."""
     host, _, port = cluster.place(1).address.rpartition(":")
 
     async def is_found() -> bool:
@@ -98,7 +98,7 @@ async def coordinator_found(cluster: Cluster, key_type: int) -> None:
 
 
 async def migrated(new_cluster: Callable[..., Cluster], kafka: Path, *, nodes: int = 1, hangs: bool = False) -> Cluster:
-    """A cluster that has taken over the log directory `kafka`: every node has all partitions, and takes the same logs over."""
+    """A cluster that has adopted the log directory `kafka`: every node has all partitions and adopts the same logs."""
     replication = dict.fromkeys(
         ("offsets.topic.replication.factor", "transaction.state.log.replication.factor"), str(nodes)
     )
@@ -142,7 +142,7 @@ async def test_what_was_open_in_kafka_is_aborted(new_cluster: Callable[..., Clus
 
     def story() -> None:
         for topic in ("orders", "stock"):
-            # What lies behind the open transaction shows as soon as that is aborted: its time is up, or its producer comes back.
+            # Later records appear once the open transaction is aborted, by a timeout or by its producer's return.
             seen = seen_in_kafka(topic)
             assert committed(cluster, topic)[: len(seen)] == seen
         producer = Producer({"bootstrap.servers": cluster.bootstrap, "transactional.id": "open"})

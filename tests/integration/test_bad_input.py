@@ -1,4 +1,4 @@
-"""Bytes and requests that no client should send: they cost their own connection, one log line, and nobody else anything."""
+"""Invalid bytes and requests cost their own connection and one log line, and do not affect other clients."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ pytestmark = pytest.mark.integration
 
 @pytest.fixture
 def cluster(shared_cluster: Cluster) -> Cluster:
-    """No test here harms it."""
+    """These tests do not break the cluster, so they share it."""
     return shared_cluster
 
 
 @pytest.fixture
 def single(shared_single: Cluster) -> Cluster:
-    """No test here harms it."""
+    """These tests do not break the cluster, so they share it."""
     return shared_single
 
 
@@ -60,7 +60,7 @@ NAMES = ["a/b", "../../tmp/evil", "..", ".", "", "x" * 250, "ü", "a\0b", "a b",
 
 
 async def outcome(port: int, sent: bytes) -> tuple[int, bytes]:
-    """Our own port, and what came back until the other side closed."""
+    """The local port, and the bytes received until the node closed the connection."""
     reader, writer = await asyncio.open_connection(HOST, port)
     mine = writer.get_extra_info("sockname")[1]
     received = b""
@@ -95,7 +95,7 @@ async def test_frames_that_are_none(single: Cluster) -> None:
         await load.end()
     assert load.failures == []
     await load.assert_nothing_lost(single)
-    # Nothing is allocated on a stranger's word.
+    # The node does not allocate memory based on sizes that a client claims.
     assert resident_bytes(pid) - before_bytes < MEMORY_GROWTH_MAX_BYTES
     assert "AMQP client" in single.node_log(1)
     assert "HTTP client" in single.node_log(1)
@@ -135,7 +135,7 @@ async def test_topic_names_that_are_paths(new_cluster: ClusterFactory) -> None:
             with pytest.raises(ApiError) as refused:
                 await admin.create_topic(name, num_partitions=1, replication_factor=1)
             assert refused.value.code is ErrorCode.INVALID_TOPIC_EXCEPTION, name
-            # Nor does the first use of a topic create it.
+            # Auto-creation on first use does not create the topic either.
             with pytest.raises(ApiError) as refused:
                 await producer.send(name, b"value")
             assert refused.value.code is ErrorCode.INVALID_TOPIC_EXCEPTION, name
@@ -164,7 +164,7 @@ async def test_topics_that_cannot_be(single: Cluster) -> None:
 async def test_records_that_are_too_large(single: Cluster) -> None:
     await single.create_topic("t")
     async with Producer(single.bootstrap, max_request_size=8 << 20) as producer:
-        # Once the leader is at work: a record whose first try met none is in doubt, whatever is said of it later.
+        # Wait for a leader: if a record's first attempt finds none, its outcome stays unknown despite later errors.
         assert (await producer.send("t", b"small")).offset == 0
         with pytest.raises(ApiError) as refused:
             await producer.send("t", bytes(2 << 20))

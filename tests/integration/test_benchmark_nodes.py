@@ -1,4 +1,4 @@
-"""The nodes of a benchmark end with it, however it ends."""
+"""A benchmark's nodes exit with it, however it ends."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def test_nothing_is_left_of_a_benchmark_that_was_killed() -> None:
     while b"broker" not in (command := running(node)):
         assert time.monotonic() < deadline, f"the node is {command!r}"
         time.sleep(POLL_S)
-    # By then it has asked to be told: a child that finds its parent gone ends, too.
+    # By now the node has requested the parent-death signal; a child whose parent is already gone also exits.
     benchmark.send_signal(signal.SIGKILL)
     benchmark.wait()
     benchmark.stdout.close()

@@ -15,7 +15,7 @@ SESSION = {"session_timeout_ms": 1_000, "heartbeat_interval_ms": 300}
 
 @pytest.fixture(scope="module")
 def servers():
-    """Its nodes run in a thread of their own, so the test may block."""
+    """The nodes run in their own thread, so the test may block."""
     with BlockingCluster(topics=["t", "u"], properties={"group.min.session.timeout.ms": "1000"}) as cluster:
         yield cluster.bootstrap
 

@@ -1,4 +1,4 @@
-"""HTTP and the ZooKeeper port serve the users of the cluster, each with the rights that brokers give him."""
+"""HTTP and the ZooKeeper port give each user the same rights as the brokers do."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ ZOOKEEPER = _free_port()
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
 async def secured(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[SecureCluster]:
-    """`alice` may read `orders`, and knows nothing of `salaries`."""
+    """`alice` may read `orders` and cannot see `salaries`."""
     properties = {"zookeeper.listener": f"127.0.0.1:{ZOOKEEPER}"}
     cluster = SecureCluster(tmp_path_factory.mktemp("secured") / "cluster", 1, properties)
     try:
@@ -74,7 +74,7 @@ async def test_the_http_api_answers_each_user_by_his_rights(secured: SecureClust
     assert await topics("alice") == {"orders"}
     status, found = await browser.ask("GET", "/topics/orders/messages?from=earliest", **as_user("alice"))
     assert (status, len(found["messages"])) == (200, 1)
-    # What may not be seen looks like what is not there.
+    # A resource that the user may not see appears not to exist.
     hidden = await browser.ask("GET", "/topics/salaries", **as_user("alice"))
     missing = await browser.ask("GET", "/topics/missing", **as_user("alice"))
     assert hidden[0] == missing[0]
@@ -108,7 +108,7 @@ async def test_transactions_are_shown_and_ended_by_rights(secured: SecureCluster
 
 async def test_wrong_passwords_over_http_are_slowed_down(secured: SecureCluster) -> None:
     def ask() -> int:
-        # Another address than that of the other tests, which would have to wait as well.
+        # Use a separate source address, or the other tests would be rate-limited too.
         port = secured.place(1).ports.http
         connection = http.client.HTTPConnection(HOST, port, timeout=20, source_address=("127.0.0.3", 0))
         try:
@@ -147,7 +147,7 @@ async def test_the_zookeeper_port_asks_who_somebody_is(secured: SecureCluster) -
     assert await asyncio.to_thread(asked, change, (SUPER, PASSWORD)) == "/mine"
     with pytest.raises(AuthFailedError):
         await asyncio.to_thread(asked, topics, (SUPER, "wrong"))
-    # A user with a right to describe the cluster reads, and changes nothing.
+    # A user with the right to describe the cluster can read but cannot change anything.
     async with Admin(secured.bootstrap, **secured.options()) as admin:
         await admin.set_password("carol", PASSWORD)
         await admin.create_acls(

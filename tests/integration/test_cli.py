@@ -1,4 +1,4 @@
-"""`rk` against real nodes: what a user types, and what comes out."""
+"""`rk` against real nodes: command lines and their output."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ Rk = Callable[..., subprocess.CompletedProcess[str]]
 
 @pytest.fixture(scope="module")
 def places(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[NodePlace]]:
-    """One node that is a whole cluster, shared by the tests of this file."""
+    """A single-node cluster, shared by the tests of this file."""
     directory = tmp_path_factory.mktemp("rk")
     places = plan(directory, _free_ports(1))
     prepare(directory, places)
@@ -185,7 +185,7 @@ def test_the_bench_reads_no_topic_that_is_missing(rk: Rk, topic: str) -> None:
     done = rk("bench", "consumer", topic, "--json", fails=True)
     assert (done.returncode, done.stdout) == (1, "")
     assert done.stderr == f"rk: UNKNOWN_TOPIC_OR_PARTITION: topic '{topic}'\n"
-    # Nor did the question create it.
+    # The query did not create the topic either.
     assert topic not in documents(rk("topic", "list", "--json"))[0]["topics"]
 
 
@@ -218,7 +218,7 @@ def test_ctrl_c_ends_a_waiting_producer(places: list[NodePlace], rk: Rk, topic: 
     assert producer.stdin is not None
     producer.stdin.write(b"a\n")
     producer.stdin.flush()
-    # The record is there: so the producer is up, and now waits for its next line.
+    # The record has arrived, so the producer is up and is waiting for its next line.
     assert rk("consume", topic, "--from-beginning", "--max-messages", "1").stdout == "a\n"
     producer.send_signal(signal.SIGINT)
     assert producer.wait(30) == 130
@@ -301,7 +301,7 @@ def test_the_demonstration_loses_nothing(tmp_path: Path) -> None:
 
 @pytest.mark.long
 def test_a_topic_grows_and_partitions_are_moved(rk: Rk, topic: str, tmp_path: Path) -> None:
-    """On one node nothing can move; what is refused and what is done at once can be seen all the same."""
+    """Nothing can move on one node, but refusals and moves that complete immediately can still be tested."""
     rk("topic", "create", topic)
     assert rk("topic", "alter", topic, "--partitions", "3").stdout == f"Topic {topic} has 3 partitions now.\n"
     assert documents(rk("topic", "alter", topic, "--partitions", "4", "--json")) == [{"topic": topic, "partitions": 4}]

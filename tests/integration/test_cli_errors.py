@@ -1,4 +1,4 @@
-"""`rk` when things go wrong or end: one clear line, the documented exit code, and nothing left running."""
+"""`rk` on errors and shutdown: one clear line, the documented exit code, and no process left running."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ pytestmark = pytest.mark.integration
 
 @pytest.fixture
 def single(shared_single: Cluster) -> Cluster:
-    """No test here harms it."""
+    """These tests do not break the cluster, so they share it."""
     return shared_single
 
 
@@ -80,7 +80,7 @@ async def test_a_line_that_is_too_large(single: Cluster) -> None:
     "codec", ["zstd", *[pytest.param(each, marks=pytest.mark.long) for each in ("gzip", "snappy", "lz4")]]
 )
 async def test_a_bomb(single: Cluster, codec: str) -> None:
-    """A batch that unfolds to more than 64 MiB: brokers keep it as it is, and whoever reads it is told."""
+    """A batch that decompresses to over 64 MiB: brokers store it unchanged, and the reader gets an error."""
     to = ("--bootstrap-server", single.bootstrap)
     assert (await rk("topic", "create", "t", "--config", "max.message.bytes=8388608", *to)).returncode == 0
     async with Producer(single.bootstrap, compression_type=codec, max_request_size=128 << 20) as producer:
@@ -106,7 +106,7 @@ async def test_codecs_that_do_not_exist(single: Cluster) -> None:
 async def test_compressed_lines_come_back(single: Cluster, sent: str) -> None:
     to = ("--bootstrap-server", single.bootstrap)
     given = "".join(f"line {number}\n" for number in range(20_000)).encode()
-    # What the broker packs anew does not depend on how each of the others was packed.
+    # Recompression by the broker does not depend on the input codec, so two codecs are enough.
     topics = [("kept", "producer"), ("packed", "zstd")] if sent in {"none", "gzip"} else [("kept", "producer")]
     for topic, config in topics:
         created = await rk("topic", "create", topic, "--config", f"compression.type={config}", *to)
@@ -134,7 +134,7 @@ async def test_nobody_answers(single: Cluster) -> None:
     ]
     outcomes = await asyncio.gather(*(rk(*each, "--bootstrap-server", nobody, given=b"line\n") for each in commands))
     for arguments, done in zip(commands, outcomes, strict=True):
-        # Whoever waits long may be told meanwhile; the last line is the verdict.
+        # A command that waits long may print progress lines; the last line is the error.
         lines = done.stderr.decode().splitlines()
         assert done.returncode == 1, arguments
         assert all(line.startswith("rk: ") for line in lines), lines
@@ -164,14 +164,14 @@ async def test_wrong_usage(arguments: tuple[str, ...]) -> None:
 
 async def test_no_such_settings_file(tmp_path: Path) -> None:
     done = await rk("broker", str(tmp_path / "missing.properties"))
-    assert done.returncode == 78  # EX_CONFIG: nobody should start it again with the same ones
+    assert done.returncode == 78  # EX_CONFIG: a restart with the same settings is pointless
     assert done.stderr.decode().count("\n") == 1
     assert "missing.properties" in done.stderr.decode()
 
 
 @pytest.fixture
 async def up(tmp_path: Path) -> AsyncIterator[tuple[asyncio.subprocess.Process, str]]:
-    """`rk up --nodes 3`, and the address of its first node. Its ports are consecutive, and below all that others take."""
+    """`rk up --nodes 3` and its first node's address. Its ports are consecutive and below those of other tests."""
     first = 11_000 + Cluster.more_ports().client % 500
     process = await asyncio.create_subprocess_exec(
         *(sys.executable, "-m", "raftkafka.cli.main", "up", "--nodes", "3", "--data-dir", str(tmp_path / "up")),
@@ -206,7 +206,7 @@ async def test_up_starts_three_nodes_and_stops_them(
     async with asyncio.timeout(PATIENCE_S):
         assert await process.wait() == 0
     assert (await process.stderr.read()).decode() == "rk: stopping\n"
-    # Every node was stopped in order: that leaves the mark, and no process that holds the directory.
+    # Every node shut down cleanly: the marker exists, and no process holds the directory.
     assert len(list((tmp_path / "up").rglob(".kafka_cleanshutdown"))) == 3
     for log in (tmp_path / "up").rglob("*.log"):
         if log.parent.name == "3-nodes":

@@ -1,4 +1,4 @@
-"""`rk log` over what real nodes have written."""
+"""`rk log` on files written by real nodes."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ async def test_what_a_node_has_written_is_sound_and_a_flipped_bit_is_found(new_c
     await cluster.create_topic("compacted", **configs, **compacted)
     async with Producer(cluster.bootstrap, compression_type="gzip", linger_ms=0, batch_size=2_000) as producer:
         for number in range(400):
-            # Times go back and forth: the time index holds the largest so far.
+            # Timestamps are not monotonic: the time index holds the largest so far.
             timestamp_ms = 1_000_000 + (number * 7_919) % 10_007
             value = bytes([number % 251]) * 150
             producer.send("plain", value, timestamp_ms=timestamp_ms)

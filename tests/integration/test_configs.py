@@ -1,4 +1,4 @@
-"""Configs that change while the cluster runs: of topics, of one broker, of all."""
+"""Configs that change at run time: per topic, per broker and cluster-wide."""
 
 from __future__ import annotations
 

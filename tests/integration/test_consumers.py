@@ -1,4 +1,4 @@
-"""Consumers in groups, with real brokers: they share, take over, go on where somebody stopped, and read again."""
+"""Consumer groups with real brokers: members share partitions, take over, resume from commits, and reread."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ pytestmark = pytest.mark.integration
 
 @pytest.fixture
 def single(shared_single: Cluster) -> Cluster:
-    """No test here harms it."""
+    """These tests do not break the cluster, so they share it."""
     return shared_single
 
 
@@ -58,14 +58,14 @@ async def started(new_cluster: ClusterFactory, nodes: int, partitions: int) -> C
 
 
 async def produce(producer: Producer, partitions: int, count: int) -> None:
-    """So many more records into each partition."""
+    """Write `count` more records to each partition."""
     await asyncio.gather(
         *(producer.send_batch("t", [b"x"] * count, partition=partition) for partition in range(partitions))
     )
 
 
 class Member:
-    """A consumer of the test's own process, which polls until it is stopped. `read`: per partition, the offset after what it read."""
+    """An in-process consumer that polls until it is stopped. `read` holds the next offset per partition."""
 
     def __init__(self, consumer: Consumer) -> None:
         self.consumer = consumer
@@ -123,7 +123,7 @@ async def until(cluster: Cluster, condition: Any, what: str, *members: Member) -
 async def test_D9_a_member_that_is_killed_is_replaced_within_its_session_and_a_second(
     new_cluster: ClusterFactory, nursery: Nursery, tmp_path: Path
 ) -> None:
-    """Of several tries one must be in time: a busy machine may be late. tests/simulation/test_takeover.py excuses nothing."""
+    """One of several tries must be in time, as the machine may be busy. tests/simulation/test_takeover.py is strict."""
     session_ms = 2_000
     cluster = await started(new_cluster, 3, 4)
     settings = {"session_timeout_ms": session_ms, "heartbeat_interval_ms": 200}
@@ -134,7 +134,7 @@ async def test_D9_a_member_that_is_killed_is_replaced_within_its_session_and_a_s
             pid = nursery.begin(notes, bootstrap_servers=cluster.bootstrap, topic="t", group_id="g", **settings)
 
             def both_read(notes: Path = notes) -> bool:
-                # On a busy machine the two may share them out more than once.
+                # On a busy machine the two members may rebalance more than once.
                 theirs = {line.partition for line in lines_of(notes)}
                 return len(survivor.held()) == 2 and theirs >= {0, 1, 2, 3} - survivor.held()
 
@@ -151,7 +151,7 @@ async def test_D9_a_member_that_is_killed_is_replaced_within_its_session_and_a_s
 
 @pytest.mark.long
 async def test_cooperative_members_read_on_while_the_group_rebalances(new_cluster: ClusterFactory) -> None:
-    """One member keeps the rebalance waiting; the others hand out what comes into their partitions all the while."""
+    """One member delays the rebalance; the others keep delivering records from their partitions."""
     cluster = await started(new_cluster, 1, 4)
     settings = {"partition_assignment_strategy": ["cooperative-sticky"]}
     async with (
@@ -188,9 +188,9 @@ async def test_cooperative_members_read_on_while_the_group_rebalances(new_cluste
 async def test_D7_200_kills_lose_nothing_and_repeat_only_what_was_not_committed(
     new_cluster: ClusterFactory, nursery: Nursery, tmp_path: Path
 ) -> None:
-    """Commit after processing, killed at random points. CONSUMER_KILLS=n asks for more or fewer.
+    """The consumer commits after processing and is killed at random points. CONSUMER_KILLS=n sets the kill count.
 
-    A static member (KIP-345): its next life takes its place at once, where a dynamic one would wait for the session of the dead one.
+    It is a static member (KIP-345), so its successor takes over without waiting for the old session to expire.
     """
     partitions, seed = 3, random.randrange(1 << 32)
     chance = random.Random(seed)
@@ -210,7 +210,7 @@ async def test_D7_200_kills_lose_nothing_and_repeat_only_what_was_not_committed(
             notes = tmp_path / f"{number}"
             pid = nursery.begin(notes, topic="t", **settings)
             if number < KILLS:
-                if number % 2:  # else it may die before it has joined
+                if number % 2:  # otherwise it may die before it has joined
                     await until(cluster, lambda notes=notes: lines_of(notes), "it is in the group")
                 await asyncio.sleep(chance.uniform(0, 0.1))
             else:
@@ -234,14 +234,14 @@ def done(lives: list[list[Line]], last: list[Line], produced: int, partitions: i
 
 
 def check_lives(lives: list[list[Line]], partition: int, produced: int, seed: int) -> None:
-    """Each life begins between what was surely committed and what was read, and goes on without a gap."""
+    """Each consumer starts between the last confirmed commit and the last read offset, and leaves no gap."""
     read = committed = 0
     for number, life in enumerate(lives):
         position: int | None = None
         for line in (line for line in life if line.partition == partition):
             where = f"life {number}, partition {partition}, seed {seed}: {line}"
             if line.what == "held":
-                position = None  # it begins anew at what is committed
+                position = None  # it restarts from the committed offset
             elif line.what == "read":
                 if position is None:
                     assert line.first <= read, f"records are missing from {read}: {where}"
@@ -329,7 +329,7 @@ def rk(cluster: Cluster, *arguments: str, code: int = 0) -> subprocess.Completed
 
 
 def watch(cluster: Cluster) -> list[str]:
-    """What `rk group describe g --watch` shows in two rounds, before Ctrl-C ends it without a complaint."""
+    """Two refreshes of `rk group describe g --watch`, which Ctrl-C then ends without an error."""
     arguments = ["group", "describe", "g", "--watch", "0.2", "--bootstrap-server", cluster.bootstrap]
     with subprocess.Popen(
         [sys.executable, "-m", "raftkafka.cli.main", *arguments], stdout=subprocess.PIPE, text=True, cwd=ROOT
@@ -347,7 +347,7 @@ async def test_a_consumer_that_is_asked_to_end_leaves_its_group(single: Cluster,
     await single.create_topic("t", partitions=1)
     async with Producer(single.bootstrap) as producer:
         await produce(producer, 1, 1)
-    # A job in the background of a script has Ctrl-C ignored.
+    # A background job of a script ignores Ctrl-C.
     begun = ("sh", "-c", "trap '' INT; exec \"$@\"", "sh") if number is signal.SIGTERM else ()
     process = await asyncio.create_subprocess_exec(
         *(*begun, sys.executable, "-m", "raftkafka.cli.main", "consume", "t", "--group", "g", "--from-beginning"),
@@ -360,7 +360,7 @@ async def test_a_consumer_that_is_asked_to_end_leaves_its_group(single: Cluster,
     process.send_signal(number)
     assert await asyncio.wait_for(process.wait(), 60) == 0
     described = await asyncio.to_thread(rk, single, "group", "describe", "g", "--json")
-    # Not "Stable" until its session has expired: it has left.
+    # The member has left, so the group does not stay "Stable" until the session expires.
     assert json.loads(described.stdout)["groups"][0]["state"] == "Empty"
 
 

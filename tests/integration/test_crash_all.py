@@ -1,4 +1,4 @@
-"""`kill -9` of every node at the same time, under load: what was acknowledged with acks=all comes back."""
+"""`kill -9` of all nodes at once, under load: records acknowledged with acks=all survive."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ async def test_all_nodes_crash(cluster: Cluster, rounds: list[tuple[int, int, in
             cluster.start(first)
             await cluster.logged(first, "listens on")
             cluster.start(second)
-            # Two of three are a majority: the cluster goes on without waiting for the last one.
+            # Two of three are a majority: the cluster resumes without waiting for the last node.
             await cluster.ready(first, second)
             await load.more(50)
             cluster.start(late)

@@ -1,4 +1,4 @@
-"""Files damaged behind a node's back: damage is found, said and never served (I15)."""
+"""Files damaged outside the node: damage is detected, reported and never served (I15)."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ async def test_damage_in_the_middle_of_the_raft_journal(single: Cluster) -> None
     assert len(lines) == 1
     assert "the Raft journal cannot be trusted" in lines[0]
     assert path.name in lines[0]
-    # Mended, it starts: the refusal has changed nothing.
+    # After the repair the node starts: the refused start changed nothing.
     flip_bit(path, path.stat().st_size // 2)
     single.start()
     await single.ready()
@@ -64,7 +64,7 @@ async def test_damage_in_the_middle_of_the_raft_journal(single: Cluster) -> None
 
 
 async def fetch(cluster: Cluster, topic_id: bytes, partition: int, end: int) -> set[ErrorCode]:
-    """What a consumer is told that asks for every offset below `end`, one batch each."""
+    """The error codes that a consumer gets when it fetches every offset below `end`, one batch at a time."""
     connection = await Connection.open(HOST, cluster.place(1).ports.client, client_id="test")
     try:
         codes = set()
@@ -86,7 +86,7 @@ async def test_a_flipped_bit_without_another_replica(single: Cluster, clean: boo
         await load.end()
     await single.stop()
     if not clean:
-        # Synced long ago and then damaged: a crash does not make it a torn write.
+        # The data was synced long before the damage, so a crash must not make it look like a torn write.
         single.start()
         await single.ready()
         single.kill(1)
@@ -96,7 +96,7 @@ async def test_a_flipped_bit_without_another_replica(single: Cluster, clean: boo
     await single.ready()
     topic_id = (await single.topic("t")).topic_id
 
-    # What lies before the damage may have been served; whoever comes to it is told, and so is everybody after that.
+    # Data before the damage may be served. The fetch that reaches it fails, and so do all later fetches.
     ends = {partition: len(acks) for partition, acks in load.acked.items()}
     assert await fetch(single, topic_id, 0, ends[0]) <= {ErrorCode.NONE, ErrorCode.KAFKA_STORAGE_ERROR}
     assert await fetch(single, topic_id, 0, ends[0]) == {ErrorCode.KAFKA_STORAGE_ERROR}
@@ -114,11 +114,11 @@ async def test_a_flipped_bit_in_one_of_three_replicas(cluster: Cluster) -> None:
     await cluster.wait_isr_full("t")
     [partition] = (await cluster.topic("t")).partitions
     leader = int(partition.leader_id)
-    # The leader's file while it leads: its next reader must not get these bytes.
+    # Damage the current leader's file: the next reader must not get these bytes.
     [segment] = cluster.partition_dir(leader, "t").glob("*.log")
     flip_bit(segment, len(b"".join(value or b"" for _, value in load.acked[0])) // 2)
     await load.assert_nothing_lost(cluster)
-    # It was fetched again from another replica, so all three are whole once more.
+    # The data was fetched again from another replica, so all three replicas are intact.
     await cluster.wait_isr_full("t")
     await load.assert_nothing_lost(cluster)
     await cluster.stop()

@@ -1,4 +1,4 @@
-"""Every query of every dashboard gives something, asked of the real Prometheus about three nodes under load."""
+"""Every dashboard query returns data from a real Prometheus that scrapes three nodes under load."""
 
 from __future__ import annotations
 
@@ -28,20 +28,20 @@ if TYPE_CHECKING:
 pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.timeout(300)]
 
 Served = tuple["Cluster", int, str]
-"""With the ZooKeeper port of a node, and its address where clients log in."""
+"""The cluster, a node's ZooKeeper port, and the address of its listener with authentication."""
 
 PARTITIONS = 3
 BACKLOG = 3_000
 STEP = 50
-"""A group that has so far to go, and goes so far at a time, is seen catching up."""
+"""With this backlog and step size, the dashboards show a group catching up."""
 
 
 @pytest.fixture
 async def served(new_cluster: ClusterFactory) -> Served:
-    """Three nodes that are ready, and the ZooKeeper port of the first, which has a listener with logins as well."""
+    """Three ready nodes. The first has a ZooKeeper port and a listener with authentication."""
     cluster = new_cluster(3, {"quota.window.num": "3", "offsets.topic.num.partitions": "3"})
     port, nobody = cluster.more_ports().client, cluster.more_ports().http
-    # Spans for a collector that is not there are counted all the same.
+    # Spans are counted even if the collector is unreachable.
     cluster.configure(
         1,
         {
@@ -85,7 +85,7 @@ async def test_every_panel_shows_something(served: Served, prometheus: Prometheu
     missing = list(panel_queries())
 
     async def gives_something(query: PanelQuery) -> bool:
-        """On the dashboard of one of the nodes, where there is one for each: what only the controller knows it alone shows."""
+        """Whether the query returns data for any node: some metrics exist only on the controller."""
         for node in targets(cluster):
             chosen = {"cluster": "main", "node": node, "topic": "orders", "group": "billing", "__rate_interval": "5m"}
             if await prometheus.query(shortened(query.filled(chosen))):
@@ -106,7 +106,7 @@ async def test_every_panel_shows_something(served: Served, prometheus: Prometheu
 
 @contextlib.asynccontextmanager
 async def load(cluster: Cluster, zookeeper_port: int, logins: str) -> AsyncIterator[None]:
-    """What makes every metric move, until the block ends."""
+    """Generate activity for every metric until the block ends."""
     async with cluster.load("orders", PARTITIONS) as backlog:
         await backlog.more(BACKLOG // PARTITIONS)
         await backlog.end()
@@ -133,7 +133,7 @@ async def load(cluster: Cluster, zookeeper_port: int, logins: str) -> AsyncItera
 
 
 async def use_kafka(cluster: Cluster) -> None:
-    """A Kafka client that stays."""
+    """A Kafka client that stays connected."""
     client = confluent_kafka.Producer({"bootstrap.servers": cluster.bootstrap})
     while True:
         client.produce("orders", b"x", partition=0)
@@ -174,7 +174,7 @@ async def go_beyond_quota(cluster: Cluster) -> None:
 
 
 async def err(cluster: Cluster) -> None:
-    """What is refused, and bytes that are no request."""
+    """Send requests that are refused, and bytes that are not a request."""
     place = cluster.place(1)
     async with Admin(cluster.bootstrap) as admin:
         while True:

@@ -1,4 +1,4 @@
-"""A node whose disk is full, or which may open few files: it refuses what it cannot do, goes on, and recovers without help."""
+"""A node short of disk space or file descriptors refuses what it cannot do, keeps running, and recovers unaided."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ DESCRIPTORS = 200
 
 @contextlib.contextmanager
 def disk(directory: Path, size: str) -> Iterator[None]:
-    """A file system of its own."""
+    """Mount a separate file system."""
     if os.geteuid() != 0:
         pytest.skip("only root may mount a file system")
     directory.mkdir(parents=True, exist_ok=True)
@@ -32,12 +32,12 @@ def disk(directory: Path, size: str) -> Iterator[None]:
     try:
         yield
     finally:
-        # The nodes that use it end only after the test.
+        # The nodes that use it stop only after the test.
         subprocess.run(["umount", "--lazy", str(directory)], check=True)
 
 
 def fill(directory: Path) -> Path:
-    """Take every byte that is left, as any other program may do."""
+    """Use up all free space, as any other program could."""
     ballast = directory / "ballast"
     with ballast.open("wb", buffering=0) as file:
         for size in (1 << 20, 4096):

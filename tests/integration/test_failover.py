@@ -1,4 +1,4 @@
-"""Nodes die or stall while a producer with acks=all goes on: nothing acknowledged is lost, changed or reordered."""
+"""Nodes die or stall while a producer writes with acks=all: nothing acknowledged is lost, changed or reordered."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ async def leaders(cluster: Cluster, topic: str) -> dict[int, int]:
 async def test_a_leader_is_killed_under_load(cluster: Cluster, role: str) -> None:
     await cluster.create_topic("t", partitions=3)
     controller = await cluster.controller()
-    # Three partitions on three nodes: everybody leads one.
+    # Three partitions on three nodes: each node leads one.
     victim = controller if role == "leader and controller" else controller % 3 + 1
     assert victim in (await leaders(cluster, "t")).values()
     async with cluster.load("t", 3) as load:
         await load.more()
         cluster.kill(victim)
-        await load.more()  # in every partition, so those that it led have other leaders now
+        await load.more()  # in every partition, so the killed node's partitions have new leaders
         assert victim not in (await leaders(cluster, "t")).values()
         cluster.start(victim)
         await cluster.ready()
@@ -61,7 +61,7 @@ async def test_every_node_is_killed_in_turn(cluster: Cluster) -> None:
 
 @pytest.mark.long
 async def test_a_leader_stalls_and_what_it_has_not_read_makes_no_copies(cluster: Cluster) -> None:
-    """Its sockets are full of requests that the producer has sent again elsewhere by the time it wakes."""
+    """When the leader resumes, its sockets hold requests that the producer has already retried elsewhere."""
     await cluster.create_topic("t", partitions=3)
     controller = await cluster.controller()
     victim = controller % 3 + 1
@@ -135,11 +135,11 @@ async def test_too_few_in_sync_replicas_acknowledge_nothing(cluster: Cluster) ->
     [partition] = (await cluster.has_leaders("t")).partitions
     async with cluster.load("t") as load:
         await load.more()
-        # The one that is left has no majority of the voters, and no second in-sync replica.
+        # The remaining node has no majority of the voters, and no second in-sync replica.
         victims = [int(each) for each in partition.replica_nodes if each != partition.leader_id]
         seen = load.count
         cluster.kill(*victims)
-        await asyncio.sleep(1)  # in which a leader that needs nobody acknowledges thousands
+        await asyncio.sleep(1)  # long enough for a leader that ignores its replicas to acknowledge thousands
         assert load.count <= seen + load.IN_FLIGHT, "what is sent after the kill has one copy"
         cluster.start(*victims)
         await cluster.ready()

@@ -21,7 +21,7 @@ async def test_F4_a_topic_nobody_created_is_there_at_its_first_use(new_cluster):
         for producer in producers:
             await producer.start()
         try:
-            # Everybody at once, through whichever node each of them has found: there is one topic all the same.
+            # Concurrent first uses through different nodes still create only one topic.
             await asyncio.gather(*[producer.send("test", b"x") for producer in producers])
         finally:
             for producer in producers:
@@ -31,7 +31,7 @@ async def test_F4_a_topic_nobody_created_is_there_at_its_first_use(new_cluster):
         assert {len(each.replica_nodes) for each in topic.partitions} == {3}
         ends = await cluster.read_all("test", 4)
         assert sum(map(len, ends.values())) == len(producers)
-        # To ask about a topic is not to use it.
+        # Querying a topic does not count as using it.
         with pytest.raises(ApiError, match="UNKNOWN_TOPIC_OR_PARTITION"):
             await admin.describe_topics(["never"])
         assert await admin.list_topics() == ["test"]

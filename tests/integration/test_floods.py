@@ -1,4 +1,4 @@
-"""Thousands of sockets that say nothing, from one address: every other client is served as before."""
+"""Thousands of idle sockets from one address do not affect other clients."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ PATIENCE = {"socket.connection.setup.timeout.ms": "3000"}
 
 @pytest.fixture
 def sockets() -> Iterator[int]:
-    """How many this process may open."""
+    """The number of sockets that this process may open."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     wanted = SOCKETS + 1_000
     limit = wanted if hard == resource.RLIM_INFINITY else min(wanted, hard)
@@ -63,7 +63,7 @@ async def test_a_producer_goes_on_beside_silent_sockets(kind: type[Cluster], tmp
                     await producer.send_and_wait("orders", b"%d" % sent)
                 sent += 1
             silent = await flood
-            # Those that come now are let in as well.
+            # New clients are accepted too.
             async with Admin(cluster.bootstrap, **options) as admin:
                 assert "orders" in await admin.list_topics()
         assert all(await asyncio.to_thread(lambda: [is_closed(each) for each in silent]))

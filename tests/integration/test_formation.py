@@ -1,4 +1,4 @@
-"""Three nodes become a cluster, in whatever order they start, and a node that waits says for whom."""
+"""Three nodes form a cluster in any start order, and a waiting node reports which nodes it is waiting for."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ async def test_every_start_order_forms_the_cluster(new_cluster: ClusterFactory, 
     cluster = new_cluster(3)
     first, second, late = order
     cluster.start(first)
-    # Alone it has no majority: it is up, and says so, and whom it misses.
+    # A single node has no majority: it reports that it is up, and which nodes are missing.
     line = await cluster.logged(first, "waiting for a majority")
     status, reason = await asyncio.to_thread(readiness, cluster, first)
     assert status == 503
@@ -56,7 +56,7 @@ async def test_three_at_once(shared_cluster: Cluster) -> None:
     async with Admin(shared_cluster.bootstrap) as admin:
 
         async def all_unfenced() -> bool:
-            """The node that answers may learn of it later than the one that has become ready."""
+            """The node that responds may see the change later than the node that became ready."""
             described = await admin.describe_cluster()
             return {int(broker.node_id) for broker in described.brokers if not broker.fenced} == {1, 2, 3}
 

@@ -1,4 +1,4 @@
-"""Groups over raw requests: a coordinator dies or stalls, and the next one knows what was acknowledged, and no less."""
+"""Groups over raw requests: when a coordinator dies or stalls, the next one has all acknowledged state."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ NOT_YET = (E.NOT_COORDINATOR, E.COORDINATOR_LOAD_IN_PROGRESS, E.COORDINATOR_NOT_
 
 
 class Nodes:
-    """Connections to the nodes of a cluster, one for each request in turn."""
+    """Sends requests to the nodes of a cluster, with a new connection for each request."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
@@ -84,7 +84,7 @@ class Nodes:
         return int(await self.cluster.eventually(found, f"there is a coordinator other than {other_than}"))
 
     async def insist(self, request: Any, code: Any, *, asked: int, other_than: int = -1) -> Any:
-        """Ask the coordinator, whoever it is, until it serves the group."""
+        """Retry against the current coordinator until it serves the group."""
 
         async def served() -> Any:
             with contextlib.suppress(*GONE):
@@ -156,7 +156,7 @@ def fetched(answer: Any) -> int:
 
 
 async def formed(nodes: Nodes) -> tuple[str, int]:
-    """A group of one member that has its assignment: its id and generation."""
+    """Form a one-member group with its assignment; return the member id and the generation."""
     asked = await nodes.insist(joining(), own_code, asked=1)
     assert asked.error_code is E.MEMBER_ID_REQUIRED
     joined = await nodes.insist(joining(asked.member_id), own_code, asked=1)
@@ -211,12 +211,12 @@ async def test_a_stalled_coordinator_neither_commits_nor_tells_when_it_wakes(nod
     paused_at = time.monotonic()
     answer = await nodes.insist(committing(2, member, generation), commit_code, asked=other, other_than=old)
     assert commit_code(answer) is E.NONE
-    # These wait in the sockets of the one that sleeps: they are the first thing that it reads.
+    # These requests wait in the paused node's sockets, so it reads them first when it resumes.
     zombie = [
         asyncio.create_task(nodes.ask(old, request, timeout_s=60))
         for request in (committing(1, member, generation), FETCH)
     ]
-    # What it knew it may tell until its lease is over, as every leader; from then on, nothing.
+    # Like any leader, it may serve its old state until its lease expires, but not afterwards.
     await asyncio.sleep(max(0.0, paused_at + LEASE_S + 0.5 - time.monotonic()))
     nodes.cluster.resume(old)
     commit, fetch = await asyncio.gather(*zombie)

@@ -1,4 +1,4 @@
-"""The JSON API of a real cluster, asked over HTTP as programs and pages do. Every answer is held against the OpenAPI document."""
+"""The JSON API of a real cluster over HTTP. Every response is checked against the OpenAPI document."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ pytestmark = pytest.mark.integration
 
 @pytest.fixture
 def single(shared_single: Cluster) -> Cluster:
-    """No test here harms it."""
+    """These tests do not break the cluster, so they share it."""
     return shared_single
 
 
@@ -37,7 +37,7 @@ async def browser_of(cluster: Cluster, node_id: int = 1) -> Browser:
 
 
 async def until(condition: Any) -> Any:
-    """What `condition`, which asks, gives once it is neither None nor false."""
+    """Poll `condition` and return its first result that is neither None nor false."""
     deadline = time.monotonic() + PATIENCE_S
     while True:
         found = await condition()
@@ -203,7 +203,7 @@ async def test_following(single: Cluster) -> None:
     browser = await browser_of(single)
     with browser.stream("/topics/t/follow") as events:
         await asyncio.to_thread(events.ready)
-        # The stream begins at the end: it is there once the first message that is written comes.
+        # The stream starts at the end of the log; it is known to be live once a new message arrives.
         got: list[tuple[str, Any]] = []
 
         async def first() -> bool:
@@ -359,7 +359,7 @@ async def test_the_timeline_tells_of_a_broker_that_died(cluster: Cluster) -> Non
     history = await browser.get(f"/topics/t/partitions/{led['partition']}/history")
     assert history["fenced"] == [3]
     assert any("broker 3 was fenced" in sentence for sentence in history["sentences"])
-    # What can be had is told while a broker is away.
+    # While a broker is down, the API returns the data that is available.
     overview = await browser.get("/cluster")
     assert {each["id"]: each["state"] for each in overview["brokers"]}[3] == "offline"
     assert (await browser.get("/brokers/3"))["configs"] is None
@@ -469,7 +469,7 @@ async def test_a_thousand_streams_are_too_many(single: Cluster) -> None:
         assert answers.pop(200) == 64
         assert answers.keys() <= {429, 503}, answers
         assert answers[429] > 0
-        # The node goes on, for those who want no stream.
+        # The node still serves non-streaming requests.
         assert (await browser.ask("GET", "/cluster"))[0] == 200
         status, _, _ = await asyncio.to_thread(browser.send, "GET", "/health/ready", None, {})
         assert status == 200

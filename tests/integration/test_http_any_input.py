@@ -1,4 +1,4 @@
-"""Whatever comes to a route of the API, in its path, query or body: an answer that the OpenAPI document allows, and never a fault of the node."""
+"""Any path, query or body gets a response that the OpenAPI document allows, and never an internal error."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ LEFT_OUT = {*STREAMS, "/logout"}  # it would end the session that the others nee
 
 
 class Document:
-    """Values that fit a schema of the document, more or less."""
+    """Generates values that roughly fit a schema of the document."""
 
     def __init__(self, document: dict[str, Any]) -> None:
         self.paths = document["paths"]

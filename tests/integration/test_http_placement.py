@@ -1,4 +1,4 @@
-"""Over HTTP: who leads and holds what, how that came, and preferred leaders that lead again."""
+"""Over HTTP: leader and replica placement, its history, and preferred leader election."""
 
 from __future__ import annotations
 
@@ -98,7 +98,7 @@ async def test_a_limit_goes_with_the_moves_it_was_set_for(cluster: Cluster) -> N
     there = here % 3 + 1
 
     async def limits() -> list[str]:
-        """Names of all that are set: of the topic, and of all brokers."""
+        """The names of all limits that are set, on the topic and for all brokers."""
         async with Admin(cluster.bootstrap) as admin:
             wanted = [ConfigResource(ResourceType.TOPIC, "t")]
             wanted += [ConfigResource(ResourceType.BROKER, str(node)) for node in cluster.node_ids]
@@ -107,7 +107,7 @@ async def test_a_limit_goes_with_the_moves_it_was_set_for(cluster: Cluster) -> N
         return [one.name for each in found.values() for one in each if "throttled" in one.name and one.source in own]
 
     async def nothing_is_left() -> bool:
-        """Whichever node answers: the image of one may be behind that of the node that was asked."""
+        """Any node may respond, and its metadata image may lag behind that of the node that got the change."""
         return not await limits()
 
     async def move(to: int, rate: int) -> None:
@@ -118,7 +118,7 @@ async def test_a_limit_goes_with_the_moves_it_was_set_for(cluster: Cluster) -> N
         found = await browser.get("/reassignments")
         return not found["partitions"] and found["throttle_bytes_per_s"] is None
 
-    # One byte in a second: it does not end while somebody looks.
+    # At one byte per second, the move does not finish while the test inspects it.
     await move(there, 1)
     found = await browser.get("/reassignments")
     assert [each["adding"] for each in found["partitions"]] == [[there]]

@@ -36,7 +36,7 @@ async def test_F1_topics_stay_without_delete_topic_enable(new_cluster):
 
 
 def test_features_that_are_missing_are_refused_at_once(shared_single):
-    """librdkafka repeats requests for ever where it is not told the right error."""
+    """librdkafka retries forever unless it gets the right error code."""
     settings = {"bootstrap.servers": shared_single.bootstrap}
     consumer = confluent_kafka.Consumer({**settings, "group.id": "g", "group.protocol": "consumer"})
     consumer.subscribe(["orders"])
@@ -46,7 +46,7 @@ def test_features_that_are_missing_are_refused_at_once(shared_single):
 
 
 async def test_clients_of_all_protocols_see_the_same(new_cluster):
-    """One group has members of both protocols; topic, group and offsets are the same for a ZooKeeper client and both administrators."""
+    """One group has members of both protocols. ZooKeeper and both admin clients agree on topic, group and offsets."""
     cluster = new_cluster(1, {"group.initial.rebalance.delay.ms": "0"})
     port = cluster.more_ports().http
     cluster.configure(1, {"zookeeper.listener": f"127.0.0.1:{port}"})

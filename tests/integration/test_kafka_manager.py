@@ -1,7 +1,7 @@
-"""What kafka-manager (CMAK) does with ZooKeeper, operation by operation, at the ports of real nodes.
+"""The ZooKeeper operations of kafka-manager (CMAK), replayed against the ports of real nodes.
 
-Its source (1.3.3.18 and 3.0.0.7): `KafkaManagerActor`, `KafkaStateActor`, `AdminUtils`, `ReassignPartitionCommand`,
-`PreferredLeaderElectionCommand`; Curator's for the caches and the mutex.
+Based on its source (1.3.3.18 and 3.0.0.7): `KafkaManagerActor`, `KafkaStateActor`, `AdminUtils`,
+`ReassignPartitionCommand`, `PreferredLeaderElectionCommand`; and on Curator's for the caches and the mutex.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ ENDPOINT = re.compile(r"([A-Z_0-9]+)://(.+):(\d+)")
 
 @pytest.fixture
 async def three(new_cluster) -> tuple[Cluster, dict[int, int]]:
-    """Three nodes that are ready, and their ZooKeeper ports. Leaders stay where they are until somebody moves them."""
+    """Three ready nodes and their ZooKeeper ports. Leaders are not rebalanced automatically."""
     cluster = new_cluster(3, {"auto.leader.rebalance.enable": "false"})
     ports = {node_id: _free_port() for node_id in cluster.node_ids}
     for node_id, port in ports.items():
@@ -68,7 +68,7 @@ def connect() -> Iterator[Callable[..., KazooClient]]:
 
 
 def wait_for(condition: Callable[[], Any], what: str) -> Any:
-    """In a thread, as everything of kazoo."""
+    """Blocks, so call it in a thread, like all kazoo calls."""
     deadline = time.monotonic() + PATIENCE_S
     while not (value := condition()):
         assert time.monotonic() < deadline, f"not within {PATIENCE_S:g} s: {what}"
@@ -84,7 +84,7 @@ def encoded(fields: object) -> bytes:
 
 
 class PathChildrenCache:
-    """The children of a node and their data, kept by one-shot watches; `events` is what its listeners would hear."""
+    """A node's children and their data, updated by one-shot watches; `events` is what listeners would receive."""
 
     def __init__(self, zk: KazooClient, path: str) -> None:
         self._zk = zk
@@ -97,8 +97,8 @@ class PathChildrenCache:
 
     def _refresh(self, event: WatchedEvent | None) -> None:
         if event is not None and event.type != EventType.CHILD:
-            return  # the session ends, or the node has gone
-        with self._lock:  # the first time is in a thread of its own
+            return  # the session is ending, or the node was deleted
+        with self._lock:  # the first call runs in a different thread
             names = self._zk.get_children(self._path, watch=self._refresh)
             for name in sorted(set(self.nodes).difference(names)):
                 self.events.append(("removed", name, self.nodes.pop(name)[0]))
@@ -115,7 +115,7 @@ class PathChildrenCache:
         try:
             found = self._zk.get(f"{self._path}/{name}", watch=changed)
         except NoNodeError:
-            return  # the watch of the children tells
+            return  # the child watch reports the deletion
         before = self.nodes.get(name)
         if before is None or before[1].mzxid != found[1].mzxid:
             self.nodes[name] = found
@@ -123,7 +123,7 @@ class PathChildrenCache:
 
 
 class SemaphoreMutex:
-    """`InterProcessSemaphoreMutex`: one lease below `leases`, taken by who has the lock below `locks`."""
+    """`InterProcessSemaphoreMutex`: one lease under `leases`, taken by the holder of the lock under `locks`."""
 
     def __init__(self, zk: KazooClient, path: str) -> None:
         self._zk = zk
@@ -171,7 +171,7 @@ class SemaphoreMutex:
             assert moved.wait(PATIENCE_S), f"{names} stay"
 
 
-# What it does
+# kafka-manager's operations
 
 
 def config_of_cluster(name: str, connect_to: str, *, enabled: bool = True) -> bytes:
@@ -371,7 +371,7 @@ async def test_a_topic_is_created_grows_is_configured_and_deleted(three, connect
         with pytest.raises(BadVersionError):
             zk.set(f"{TOPICS}/made", grown, version=read + 1_000_000)
         assert zk.set(f"{TOPICS}/made", grown, version=read).version > read
-        with pytest.raises(BadVersionError):  # who read before must read again
+        with pytest.raises(BadVersionError):  # a stale version requires a new read
             zk.set(f"{TOPICS}/made", grown, version=read)
         wait_for(lambda: assignment(topics, "made").get(2) == [3, 1], "the new partition is in the tree cache")
         wait_for(lambda: partition_states(topics, "made").get(2, (-1,))[0] in (1, 3), "the new partition has a leader")
@@ -412,7 +412,7 @@ async def test_a_reassignment_shrinks_and_vanishes(three, connect):
 
     zk, topics, admin = await asyncio.to_thread(begin)
     await cluster.has_leaders("moved")
-    cluster.kill(away)  # what is to move there waits for it
+    cluster.kill(away)  # moves to this node wait until it returns
 
     def move(*targets: list[int]) -> bytes:
         partitions = [{"topic": "moved", "partition": at, "replicas": each} for at, each in enumerate(targets)]
@@ -493,7 +493,7 @@ async def test_one_at_a_time_has_the_mutex(three, connect, path):
                 mutex.acquire()
                 holders.append(at)
                 most.append(len(holders))
-                clients[at].sync("/")  # a round trip, in which another one could come in
+                clients[at].sync("/")  # a round trip, during which another client could enter
                 most.append(len(holders))
                 holders.remove(at)
                 mutex.release()
@@ -517,7 +517,7 @@ async def test_one_at_a_time_has_the_mutex(three, connect, path):
         waiter.start()
         wait_for(lambda: len(clients[2].get_children(f"{path}/leases")) == 2, "the other one waits for the lease")
         assert not taken.is_set()
-        clients[0].stop()  # the lease of who is gone goes with the session
+        clients[0].stop()  # the stopped client's lease ends with its session
         assert taken.wait(PATIENCE_S)
         waiter.join(PATIENCE_S)
         waiting.release()

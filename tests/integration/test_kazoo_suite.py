@@ -1,4 +1,4 @@
-"""A part of kazoo's own tests, which come with it, against the ZooKeeper ports of three nodes; `make conformance-kazoo` runs all."""
+"""A subset of kazoo's own tests against the ZooKeeper ports of three nodes; `make conformance-kazoo` runs all."""
 
 from __future__ import annotations
 
@@ -24,9 +24,9 @@ CORE: Final = (
     "test_security",
 )
 SLOW: Final = ("test_bad_argument", "test_request_queuing", "test_update_host_list")
-"""They wait for kazoo's own time-outs, or for a node that starts again within them."""
+"""These wait for kazoo's own timeouts, or for a node to restart within them."""
 PASSED_MIN: Final = 95
-"""A run that finds no tests has shown nothing."""
+"""A run that finds no tests proves nothing."""
 
 
 def test_the_core_of_kazoos_own_tests_passes(tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""A leader that was stopped for longer than its session acknowledges nothing when it goes on, whatever waits in its sockets."""
+"""A leader paused for longer than its session acknowledges nothing when it resumes, not even queued requests."""
 
 from __future__ import annotations
 
@@ -24,14 +24,14 @@ CONNECTIONS = 8
 
 
 def produce(topic_id: TopicId, acks: int, value: bytes) -> Produce:
-    """Without a leader epoch: it is not the epoch that has to refuse this."""
+    """A request without a leader epoch, so that the epoch check is not what refuses it."""
     records = memoryview(bytearray(encode_values([value], timestamp_ms=1)))
     partition = ProducePartition(topic_id=topic_id, partition=PartitionIndex(0), records=records)
     return Produce(acks=acks, timeout_ms=5_000, partitions=(partition,))
 
 
 async def codes(connection: Connection, topic_id: TopicId, number: int) -> list[ErrorCode]:
-    """The answers to one produce with acks=1 and one with acks=all; empty where the connection was closed instead."""
+    """The error codes of one produce with acks=1 and one with acks=all; empty if the connection was closed."""
     asked = [
         connection.request(produce(topic_id, acks, b"stale-%d-%d" % (number, acks)), timeout_s=20) for acks in (1, -1)
     ]
@@ -77,7 +77,7 @@ async def test_a_leader_that_slept_through_its_session_acknowledges_nothing(
             asyncio.create_task(codes(connection, topic.topic_id, number))
             for number, connection in enumerate(connections, start=100)
         ]
-        await asyncio.sleep(SESSION_S)  # a session passes, whatever the controller does meanwhile
+        await asyncio.sleep(SESSION_S)  # wait a full session, regardless of what the controller does
         await cluster.eventually(another_leads, f"another node than {old} leads")
         cluster.resume(old)
         answers = [code for found in await asyncio.gather(*waiting) for code in found]

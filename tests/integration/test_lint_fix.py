@@ -23,7 +23,7 @@ log.dirs={logs}
 zookeeper.connect=10.0.0.1:2181, 10.0.0.2:2181, 10.0.0.3:2181
 delete.topic.enable = True
 """
-"""Every node has another port, so that the test harms no other program on this machine."""
+"""Each node gets a different port, so that the test does not disturb other programs on this machine."""
 
 
 async def test_three_files_of_kafka_start_a_cluster(tmp_path: Path) -> None:

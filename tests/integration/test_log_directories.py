@@ -1,4 +1,4 @@
-"""Log directories that disappear under a running node: it goes on with the others, and ends without Raft's."""
+"""A node that loses a log directory continues with the others, but exits if it loses the Raft directory."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ async def test_a_node_goes_on_without_one_of_its_log_directories(cluster: Cluste
         await load.end()
     await load.assert_nothing_lost(cluster)
 
-    # Somebody makes it anew: nothing is put there before the node has been started again.
+    # If the directory is recreated, the node does not use it until it restarts.
     gone.mkdir()
     await cluster.create_topic("more", partitions=3)
     await cluster.wait_isr_full("more")
@@ -76,7 +76,7 @@ async def test_a_node_goes_on_without_one_of_its_log_directories(cluster: Cluste
 
 @pytest.mark.long
 async def test_a_node_ends_when_the_directory_of_its_raft_files_is_gone(single: Cluster) -> None:
-    """Nobody writes: it must not keep a vote, or lead, with a disk that has forgotten everything by its next start."""
+    """Even with no writes, the node must not vote or lead when its Raft state will be gone at the next start."""
     await single.create_topic("t")
     remove_in_use(single.place(1).directory / "__cluster_metadata")
     assert await single.exit_code(1) == 1

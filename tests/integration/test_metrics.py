@@ -26,13 +26,13 @@ pytestmark = pytest.mark.integration
 
 @pytest.fixture
 def cluster(shared_cluster: Cluster) -> Cluster:
-    """No test here harms it."""
+    """These tests do not break the cluster, so they share it."""
     return shared_cluster
 
 
 @pytest.fixture
 def single(shared_single: Cluster) -> Cluster:
-    """No test here harms it."""
+    """These tests do not break the cluster, so they share it."""
     return shared_single
 
 
@@ -95,7 +95,7 @@ async def test_lag_of_a_group(cluster: Cluster) -> None:
     labels = frozenset({("group", "readers"), ("topic", "t"), ("partition", "0")})
 
     async def lag() -> float:
-        """Of the one node that coordinates the group."""
+        """The lag reported by the node that coordinates the group."""
         for node_id in cluster.node_ids:
             found = await scrape(cluster, node_id)
             if ("raftkafka_group_committed_offset", labels) in found:
@@ -159,7 +159,7 @@ async def test_strangers_make_no_series_and_what_is_deleted_has_none(single: Clu
             await consumer.commit({TopicPartition(name, 0): 0})
 
     async def named(name: str) -> set[str]:
-        """The metrics that have it as a label."""
+        """The metrics that have `name` as a label value."""
         return {metric for metric, labels in await scrape(single, 1) if name in dict(labels).values()}
 
     assert "raftkafka_partition_is_leader" in await named("deleted")
@@ -207,7 +207,7 @@ async def test_health(single: Cluster) -> None:
 async def test_what_http_refuses(single: Cluster) -> None:
     assert (await asyncio.to_thread(get, single, 1, "/nothing"))[0] == 404
     assert (await asyncio.to_thread(get, single, 1, "/metrics", method="POST"))[0] == 405
-    # A web page that points a name of its own at 127.0.0.1 must not read a node.
+    # DNS rebinding: a web page that points its own name at 127.0.0.1 must not be able to read from a node.
     assert (await asyncio.to_thread(get, single, 1, "/metrics", host="evil.example"))[0] == 421
     assert (await asyncio.to_thread(get, single, 1, "/" + "x" * 20_000))[0] == 431
 

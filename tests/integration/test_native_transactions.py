@@ -1,4 +1,4 @@
-"""Transactions of the native client against real nodes: all of a transaction is seen, or nothing."""
+"""Transactions of the native client against real nodes: consumers see all of a transaction or none of it."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def rk(cluster: Cluster, *arguments: str) -> str:
 
 
 async def committed(cluster: Cluster, topic: str) -> list[bytes | None]:
-    """What consumers with `read_committed` see once every transaction has ended: the markers follow the answer to a commit."""
+    """What `read_committed` consumers see once all transactions end: markers are written after the commit response."""
     partition = TopicPartition(topic, 0)
     async with (
         Consumer(cluster.bootstrap, isolation_level="read_committed") as stable,
@@ -326,7 +326,7 @@ async def test_a_consumer_that_is_out_of_the_group_commits_nothing(shared_cluste
             cluster.bootstrap,
             group_id="billing",
             group_instance_id="till-1",
-            session_timeout_ms=6_000,  # a static member is expected back until then, and the next test waits for it
+            session_timeout_ms=6_000,  # a static member keeps its place this long, and the next test waits for it
             enable_auto_commit=False,
             auto_offset_reset="earliest",
         )

@@ -1,4 +1,4 @@
-"""A broker that is no voter: it follows the metadata, holds replicas, leads, and comes back from kill -9."""
+"""A non-voting broker follows the metadata, holds replicas, leads partitions, and recovers from kill -9."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ async def test_an_observer_serves_as_a_broker(new_cluster: Callable[..., Cluster
         for partition in mine:
             await producer.send_and_wait("t", b"before", partition=partition)
         cluster.kill(4)
-        # The closed connection is news here too: others lead long before the session runs out.
+        # The closed connection signals an observer's failure too: leaders move long before the session expires.
         for partition in mine:
             await producer.send_and_wait("t", b"meanwhile", partition=partition)
     cluster.start(4)

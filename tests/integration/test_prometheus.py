@@ -1,4 +1,4 @@
-"""The real Prometheus scrapes three nodes by the configuration and the rules in ops/."""
+"""A real Prometheus scrapes three nodes with the configuration and the rules in ops/."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ async def test_three_nodes_are_scraped_and_a_dead_one_is_told_of(cluster: Cluste
         return len(await prometheus.query("abs(raftkafka:clock_offset:seconds) < 60")) == 3
 
     async def is_calm() -> bool:
-        # A machine that is too busy may be told of; that something is broken may not.
+        # A busy machine may trigger warnings, but no critical alert may be raised.
         alerts = [alert for some in (await prometheus.alerts()).values() for alert in some]
         return not [alert for alert in alerts if alert["labels"]["severity"] == "critical"]
 

@@ -1,4 +1,4 @@
-"""Client quotas: who goes beyond is slowed down to the rate, and nobody else is."""
+"""Client quotas: only clients that exceed their quota are throttled to its rate."""
 
 from __future__ import annotations
 
@@ -89,7 +89,7 @@ async def test_a_client_that_takes_too_much_of_the_event_loop_is_slowed_down(new
 
 
 async def throttled(cluster) -> dict[str, float]:
-    """How often clients went beyond, by quota."""
+    """How often clients exceeded each quota."""
     url = cluster.place(1).metrics_url
     text = await asyncio.to_thread(lambda: urllib.request.urlopen(url, timeout=30).read().decode())
     return {

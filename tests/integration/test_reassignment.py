@@ -1,4 +1,4 @@
-"""Partitions move between running brokers under load, and leaders come back after their broker was away."""
+"""Partitions move between running brokers under load, and leadership returns to a broker after an outage."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ pytestmark = pytest.mark.integration
 
 @pytest.fixture
 def cluster(shared_cluster: Cluster) -> Cluster:
-    """No test here harms it."""
+    """These tests do not break the cluster, so they share it."""
     return shared_cluster
 
 

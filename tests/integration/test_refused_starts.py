@@ -1,6 +1,6 @@
-"""Starts that must not succeed: each ends with one clear line, and harms nobody who runs.
+"""Starts that must fail: each exits with one clear line and does not affect running nodes.
 
-The exit code is 1 where another try may succeed, 78 for settings that cannot be used: systemd starts such a node no more.
+The exit code is 1 if a retry may succeed, and 78 for unusable settings: systemd does not restart such a node.
 """
 
 from __future__ import annotations
@@ -23,12 +23,12 @@ pytestmark = pytest.mark.integration
 
 @pytest.fixture
 def cluster(shared_cluster: Cluster) -> Cluster:
-    """No test here harms it."""
+    """These tests do not break the cluster, so they share it."""
     return shared_cluster
 
 
 async def refusal(cluster: Cluster, node_id: int, properties: Mapping[str, str], *, code: int = 1) -> str:
-    """What a second process says that starts with a node's settings, some of them changed."""
+    """The error of a second process that starts with a node's settings, overridden by `properties`."""
     log = cluster.directory / "other.log"
     log.unlink(missing_ok=True)
     assert await cluster.run_other(node_id, properties, log) == code
@@ -62,7 +62,7 @@ async def test_the_data_directory_of_another_broker(new_cluster: ClusterFactory)
     await single.stop()
     line = await refusal(single, 1, {"broker.id": "2"}, code=78)
     assert "belongs to broker 1, this is broker 2" in line
-    # Refusing has changed nothing.
+    # The refused start changed nothing.
     single.start()
     await single.ready()
 
@@ -105,7 +105,7 @@ async def test_settings_that_cannot_be(
     new_cluster: ClusterFactory, properties: dict[str, str], words: tuple[str, ...]
 ) -> None:
     cluster = new_cluster(1)
-    # A directory that cannot be made may be made by whoever mounts a disk there.
+    # A retry may succeed for a directory that cannot be created: a disk may be mounted there later.
     line = await refusal(cluster, 1, properties, code=1 if "log.dirs" in properties else 78)
     assert all(word in line for word in words), line
 
@@ -140,7 +140,7 @@ async def test_a_node_with_another_secret_stays_outside(new_cluster: ClusterFact
         await load.end()
     await load.assert_nothing_lost(cluster)
     await cluster.logged(3, "waiting for a majority: connected to 0 of 2 other voters")
-    # The right secret is all that it takes.
+    # With the right secret, no other change is needed.
     await cluster.stop(3)
     cluster.configure(3, {"cluster.secret.file": str(cluster.directory / "cluster.secret")})
     cluster.start(3)

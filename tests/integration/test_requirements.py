@@ -1,4 +1,4 @@
-"""Rows of docs/requirements.md that no other test shows: one small test each, named after its row."""
+"""Rows of docs/requirements.md that no other test covers: one small test each, named after its row."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ MAX_TIMESTAMP = -3
 
 
 async def read_all(cluster: Cluster, topic: str, partition: int = 0) -> list[tuple[int, int, bytes | None]]:
-    """(offset, timestamp, value) of everything that is there, by a consumer of its own."""
+    """(offset, timestamp, value) of every record, read by a new consumer."""
     place = TopicPartition(topic, partition)
     found: list[tuple[int, int, bytes | None]] = []
     async with Consumer(cluster.bootstrap) as consumer, asyncio.timeout(PATIENCE_S):
@@ -137,7 +137,7 @@ async def test_D17_a_follower_takes_no_writes_and_clients_find_the_leader() -> N
         led = {await cluster.leader("t", partition): partition for partition in range(3)}
         host_of = dict(zip(cluster.node_ids, cluster.bootstrap.split(","), strict=True))
         for node_id in cluster.node_ids:
-            # Whichever node a client asks first, its records lie with the leader.
+            # Records go to the leader, whichever node the client contacts first.
             async with Producer(host_of[node_id]) as producer:
                 for partition in led.values():
                     await producer.send_and_wait("t", b"by way of node %d" % node_id, partition=partition)

@@ -1,4 +1,4 @@
-"""Rows of docs/requirements.md about load, by what a real node spends rather than by how long it takes: nothing here is timed."""
+"""The load rows of docs/requirements.md, measured by a real node's resource use. Nothing here is timed."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ linux_only = pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
 
 
 async def requests(cluster: Cluster, api: str) -> int:
-    """How many of this kind the node has answered."""
+    """The number of `api` requests that the node has answered."""
 
     def scrape() -> str:
         url = f"http://127.0.0.1:{cluster.place(1).ports.http}/metrics"
@@ -38,7 +38,7 @@ async def requests(cluster: Cluster, api: str) -> int:
 
 
 def own_memory_bytes(cluster: Cluster) -> int:
-    """What the process holds itself; pages of files that the kernel keeps for it do not count."""
+    """The memory of the process itself, excluding file pages that the kernel caches for it."""
     status = Path(f"/proc/{cluster.pid(1)}/status").read_text(encoding="ascii")
     return int(re.findall(r"RssAnon:\s+(\d+) kB", status)[0]) * 1024
 
@@ -52,7 +52,7 @@ async def fill(producer: Producer, size_bytes: int, *, value_bytes: int = 1_000)
 
 
 async def read(consumer: Consumer, records: int, tail: Producer) -> int:
-    """That many, from the beginning, with a record written and acknowledged after each answer; how many of those there were."""
+    """Read `records` records from the start, producing one after each poll; return how many were acknowledged."""
     consumer.assign([PLACE])
     consumer.seek_to_beginning()
     count = acknowledged = 0
@@ -66,7 +66,7 @@ async def read(consumer: Consumer, records: int, tail: Producer) -> int:
 
 @pytest.mark.long
 async def test_B2_a_batch_costs_the_broker_what_a_single_record_does(single: Cluster) -> None:
-    """One request either way, so that a hundred records in one are far more than ten times cheaper."""
+    """Both take one request, so batching a hundred records is far more than ten times cheaper."""
     await single.create_topic("t")
     async with Producer(single.bootstrap) as producer:
         await producer.send_and_wait("t", b"x" * 100)
@@ -83,7 +83,7 @@ async def test_B2_a_batch_costs_the_broker_what_a_single_record_does(single: Clu
 @pytest.mark.long
 @linux_only
 async def test_C7_a_backlog_is_no_burden_for_the_node_nor_for_those_who_write(single: Cluster) -> None:
-    """Ten times the backlog, the same memory; and whoever reads it all keeps nobody from being acknowledged."""
+    """Ten times the backlog takes the same memory, and reading all of it does not block acknowledgements."""
     await single.create_topic("t", segment_bytes=str(4 * MIB))
     async with Producer(single.bootstrap) as producer, Consumer(single.bootstrap) as consumer:
         written = await fill(producer, 16 * MIB)

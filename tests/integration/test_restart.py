@@ -1,4 +1,4 @@
-"""A node that stops and starts again keeps what it had, and never shows what was deleted meanwhile."""
+"""A restarted node keeps its data, and never serves data that was deleted while it was down."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ async def test_a_clean_stop_keeps_everything(single: Cluster) -> None:
         assert mark.exists()
         single.start()
         await single.ready()
-        # Taken at the start: whatever happens from now on is not a clean stop until the next one.
+        # Startup removes the marker, so only the next clean shutdown counts as clean.
         assert not mark.exists()
         assert await values_of(single, "t") == values
     [after] = (await single.topic("t")).partitions
@@ -98,9 +98,9 @@ async def test_a_topic_made_anew_while_a_replica_was_away(cluster: Cluster, clea
         await admin.delete_topics(["t"])
     others = [node for node in cluster.node_ids if node != away]
     if clean:
-        # As in Kafka, a broker that has said goodbye gets no replicas until it is back.
+        # As in Kafka, a broker that shut down cleanly gets no replicas until it is back.
         cluster.start(away)
-    # One that just is not there takes part where there are too few others: it finds its old log where the new one belongs.
+    # A crashed broker gets replicas if there are too few others, so it finds its old log in the new one's place.
     await cluster.eventually(lambda: created(cluster), "the topic is created anew")
     new = [b"new %d" % number for number in range(10)]
     await produce(cluster, "t", new)
@@ -108,7 +108,7 @@ async def test_a_topic_made_anew_while_a_replica_was_away(cluster: Cluster, clea
         cluster.start(away)
     await cluster.ready()
     await cluster.wait_isr_full("t")
-    # Whoever leads, the old records are not there: the replica that was away must lead now.
+    # No leader may serve the old records. Restart the others so that the replica that was down leads.
     for node in others:
         await cluster.stop(node)
         cluster.start(node)
@@ -128,7 +128,7 @@ async def test_a_topic_made_anew_without_the_replica(cluster: Cluster) -> None:
     cluster.kill(away)
     async with Admin(cluster.bootstrap) as admin:
         await admin.delete_topics(["t"])
-    # Two nodes are left and the new topic takes both: the one that is away will find a log that nobody wants.
+    # The new topic uses the two remaining nodes, so the node that is down will find an orphaned log.
     await cluster.eventually(lambda: created(cluster, replicas=2), "the topic is created anew")
     await cluster.has_leaders("t")
     new = [b"new %d" % number for number in range(10)]
@@ -146,7 +146,7 @@ async def test_a_topic_made_anew_without_the_replica(cluster: Cluster) -> None:
 
 
 async def created(cluster: Cluster, *, replicas: int = 3) -> bool:
-    """False while the nodes still know the old topic of that name, or too few brokers."""
+    """False while the nodes still know the old topic of that name, or know too few brokers."""
     async with Admin(cluster.bootstrap) as admin:
         if "t" in await admin.list_topics():
             return False

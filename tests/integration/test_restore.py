@@ -1,4 +1,4 @@
-"""`rk restore`: copies of different moments become one cluster, and nothing of the old one is let in."""
+"""`rk restore` builds one cluster from copies taken at different times, and rejects nodes of the old cluster."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ pytestmark = pytest.mark.integration
 
 
 async def restore(*arguments: str, code: int = 0) -> str:
-    """What `rk restore` says; on stderr where it refuses."""
+    """The output of `rk restore`; stderr if it refuses."""
     done = await asyncio.to_thread(
         subprocess.run,
         [sys.executable, "-m", "raftkafka.cli.main", "restore", *arguments],
@@ -64,7 +64,7 @@ async def test_copies_of_different_moments_become_another_cluster(new_cluster: C
             shutil.copytree(cluster.place(node_id).directory, cluster.directory / f"copy-{node_id}")
             cluster.start(node_id)
             await cluster.ready(node_id)
-            # What the copies do not agree about.
+            # This topic makes the copies differ.
             await cluster.create_topic(f"after-{node_id}")
         await load.end()
     cluster.kill(*cluster.node_ids)
@@ -87,7 +87,7 @@ async def test_copies_of_different_moments_become_another_cluster(new_cluster: C
     cluster.start(3)
     await cluster.ready(3)
 
-    # A node of the old cluster at its old place: it has an old directory, the old secret, and is refused.
+    # A node of the old cluster, with its old address, directory and secret, is refused.
     cluster.place(2).directory.rename(cluster.directory / "copy-2")
     shutil.copytree(cluster.directory / "old-2", cluster.place(2).directory)
     cluster.start(2)
@@ -120,7 +120,7 @@ async def test_copies_of_different_moments_become_another_cluster(new_cluster: C
         assert [each.node_id for each in (await admin.describe_quorum()).voters] == [1, 2, 3]
     found = await cluster.read_all("t")
     assert found[0][:50] == load.acked[0][:50]
-    # The one that began may go: the others have votes that count.
+    # The node that started the restore may fail: the others count as voters.
     cluster.kill(3)
     async with cluster.load("t") as more:
         await more.more(10)

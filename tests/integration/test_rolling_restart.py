@@ -1,4 +1,4 @@
-"""Every node is restarted in turn while clients go on: no produce fails, nothing is lost, and readers notice nothing."""
+"""Nodes restart in turn under load: no produce fails, nothing is lost, and readers notice nothing."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ PROPERTIES = {
 
 
 class Reader:
-    """Reads every partition from its beginning on; whatever is not the next record, or any error, is noted."""
+    """Reads every partition from the start, and records any error or out-of-sequence record."""
 
     def __init__(self, bootstrap: str, topic: str, **settings: object) -> None:
         self.problems: list[str] = []
@@ -86,7 +86,7 @@ async def test_three_nodes_are_restarted_in_turn_under_load(new_cluster: Cluster
         await load.more(100)
         for node in cluster.node_ids:
             await cluster.stop(node)
-            await load.more(100)  # in every partition: the others lead what it led
+            await load.more(100)  # in every partition: other nodes have taken over its leaderships
             cluster.start(node)
             await cluster.ready()
             await cluster.wait_isr_full("t")
@@ -102,7 +102,7 @@ async def test_three_nodes_are_restarted_in_turn_under_load(new_cluster: Cluster
     await load.assert_nothing_lost(cluster)
     found = await cluster.read_all("t", PARTITIONS)
     values = [value for entries in found.values() for _, value in entries]
-    # Whatever was under way when a leadership moved was sent again, by an idempotent producer (I8).
+    # The idempotent producer resent the records that were in flight when a leader changed (I8).
     assert len(values) == len(set(values))
     await cluster.stop()
     cluster.assert_replicas_equal("t", PARTITIONS)

@@ -1,7 +1,7 @@
-"""Kafka's scripts against real nodes: the command lines of the documentation that users have, word for word.
+"""Kafka's scripts against real nodes, with the exact command lines from the documentation that users follow.
 
-Tests named after a row of a requirement (F2, E8, ...) hold its command line. The scripts are those that the package
-installs beside the interpreter of the tests.
+Tests named after a requirement row (F2, E8, ...) run its command line. The scripts are those that the package installs
+next to the tests' interpreter.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ Run = Callable[..., subprocess.CompletedProcess[str]]
 
 @pytest.fixture(scope="module")
 def place(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodePlace]:
-    """One node that is a whole cluster, shared by the tests of this file."""
+    """A single-node cluster, shared by the tests of this file."""
     directory = tmp_path_factory.mktemp("scripts")
     places = plan(directory, _free_ports(1))
     prepare(directory, places)
@@ -249,7 +249,7 @@ def test_a_consumer_that_is_told_to_stop_while_it_waits_for_its_topic(place: Nod
     assert consumer.stderr is not None
     warning = consumer.stderr.readline()
     assert b"The property 'frob' was supplied" in warning
-    # SIGTERM that comes before the handler is there ends it the same, without its last word.
+    # A SIGTERM that arrives before the handler is installed also ends it, but without the summary line.
     consumer.send_signal(signal.SIGTERM)
     output, errors = consumer.communicate(timeout=PATIENCE_S)
     assert output == b""
@@ -357,7 +357,7 @@ def test_a_group_reads_on_and_is_looked_after(place: NodePlace, run: Run, topic:
     consumer = (
         f"kafka-console-consumer.sh --bootstrap-server localhost:9092 --topic {topic} --group {group} --from-beginning"
     )
-    # What was fetched and not printed is not committed: the next member begins with it.
+    # Records fetched but not printed are not committed: the next member starts with them.
     assert run(f"{consumer} --max-messages 2").stdout == "a\nb\n"
     assert run(f"{consumer} --max-messages 1 --property print.offset=true").stdout == "Offset:2\tc\n"
     tool = "kafka-consumer-groups.sh --bootstrap-server localhost:9092"
@@ -486,7 +486,7 @@ def test_leaders_are_elected(run: Run, topic: str, tmp_path: Path) -> None:
 
 @pytest.mark.long
 def test_replicas_are_reassigned(run: Run, topic: str, tmp_path: Path) -> None:
-    """On one node nothing can move; the words and the files can be seen all the same."""
+    """Nothing can move on one node, but the output and the files can still be checked."""
     run(f"kafka-topics.sh --bootstrap-server localhost:9092 --create --topic {topic} --partitions 2")
     tool = "kafka-reassign-partitions.sh --bootstrap-server localhost:9092"
     topics = tmp_path / "topics.json"
@@ -584,7 +584,7 @@ advertised.listeners=PLAINTEXT://192.168.137.101:9092
 zookeeper.connect=192.168.137.101:2181, 192.168.137.102:2181, 192.168.137.103:2181
 delete.topic.enable = True
 """
-"""As the user's documentation has it; its addresses are those of other machines, so the tests override them."""
+"""Copied from the user's documentation. Its addresses belong to other machines, so the tests override them."""
 
 
 def overrides(place: NodePlace) -> str:

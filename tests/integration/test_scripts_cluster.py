@@ -1,4 +1,4 @@
-"""The scripts that look at a cluster from outside, against a running node: offsets, versions, directories, features, quorum."""
+"""The scripts that inspect a cluster, against a running node: offsets, versions, directories, features, quorum."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`kafka-server-stop.sh` and a real broker. The script sees the processes of this test alone: its /proc holds links to them."""
+"""`kafka-server-stop.sh` and a real broker. The script's /proc links only to the processes of this test."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `--zookeeper` forms of the scripts against the ZooKeeper port of real nodes. Tests are named after the rows that they hold."""
+"""The `--zookeeper` forms of the scripts against real nodes. Tests are named after the requirement rows they cover."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ SCRIPTS = Path(sys.executable).parent
 
 
 Script = Callable[..., Awaitable[str]]
-"""`await script(words, code=0, script="kafka-topics.sh")`: what it says over the port of the first node."""
+"""`await script(words, code=0, script="kafka-topics.sh")` returns the output, using the first node's port."""
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""Three machines in a network where anybody may listen: the settings files of a tutorial for Kafka, as `rk lint --fix` makes them."""
+"""Three machines on an untrusted network, with the settings of a Kafka tutorial as fixed by `rk lint --fix`."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ advertised.listeners=PLAINTEXT://**{first}**:9092
 log.dirs={logs}
 zookeeper.connect={addresses}
 """
-"""As in the tutorial, which gives all three servers the same address, with the asterisks of its Markdown."""
+"""Copied from the tutorial, which gives all three servers the same address and leaves in Markdown asterisks."""
 
 
 @pytest.fixture
@@ -50,7 +50,7 @@ class Machines:
             path.write_text(FILE.format(number=number, first=hosts.address(1), logs=logs, addresses=addresses))
 
     def rk(self, *arguments: object, on: int = 1, stdin: str = "", expected: int = 0) -> str:
-        """On one of the machines."""
+        """Run `rk` on one of the machines."""
         command = [*self.hosts.prefix(on), sys.executable, "-m", "raftkafka.cli.main", *map(str, arguments)]
         environment = {**os.environ, "RK_COMMAND_CONFIG": str(self.directory / "admin.properties")}
         done = subprocess.run(
@@ -100,7 +100,7 @@ async def test_three_machines_beyond_loopback(hosts: Hosts, tmp_path: Path) -> N
         )
         machines.rk("topic", "create", "orders", "--partitions", 3, "--replication-factor", 3, on=9)
         machines.rk("produce", "orders", on=9, stdin="".join(f"{number}\n" for number in range(1_000)))
-        # Without a login nobody is told anything.
+        # Unauthenticated clients get no information.
         (tmp_path / "nobody.properties").write_text("")
         machines.rk(
             *("topic", "list", "--command-config", tmp_path / "nobody.properties", "--timeout-ms", 1_500),
@@ -109,7 +109,7 @@ async def test_three_machines_beyond_loopback(hosts: Hosts, tmp_path: Path) -> N
             expected=1,
         )
 
-        # One machine is lost with its disk, another one takes its place under its name.
+        # One machine is lost with its disk, and a new one replaces it under the same name.
         machines.kill(3)
         shutil.rmtree(tmp_path / "logs-3")
         machines.start(3)

@@ -1,4 +1,4 @@
-"""Encrypted clusters with logins and rights: what goes wrong costs one clear line, and nobody else notices."""
+"""Encrypted clusters with logins and ACLs: a failure logs one clear line and does not affect other clients."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.asyncio(loop_scope="module"),
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
 async def secured(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[SecureCluster]:
-    """One node; its topic `orders` is there."""
+    """One node with the topic `orders`."""
     cluster = SecureCluster(
         tmp_path_factory.mktemp("secured") / "cluster", 1, {"socket.connection.setup.timeout.ms": "2000"}
     )
@@ -49,7 +49,7 @@ async def secured(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Sec
 
 @pytest_asyncio.fixture(loop_scope="module")
 async def fresh(tmp_path: Path) -> AsyncIterator[SecureCluster]:
-    """One node whose log has nothing to say yet: it says only so much of connections that it refuses."""
+    """A new node, because a node limits how many refused connections it logs."""
     cluster = SecureCluster(tmp_path / "cluster", 1, {"socket.connection.setup.timeout.ms": "2000"})
     try:
         cluster.start()
@@ -69,7 +69,7 @@ async def serves(cluster: SecureCluster) -> None:
 
 
 def own_certificate(cluster: SecureCluster, name: str, began: datetime, days: int) -> Path:
-    """Of the cluster's authority, valid at another time."""
+    """A certificate from the cluster's authority with a different validity period."""
     authority = Issued(key=(cluster.certs / "ca-key.pem").read_bytes(), certificate=cluster.authority.read_bytes())
     issued = issue(authority, name, began, days=days)
     path = cluster.certs / f"{name}-{days}.pem"
@@ -78,7 +78,7 @@ def own_certificate(cluster: SecureCluster, name: str, began: datetime, days: in
 
 
 def serial(address: str, authority: Path) -> int:
-    """Of the certificate that a new connection is shown."""
+    """The serial number of the certificate that a new connection receives."""
     host, port = address.split(":")
     context = ssl.create_default_context(cafile=authority)
     with (
@@ -102,7 +102,7 @@ async def test_certificates_are_exchanged_under_load(tmp_path: Path) -> None:
         sent: list[int] = []
 
         async def produce() -> None:
-            # No retries of ours: a produce that fails fails the test.
+            # The test does not retry: a failed produce fails the test.
             async with Producer(cluster.bootstrap, **cluster.options(), delivery_timeout_ms=10_000) as producer:
                 while True:
                     await producer.send_and_wait("orders", b"%d" % len(sent), partition=len(sent) % 3)
@@ -222,7 +222,7 @@ async def test_a_broker_that_the_client_does_not_trust(fresh: SecureCluster) -> 
         async with Admin(fresh.bootstrap, **options) as admin:
             with pytest.raises(AuthenticationFailedError, match="certificate is refused: "):
                 await admin.list_topics()
-    # Ours leaves without a word; others say why.
+    # Our client closes the connection silently; other clients send the reason.
     await fresh.logged(1, "it closed the connection during the handshake")
     with pytest.raises(ssl.SSLCertVerificationError):
         await asyncio.to_thread(serial, fresh.bootstrap, fresh.certs / "stranger-ca.pem")
@@ -277,8 +277,8 @@ async def test_tokens_that_are_refused(secured: SecureCluster, claims: dict[str,
 
 @pytest.mark.long
 async def test_a_login_is_renewed_before_it_ends(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """KIP-368: the connection stays."""
-    # A busy machine has two seconds for it.
+    """KIP-368: the connection stays open."""
+    # Leave a busy machine two seconds to renew the login.
     monkeypatch.setattr("raftkafka.client.connection.login.RENEWED_AT", 0.3)
     cluster = SecureCluster(tmp_path / "cluster", 1, {"connections.max.reauth.ms": "3000"})
     try:
@@ -322,7 +322,7 @@ async def test_a_keystore_that_cannot_be_used(
 
 
 async def test_connections_of_an_address_come_at_its_pace(secured: SecureCluster) -> None:
-    """KIP-612: two a second, and ten seconds' worth of them at once."""
+    """KIP-612: two connections per second, with a burst of ten seconds' worth."""
     async with Admin(secured.bootstrap, **secured.options()) as admin:
 
         async def limit(rate: float, *, remove: bool = False) -> None:
@@ -357,7 +357,7 @@ async def test_refusals_and_changes_are_in_the_audit_log(secured: SecureCluster)
 
 
 async def test_names_write_no_lines_of_their_own(secured: SecureCluster) -> None:
-    """In the node's log, of which the audit log is a part here."""
+    """Names cannot inject lines into the node's log, which includes the audit log here."""
     forged = "2026-01-01 00:00:00 ERROR all is lost"
     user = f"eve\n{forged}\x1b[2J"
     for mechanism in ("PLAIN", "SCRAM-SHA-512"):

@@ -1,4 +1,4 @@
-"""What a real node tells whoever started it, as systemd reads it; tests/systemd has the same with systemd itself."""
+"""The notifications that a real node sends to its supervisor; tests/systemd tests them with systemd itself."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ Message = dict[str, str]
 
 
 class Ears:
-    """The socket that a node's environment names, and what has come there."""
+    """The socket that a node's NOTIFY_SOCKET names, and the messages that it has received."""
 
     def __init__(self, path: Path) -> None:
         self.socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
@@ -70,14 +70,14 @@ async def test_a_node_is_ready_before_there_is_a_quorum(
     assert [message for message in ears.heard if "WATCHDOG" in message] == []
     assert {"EXTEND_TIMEOUT_USEC": "30000000"} in ears.heard
     await ears.until(lambda message: "WATCHDOG" in message)
-    # The others belong to somebody else.
+    # The other nodes must not notify this socket.
     monkeypatch.delenv("NOTIFY_SOCKET")
     cluster.start(2, 3)
     await cluster.ready()
     await cluster.create_topic("t", partitions=3)
     await ears.until(lambda message: "of 3 partitions here" in message.get("STATUS", ""))
 
-    # A loop that does not turn gives no sign of life, and goes on where it was.
+    # A stalled event loop sends no watchdog messages; they resume when the loop does.
     cluster.pause(1)
     await ears.for_some_time(0.4)
     ears.heard.clear()

@@ -1,4 +1,4 @@
-"""The plugin for pytest, as its users meet it: runs of pytest in an empty directory, warnings as errors."""
+"""The pytest plugin as users run it: pytest in an empty directory, with warnings as errors."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ ROOT: Final = Path(__file__).parents[2]
 PAGE: Final = ROOT / "docs" / "testing.md"
 BLOCKS: Final = re.findall(r"```python\n(.*?)```", PAGE.read_text(encoding="utf-8"), re.DOTALL)
 CORE: Final = 1
-"""So many of the examples run in `make test`."""
+"""The number of examples that `make test` runs."""
 PLAIN: Final = ("-p", "no:randomly", "-p", "no:xdist", "-p", "no:cacheprovider", "-W", "error")
 
 
@@ -127,7 +127,7 @@ def test_a_process_that_ends_of_its_own_is_told(run, pytester: pytest.Pytester) 
 
 @pytest.mark.long
 def test_nothing_of_a_node_is_loaded_before_a_test_asks() -> None:
-    """Nor is pytest a part of raftkafka."""
+    """Importing the test clusters does not load pytest either."""
     loaded = "import sys, raftkafka.testing.plugin; print('raftkafka.node.lifecycle' in sys.modules)"
     without = "import sys, raftkafka.testing.cluster, raftkafka.testing.blocking; print('pytest' in sys.modules)"
     for program in (loaded, without):

@@ -1,4 +1,4 @@
-"""Clusters of processes under test: killed for real, cut off by a proxy, back at the same address."""
+"""Test clusters of real processes: nodes are killed, cut off by a proxy, and restarted at the same address."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A node that traces, and a record's way through it, as a collector sees them; and nodes that cannot."""
+"""The spans that a collector receives for a record's path through a node, and nodes that cannot trace."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ async def test_a_record_from_its_producer_to_its_consumer(
 
 @pytest.mark.long
 async def test_a_node_does_without_its_collector(new_cluster: ClusterFactory, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Nobody listens there; the node starts, serves, says so and stops in order."""
+    """The collector is unreachable; the node starts, serves, logs the problem and shuts down cleanly."""
     monkeypatch.setenv("OTEL_BSP_SCHEDULE_DELAY", "100")
     monkeypatch.setenv("OTEL_EXPORTER_OTLP_TIMEOUT", "1")
     cluster = new_cluster(1, {**SETTINGS, "otel.exporter.otlp.endpoint": "http://127.0.0.1:9"})

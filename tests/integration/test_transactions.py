@@ -1,4 +1,4 @@
-"""Transactions of unmodified Kafka clients: all of a transaction is seen, or nothing."""
+"""Transactions of unmodified Kafka clients: consumers see all of a transaction or none of it."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def seen(cluster: Cluster, topic: str, level: str = "read_committed") -> list[by
 
 
 def sees(cluster: Cluster, topic: str, *values: bytes) -> None:
-    """Consumers with `read_committed` get these in the end: a commit is answered before the markers are written."""
+    """`read_committed` consumers eventually get these values: markers are written after the commit response."""
     deadline = time.monotonic() + PATIENCE_S
     while (found := seen(cluster, topic)) != list(values):
         assert time.monotonic() < deadline, found

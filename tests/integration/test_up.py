@@ -18,7 +18,7 @@ from tests.clusters import PATIENCE_S
 RK = str(Path(sys.executable).with_name("rk"))
 WORKER = int(re.sub(r"\D", "", os.environ.get("PYTEST_XDIST_WORKER", "")) or 0) % 8
 PORT = 28_000 + 400 * WORKER
-"""Above those of `tests.clusters`: `rk up` takes consecutive ones."""
+"""Above the ports of `tests.clusters`, because `rk up` needs consecutive ports."""
 
 
 class Up:
@@ -93,7 +93,7 @@ def test_a_node_grows_into_a_cluster_with_its_topics(tmp_path):
         rk("produce", "orders", data=b"four\n")
         up.hears("node 1 is ready again")
         assert others.items() <= up.nodes().items()
-    # Without --nodes as many as there are.
+    # Without --nodes, it starts all existing nodes.
     with Up(tmp_path) as up:
         assert set(up.nodes()) == {1, 2, 3}
         voters = json.loads(rk("cluster", "status", "--json"))["voters"]
@@ -118,7 +118,7 @@ def test_a_secured_cluster_prints_what_its_clients_need(tmp_path, monkeypatch):
         producer = Producer(settings)
         producer.produce("orders", "two books")
         assert producer.flush(PATIENCE_S) == 0
-        del producer  # it would go on connecting after the cluster has ended
+        del producer  # it would keep reconnecting after the cluster has stopped
         monkeypatch.setenv("RK_COMMAND_CONFIG", re.search(r"export RK_COMMAND_CONFIG=(.+)", said)[1])
         rk("user", "set", "alice", data=b"wonder land\n")
         assert rk("acl", "allow", "read", "--user", "alice", "--topic", "ord", "--prefixed", "--group", "billing") == (
@@ -133,7 +133,7 @@ def test_a_secured_cluster_prints_what_its_clients_need(tmp_path, monkeypatch):
             "--list", "--command-config", os.environ["RK_COMMAND_CONFIG"], tool=str(Path(RK).with_name("kafka-acls.sh"))
         )
         assert "(principal=User:alice, host=*, operation=READ, permissionType=ALLOW)" in listed
-    # Without --secure it stays as it is.
+    # Without --secure, the existing cluster stays secure.
     with Up(tmp_path) as up:
         assert rk("consume", "orders", "--from-beginning", "--until-end") == "two books\n"
         monkeypatch.delenv("RK_COMMAND_CONFIG")

@@ -1,4 +1,4 @@
-"""Voters that are replaced at run time, on real processes: the last of the old ones may go, and the cluster goes on."""
+"""Voters are replaced at run time, on real processes: the cluster keeps working after the last old voter leaves."""
 
 from __future__ import annotations
 
@@ -44,12 +44,12 @@ async def test_an_observer_takes_the_place_of_the_controller(new_cluster: Callab
         with pytest.raises(ApiError) as refused:
             await admin.remove_voter(old)
         assert refused.value.code is ErrorCode.VOTER_NOT_FOUND
-        # The one without a vote may be gone for good: the others are a majority.
+        # The removed voter may stay down permanently: the others are a majority.
         cluster.kill(old)
         await load.more(50)
         await load.end()
     await load.assert_nothing_lost(cluster)
-    # What the settings say of the voters is overruled by the log, also after a restart of all.
+    # The voter set in the log overrides the settings, even after all nodes restart.
     rest = [node_id for node_id in cluster.node_ids if node_id != old]
     cluster.kill(*rest)
     cluster.start(*rest)

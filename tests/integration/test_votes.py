@@ -1,4 +1,4 @@
-"""What keeps a voter's vote, and what gives it back: directories in another order, and Raft files that are lost."""
+"""How a voter keeps or regains its vote when directories are reordered or Raft files are lost."""
 
 from __future__ import annotations
 

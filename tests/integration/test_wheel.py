@@ -1,4 +1,4 @@
-"""What an installation brings: a wheel, built as `make dist` builds it, has every file of the package and the compiled modules."""
+"""A wheel, built as `make dist` builds it, has every file of the package and the compiled modules."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def test_the_wheel_is_whole(tmp_path: Path) -> None:
     with zipfile.ZipFile(wheel) as ours:
         assert "raftkafka/console/static/index.html" in ours.namelist()
         ours.extractall(tmp_path / "installed")
-    # What is in it works without the checkout.
+    # The wheel's contents work without the checkout.
     program = "from raftkafka.console.static_files import StaticFiles; import raftkafka; StaticFiles(); print(raftkafka.__file__)"
     done = subprocess.run(
         [sys.executable, "-c", program], cwd=tmp_path / "installed", capture_output=True, text=True, check=False

@@ -1,4 +1,4 @@
-"""`rk why partition`: who led when, and why that changed."""
+"""`rk why partition`: which broker led when, and why the leader changed."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ async def test_a_killed_leader_is_the_reason_and_every_node_knows_it_after_a_res
     cluster.kill(follower)
     cluster.start(follower)
     await cluster.ready()
-    # More may have happened since: eight events are kept, so that these are among the latest, or have gone from the front.
+    # Only the last eight events are kept, so newer events may have pushed these out.
     later = json.loads(await asyncio.to_thread(rk, "t-0", "--json", asked=cluster.place(follower).address))["events"]
     assert events[-1] in later or len(later) == EVENTS_MAX
     text = await asyncio.to_thread(rk, "t-0")

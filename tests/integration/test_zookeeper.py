@@ -1,4 +1,4 @@
-"""kazoo, a ZooKeeper client that others wrote, works with real nodes."""
+"""kazoo, a third-party ZooKeeper client, works with real nodes."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ async def served(new_cluster):
 
 @pytest.fixture
 def client():
-    """`client(*ports)`: a kazoo client that is connected; use it in a thread, it waits."""
+    """`client(*ports)`: a connected kazoo client. Its calls block, so use it in a thread."""
     made: list[KazooClient] = []
 
     def connect(*ports: int, timeout: float = 10.0, start: bool = True, **options) -> KazooClient:
@@ -143,7 +143,7 @@ async def test_watches_of_one_client_hear_what_another_does(served, client):
         here.get("/w", watch=events.put)
         there.set("/w", b"new")
         assert heard() == (EventType.CHANGED, "/w")
-        assert here.get("/w")[0] == b"new"  # whoever has heard of a change sees it
+        assert here.get("/w")[0] == b"new"  # a client that was notified of a change can read it
         here.get_children("/w", watch=events.put)
         there.create("/w/c")
         assert heard() == (EventType.CHILD, "/w")

@@ -1,10 +1,10 @@
-"""The blocks of a page, and what the tests are told between them.
+"""The code blocks of a page, and the test directives between them.
 
-```sh        commands to paste, one after the other. `rk up` keeps running, and what follows goes into a new terminal.
+```sh        commands to paste in order. `rk up` keeps running, so the next commands go into a new terminal.
 ```console   commands after `$ `, and what they print, as in tests/runbooks/pages.py
 ```python    a program, or tests for pytest
 ```          text: formats, settings, output
-`<!-- test: COMMAND -->` is a command that the page asks for in words.
+`<!-- test: COMMAND -->` is a command that the page describes in prose.
 """
 
 from __future__ import annotations

@@ -1,5 +1,7 @@
-"""Terminals on a machine of their own: its network is only a loopback, so the ports that pages name are free, and it sees no other
-processes, so that a page may stop all brokers."""
+"""Terminals on an isolated machine with only a loopback network and no other visible processes.
+
+The ports that the pages use are therefore free, and a page may stop all brokers.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +20,7 @@ from typing import Final, Self
 PATIENCE_S: Final = 240.0
 _MARK: Final = "exit-code-of-the-last-command"
 _SAY_MARK: Final = 'echo exit-code-of-the-last-comman""d'
-"""Looks different when the terminal echoes what is typed."""
+"""The quotes keep the terminal's echo of this command from matching the mark."""
 
 
 class Machine:
@@ -30,7 +32,7 @@ class Machine:
         self._terminals: list[Terminal] = []
 
     def __enter__(self) -> Self:
-        # Its only duty is to hold the machine.
+        # This process only keeps the machine alive.
         self._holder = subprocess.Popen(["unshare", "--net", "--pid", "--fork", "--mount-proc", "sleep", "infinity"])
         children = Path(f"/proc/{self._holder.pid}/task/{self._holder.pid}/children")
         while not (first := children.read_text(encoding="ascii").split()) or b"sleep" not in _command_of(first[0]):
@@ -45,7 +47,7 @@ class Machine:
             terminal.leave()
         for terminal in self._terminals:
             terminal.close()
-        # With its first process every other one on that machine ends.
+        # Ending the machine's first process ends all its other processes.
         os.kill(int(self._first), signal.SIGKILL)
         self._holder.wait()
 
@@ -81,7 +83,7 @@ class Terminal:
         return self._end()
 
     def converse(self, command: str, prompt: str, lines: Sequence[str]) -> tuple[int, str]:
-        """Type `lines` into a command that asks for them with `prompt`, and Ctrl-D."""
+        """Type `lines` into a command that asks for them with `prompt`, then press Ctrl-D."""
         self._type(command)
         self._until(re.escape(prompt))
         for line in lines:
@@ -90,7 +92,7 @@ class Terminal:
         return self._end()
 
     def interrupt(self) -> tuple[int, str]:
-        """Ctrl-C for what was started."""
+        """Send Ctrl-C to the running command."""
         os.write(self._screen, b"\x03")
         return self._end()
 
@@ -102,14 +104,14 @@ class Terminal:
         return int(found[1]), said[: found.start()]
 
     def start(self, command: str, ready: str) -> None:
-        """A command that keeps running; wait until it prints `ready`."""
+        """Start a long-running command and wait until it prints `ready`."""
         self._type(command)
         self._type(_SAY_MARK)  # read when the command has ended
         said = self._until(f"{ready}|{_MARK}")
         assert _MARK not in said, f"{command} has ended:\n{said}"
 
     def leave(self) -> None:
-        """Ctrl-C, and the end of the session, which `close` waits for."""
+        """Send Ctrl-C and end the session; `close` waits for it to exit."""
         os.write(self._screen, b"\x03")
         self._type("exit")
 

@@ -1,4 +1,4 @@
-"""Every block of the README and of docs/ runs, in the order in which it stands."""
+"""Every code block of the README and of docs/ runs, in page order."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def test_both_readmes_have_the_same_blocks():
 
 @pytest.fixture(scope="module")
 def packages(tmp_path_factory):
-    """What `pip install` finds without a network."""
+    """The packages that `pip install` can find offline."""
     directory = tmp_path_factory.mktemp("packages")
     pip = [sys.executable, "-m", "pip", "--disable-pip-version-check", "download", "--quiet", "--dest", str(directory)]
     subprocess.run([*pip, str(ROOT), "confluent-kafka", "setuptools>=77", "wheel"], check=True)
@@ -74,7 +74,7 @@ def test_its_blocks_run(page, tmp_path, packages):
         "PIP_DISABLE_PIP_VERSION_CHECK": "1",
     }
     if page.name != "README.md":
-        # Its reader has installed raftkafka, and run `make test` where the page is about that.
+        # The page assumes that raftkafka is installed and, where relevant, that `make test` has been run.
         (here / ".venv").symlink_to(Path(sys.prefix))
         environment["MAKEFLAGS"] = "--assume-old=.venv/.installed --assume-old=.venv/.installed-dev"
         environment["PATH"] = f"{Path(sys.executable).parent}{os.pathsep}{environment['PATH']}"
@@ -86,7 +86,7 @@ def test_its_blocks_run(page, tmp_path, packages):
 
 
 def run(machine: Machine, terminal: Terminal, block: Block, file: Path) -> Terminal:
-    """The terminal for the next block."""
+    """Run a block and return the terminal for the next one."""
     if block.language == "console":
         for command in _commands(block.text):
             code, said = terminal.run(command.text)

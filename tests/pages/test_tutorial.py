@@ -88,7 +88,7 @@ def test_the_tutorial(servers):
 
 
 def mend(servers: dict[int, Server], terminal: Terminal, command: Command) -> None:
-    """The files come together on the first server, and go back."""
+    """Copy the settings files to the first server, run the command there, and copy them back."""
     together = {number: servers[1].directory / f"server-{number}.properties" for number in servers}
     for number, file in together.items():
         shutil.copy(servers[number].settings, file)
@@ -100,7 +100,7 @@ def mend(servers: dict[int, Server], terminal: Terminal, command: Command) -> No
 
 
 def type_command(terminal: Terminal, command: Command) -> None:
-    """`>` begins a line that is typed, and `^C` is the key."""
+    """`>` starts a line of typed input, and `^C` stands for Ctrl-C."""
     typed = [line.removeprefix(">") for line in command.prints if line.startswith(">")]
     interrupted = next((line.removeprefix("^C") for line in command.prints if line.startswith("^C")), None)
     if typed:

@@ -1,4 +1,4 @@
-"""Uses of raftkafka that must work on every platform. `python -m tests.platforms.scenarios NAME ARGUMENT...` runs one."""
+"""Uses of raftkafka that must work on every platform. Run one: `python -m tests.platforms.scenarios NAME ARG...`."""
 
 from __future__ import annotations
 

@@ -1,10 +1,10 @@
 """Runs a runbook: every command of its console blocks, in order, against a cluster of real processes.
 
-A block marked `console` holds commands, `$ ` in front (`> ` continues one), and what they print: `...` stands for anything, lines may be
-left out, and what is there has to come in that order. A command ends with 0, or as a comment behind it says: `# exits with 1`;
-`# repeat until it succeeds` repeats it. `systemctl` works on the cluster's processes, `journalctl` shows what they have logged.
-Comments of the page of the form `<!-- test: kill 3 -->` break and mend the cluster in between. What stands between
-`<!-- test: for 1 2 3 -->` and `<!-- test: end -->` is done for each of these nodes, with the names of that node.
+A `console` block holds commands, prefixed with `$ ` (`> ` for continuation lines), and their output. `...` matches
+anything; lines may be omitted, but those given must appear in order. A command must exit with 0 unless a trailing
+comment says `# exits with 1`; `# repeat until it succeeds` retries it. `systemctl` controls the cluster's processes,
+and `journalctl` shows their logs. Page comments such as `<!-- test: kill 3 -->` break and repair the cluster. The steps
+between `<!-- test: for 1 2 3 -->` and `<!-- test: end -->` run once per node, with that node's names.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ COMMAND_TIMEOUT_S: Final = 60.0
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """A word to the harness: `kill 3`."""
+    """A directive for the harness, such as `kill 3`."""
 
     words: tuple[str, ...]
 
@@ -83,7 +83,7 @@ def _commands(block: str) -> Iterator[Command]:
 
 
 def not_printed(expected: list[str], output: str) -> str | None:
-    """The first expected line that does not come, in this order; None when all do."""
+    """The first expected line that is missing or out of order; None if all are present."""
     lines = iter(output.splitlines())
     for wanted in expected:
         pattern = re.compile(".*".join(re.escape(" ".join(part.split())) for part in wanted.split("...")))
@@ -93,8 +93,10 @@ def not_printed(expected: list[str], output: str) -> str | None:
 
 
 class Runner:
-    """`names_of` says what the names in the pages stand for when they are about that node; `node_id` is the one until the page
-    says another. `steps` of the page may be more than those here."""
+    """`names_of` maps the placeholders in the pages to their values for a node.
+
+    `node_id` is the current node until the page selects another. `steps` adds directives to the built-in ones.
+    """
 
     def __init__(
         self,
@@ -150,7 +152,7 @@ class Runner:
             return
         done = await asyncio.to_thread(self._shell, command.text)
         said = f"$ {command.text}\n{done.stdout}{done.stderr}\nexit code {done.returncode}"
-        # What `head` does not want to read any more ends the command in front of it, as it should.
+        # When `head` stops reading, the command before it in the pipe ends; that is expected.
         code = 0 if done.returncode == 128 + signal.SIGPIPE else done.returncode
         assert code == command.exit_code, said
         missing = not_printed(command.prints, done.stdout + done.stderr)
@@ -192,7 +194,7 @@ class Runner:
             await self._cluster.ready(*units)
 
     async def _has_noticed(self) -> bool:
-        """The controller has fenced whoever is down; where there is no majority for one, nobody is ready."""
+        """Whether the controller has fenced all stopped nodes or, without a majority, the nodes are not ready."""
         cluster = self._cluster
         running = [place for place in cluster.places if cluster.is_running(place.node_id)]
         if 2 * len(running) <= len(cluster.places):
@@ -226,7 +228,7 @@ class Runner:
 
 
 def names(cluster: Cluster, node_id: int = 3) -> dict[str, str]:
-    """What ops/runbooks/README.md calls things by, for a page about this node."""
+    """The values of the placeholders in ops/runbooks/README.md, for a page about this node."""
     place = cluster.place(node_id)
     return {
         "NODE": str(node_id),

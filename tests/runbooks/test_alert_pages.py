@@ -1,4 +1,4 @@
-"""Every command of the pages about alerts works, against three nodes, broken where the page says so."""
+"""Every command in the alert runbooks works against three nodes, broken as each page specifies."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ PAGES = sorted(
     for rule in group["rules"]
 )
 QUICK = "node-down"
-"""`make test` runs this one. Breaking and mending a cluster for each of the others takes minutes."""
+"""`make test` runs only this page. Breaking and repairing a cluster for each of the others takes minutes."""
 HEADINGS = ("## How to look", "## What to do", "## How to know it is over")
 
 
@@ -73,7 +73,7 @@ async def test_every_command_works(cluster: Cluster, tmp_path: Path, pages: list
 
 
 async def prepare(cluster: Cluster) -> None:
-    """The topic and the group that the pages speak of, and a topic whose replicas are alone."""
+    """Create the topic and the group that the pages use, and a topic with a single replica."""
     await cluster.create_topic("orders", partitions=3)
     await cluster.create_topic("single", partitions=3, replicas=1)
     issue_into(cluster.directory / "certs", "node-3", hosts=["localhost", "127.0.0.1"], days=10)

@@ -1,4 +1,4 @@
-"""Every command of the pages about planned work works, and what the cluster held before is there afterwards."""
+"""Every command in the runbooks for planned work succeeds, and the cluster keeps its data."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def test_pages_have_one_form_and_a_test(name: str) -> None:
 
 
 async def prepared(cluster: Cluster, *node_ids: int, **configs: str) -> None:
-    """A cluster that is ready, with the topic that the pages speak of and a group that has read a part of it."""
+    """A ready cluster with the topic that the pages use, and a group that has read part of it."""
     for program in ("curl", "jq"):
         if shutil.which(program) is None:
             pytest.skip(f"{program} is missing")
@@ -74,7 +74,7 @@ async def are_equal_on_all_disks(cluster: Cluster) -> None:
 async def run(
     cluster: Cluster, tmp_path: Path, name: str, *, more: Mapping[str, str] = MappingProxyType({}), **options: Any
 ) -> None:
-    """`more`: names that only this page has."""
+    """`more` holds the placeholders that only this page uses."""
     runner = Runner(cluster, tmp_path / name, lambda node_id: {**names(cluster, node_id), **more}, **options)
     try:
         await runner.run((RUNBOOKS / f"{name}.md").read_text(encoding="utf-8"))
@@ -113,7 +113,7 @@ async def test_a_backup_made_under_writes_brings_back_what_was_acknowledged_befo
     async with Admin(cluster.bootstrap) as admin:
         configs = (await admin.describe_configs([topic]))[topic]
     assert ("retention.ms", "86400000") in [(each.name, each.value) for each in configs]
-    # And it goes on: with all voters, and without any one of them.
+    # The cluster keeps working, with all voters and with one of them down.
     async with cluster.load("orders", PARTITIONS) as more:
         await more.more(20)
         cluster.kill(3)
@@ -128,7 +128,7 @@ async def test_a_dead_node_is_replaced_while_records_come_in(new_cluster: Cluste
     async with cluster.load("orders", PARTITIONS) as load:
         await load.more(100)
         await run(cluster, tmp_path, "replace-a-dead-node")
-        # The new disk has a vote that counts.
+        # The node with the new disk counts as a voter.
         cluster.kill(1)
         await load.more(20)
         cluster.start(1)
@@ -156,7 +156,7 @@ async def test_a_cluster_grows_while_records_come_in(new_cluster: ClusterFactory
         await load.more(20)
         await load.end()
     await load.assert_nothing_lost(cluster)
-    # Two of five may go, those that were there from the beginning among them.
+    # Two of the five nodes may fail, including the original ones.
     cluster.kill(1, 2)
 
     async def goes_on() -> bool:
@@ -168,7 +168,7 @@ async def test_a_cluster_grows_while_records_come_in(new_cluster: ClusterFactory
 
 
 class VersionedCluster(Cluster):
-    """Nodes run what `versions/bin` leads to when they are started, as those of `deploy/install.sh` do."""
+    """Nodes run the version that `versions/bin` points to at startup, as with `deploy/install.sh`."""
 
     OLD = "0.1.0"
     NEW = "0.2.0"
@@ -257,8 +257,10 @@ async def test_another_version_and_back_while_records_come_in(tmp_path: Path, re
 async def test_files_of_another_cluster_keep_their_records_and_offsets(
     new_cluster: ClusterFactory, tmp_path: Path
 ) -> None:
-    """The other cluster is one of ours: its segments are Kafka's format, and its tools have Kafka's names and output. It has
-    what the move has to cope with: several epochs, producers with ids, segments, and a log that does not begin at 0."""
+    """The source cluster is also raftkafka: its segments use Kafka's format, its tools Kafka's names and output.
+
+    It has the hard cases: several epochs, producer ids, several segments, and a log that does not start at 0.
+    """
     old = new_cluster(1, {**PROPERTIES, "log.retention.check.interval.ms": "200"})
     await prepared(old, segment_bytes="20000", retention_bytes="60000")
     for _ in range(3):
@@ -277,7 +279,7 @@ async def test_files_of_another_cluster_keep_their_records_and_offsets(
         return all(starts.values())
 
     await old.eventually(has_deleted, "retention has deleted segments of every partition")
-    # From here on nothing may go any more.
+    # Retention must not delete anything from here on.
     await old.stop(1)
     old.configure(1, {"log.retention.check.interval.ms": "3600000"})
     old.start(1)
@@ -311,7 +313,7 @@ async def test_files_of_another_cluster_keep_their_records_and_offsets(
     )
     assert await read_from(cluster, starts) == before
     assert await committed(cluster) == {standing}
-    # It goes on behind what was taken over, also with a producer id that the old cluster had given.
+    # New records follow the adopted ones, even with a producer id that the old cluster had assigned.
     async with cluster.load("orders", PARTITIONS) as load:
         await load.more(50)
         await load.end()

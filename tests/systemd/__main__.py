@@ -1,4 +1,4 @@
-"""`make test-systemd`: build the archive, boot a machine, and tell the story; `--transcript FILE` writes it as a page."""
+"""`make test-systemd`: build the archive, boot a machine and run the scenario; `--transcript FILE` saves a page."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def main() -> int:
 
 
 def make_archive(scratch: Path) -> Path:
-    """By `make dist`'s program, for the Python that the machine's root has, which need not be ours."""
+    """Build the archive as `make dist` does, for the Python of the machine's root, which may differ from ours."""
     python = sys.executable
     theirs = _version("python3", ENVIRONMENT["PATH"])
     if theirs != f"{sys.version_info[0]}.{sys.version_info[1]}":

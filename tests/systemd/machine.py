@@ -1,8 +1,9 @@
-"""A machine with a real systemd: PID 1 of its own namespaces, over a copy of this machine's files that is gone with it.
+"""A container with a real systemd as PID 1, on a temporary copy of the host's files.
 
-The root file system is an overlay over `/`, its upper layer in memory, so the Python of this machine is there and nothing
-inside can change anything outside. Units that this machine has enabled are not: it boots to a bare multi-user target. Its network is
-a loopback of its own. Needs root, and the Debian packages systemd, systemd-sysv, systemd-container and dbus.
+The root file system is an overlay over `/` with its upper layer in memory, so the host's Python is available and the
+container cannot change the host. The host's enabled units are not started: it boots to a bare multi-user target. Its
+only network is a private loopback. Needs root, and the Debian packages systemd, systemd-sysv, systemd-container and
+dbus.
 """
 
 from __future__ import annotations
@@ -20,11 +21,11 @@ from types import TracebackType
 from typing import Final, Self
 
 PATIENCE_S: Final = 120.0
-"""A deadline for what takes some seconds on an idle machine: only a hang may meet it."""
+"""Timeout for steps that take a few seconds on an idle machine: only a hang should reach it."""
 POLL_S: Final = 0.1
 UPPER_BYTES: Final = 2 << 30
 REBOOTED: Final = 133
-"""How systemd-nspawn with --keep-unit says that the machine wants to be started again."""
+"""The exit code with which systemd-nspawn --keep-unit reports a reboot request."""
 ENVIRONMENT: Final = {
     "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
     "LANG": "C.UTF-8",
@@ -47,7 +48,7 @@ _PACKAGES: Final = {
 
 
 def why_no_machine() -> str | None:
-    """What is missing for a machine here, for whoever wants to run these tests; None where nothing is."""
+    """The missing prerequisite for running a machine here, as a message for the user; None if there is none."""
     if os.geteuid() != 0:
         return "needs root: mounts, namespaces"
     missing = {package for tool, package in _PACKAGES.items() if shutil.which(tool) is None}
@@ -59,11 +60,11 @@ def why_no_machine() -> str | None:
 
 
 class MachineError(Exception):
-    """The machine did not do what it was told."""
+    """An operation on the machine failed."""
 
 
 class Machine:
-    """`with Machine() as machine`: it has booted; it is gone at the end."""
+    """`with Machine() as machine` boots the machine, and removes it on exit."""
 
     def __init__(self) -> None:
         self._directory = Path(tempfile.mkdtemp(prefix="raftkafka-machine-", dir="/run"))
@@ -87,10 +88,10 @@ class Machine:
     ) -> None:
         self._end()
 
-    # Life
+    # Lifecycle
 
     def boot(self) -> None:
-        """Start it, and wait until systemd has started everything that is wanted."""
+        """Start the machine, and wait until systemd has started all wanted units."""
         assert self._nspawn is None
         with self.console.open("ab") as console:
             self._nspawn = subprocess.Popen(
@@ -100,7 +101,7 @@ class Machine:
                     f"--directory={self.root}",
                     f"--machine=raftkafka-{os.getpid()}",
                     "--boot",
-                    # Nobody outside to register with: this machine's own PID 1 may be anything.
+                    # Do not register with the host: its PID 1 may not be systemd.
                     "--register=no",
                     "--keep-unit",
                     "--private-network",
@@ -122,7 +123,7 @@ class Machine:
             time.sleep(POLL_S)
 
     def reboot(self) -> None:
-        """`systemctl reboot` inside, as an administrator does it."""
+        """Run `systemctl reboot` inside, as an administrator would."""
         assert self._nspawn is not None
         self.run("systemctl", "reboot", check=False)
         code = self._nspawn.wait(PATIENCE_S)
@@ -140,7 +141,7 @@ class Machine:
         except MachineError:
             return ""
 
-    # Doing
+    # Commands
 
     def run(
         self, *command: str, check: bool = True, environment: Mapping[str, str] | None = None, stdin: str | None = None
@@ -168,7 +169,7 @@ class Machine:
         return done
 
     def start(self, *command: str, environment: Mapping[str, str] | None = None) -> subprocess.Popen[str]:
-        """As `run`, beside whatever comes next."""
+        """Like `run`, but in the background."""
         namespaces = [
             "nsenter",
             "--target",
@@ -185,11 +186,11 @@ class Machine:
         )
 
     def path(self, inside: str) -> Path:
-        """Where a file of the machine is seen from outside, as long as nothing is mounted over it inside."""
+        """The host path of a file in the machine; valid unless the machine mounts something over it."""
         return self.root / inside.lstrip("/")
 
     def _init(self) -> int:
-        """The process outside that is PID 1 inside."""
+        """The host pid of the machine's PID 1."""
         if self._nspawn is None or self._nspawn.poll() is not None:
             raise MachineError(f"it does not run: {self.last_words()}")
         for child in _children(self._nspawn.pid):
@@ -212,7 +213,7 @@ class Machine:
         self._ends.callback(_call, "umount", "--recursive", str(self.root), check=False)
 
     def _furnish(self) -> None:
-        """A machine that nobody has used: none of the units, mounts and names of this one, and no raftkafka."""
+        """Prepare a clean machine: none of the host's units, mounts or names, and no raftkafka."""
         for pattern in (
             "etc/systemd/system/*",
             "etc/rc?.d/S*",
@@ -262,7 +263,7 @@ def _children(process_id: int) -> Iterator[int]:
 
 
 def _remove_groups() -> None:
-    """The empty control groups that systemd-nspawn --keep-unit leaves behind; those in use refuse."""
+    """Remove the empty control groups that systemd-nspawn --keep-unit leaves; those in use cannot be removed."""
     for top in (*Path("/sys/fs/cgroup").glob("*/payload"), *Path("/sys/fs/cgroup").glob("*/supervisor")):
         for path in sorted(top.rglob("*"), reverse=True):
             if path.is_dir():

@@ -1,4 +1,4 @@
-"""The life of three nodes on one machine with a real systemd, told by commands; every step is asserted.
+"""The lifecycle of three nodes on one machine with a real systemd, as shell commands; every step is asserted.
 
 Every wait has a deadline that only a hang can exceed.
 """
@@ -253,10 +253,10 @@ class Story:
         left = "ls -d /etc/raftkafka /var/lib/raftkafka /opt/raftkafka 2>/dev/null; getent passwd raftkafka || echo nothing is left"
         assert self.run(left).strip() == "nothing is left"
 
-    # Running and looking
+    # Running commands and inspecting state
 
     def run(self, command: str, *, code: int = 0) -> str:
-        """Run a command as root would type it, into the page; its output."""
+        """Run a command as root, add it to the transcript, and return its output."""
         output = self.quietly(command, code=code)
         self._page.command(command, output)
         return output
@@ -273,7 +273,7 @@ class Story:
             time.sleep(POLL_S)
 
     def until_shown(self, command: str, condition: Callable[[str], bool]) -> None:
-        """Repeat a command until its output is as it should be; the page has the last time."""
+        """Repeat a command until its output meets `condition`; the transcript shows only the last run."""
         self.until(lambda: condition(self.quietly(command)), command)
         self.run(command)
 
@@ -290,11 +290,11 @@ class Story:
         return self.property(node, "ActiveState") == "active"
 
     def serves(self, node: int) -> bool:
-        """Whether it takes part again, as it says itself since this start."""
+        """Whether the node's status since its latest start shows that it is serving again."""
         return self.is_active(node) and "leads" in self.property(node, "StatusText")
 
     def json(self, command: str) -> Any:
-        """None where the cluster does not answer at the moment."""
+        """The command's JSON output; None if the cluster is not responding."""
         done = self._machine.run("bash", "-c", f"{command} --json 2>/dev/null", check=False)
         return json.loads(done.stdout) if done.returncode == 0 else None
 
@@ -325,6 +325,6 @@ class Story:
         self._records += count
 
     def assert_equal(self) -> None:
-        """What is read is what was written: every record, once."""
+        """Assert that every written record is read exactly once."""
         said = self.run("rk consume orders --from-beginning --until-end | sort | cmp - records && wc -l < records")
         assert int(said) == self._records

@@ -15,7 +15,7 @@ class Transcript:
         self._open = False
 
     def say(self, text: str) -> None:
-        """Words between the commands; a line that begins with `## ` is a heading."""
+        """Add text between the commands; a line that begins with `## ` is a heading."""
         self._close()
         self._lines += ["", *text.strip().splitlines()]
         print(f"\n{text.strip()}", flush=True)

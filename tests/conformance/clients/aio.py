@@ -55,7 +55,7 @@ async def produce(servers: str, topic: str, codec: str, first: int, count: int) 
         bootstrap_servers=servers, **security(), compression_type=compression, enable_idempotence=True, linger_ms=5
     )
     await producer.start()
-    # Records sent while the topic is not known yet would overtake each other in the client.
+    # The client could reorder records that are sent before it has the topic's metadata.
     await producer.partitions_for(topic)
 
     async def send(number: int) -> None:
@@ -66,7 +66,7 @@ async def produce(servers: str, topic: str, codec: str, first: int, count: int) 
 
     sending = set()
     for number in range(first, first + count):
-        # Begun one by one: the order of the calls is that of the records.
+        # Start the tasks one by one: the order of the calls determines the order of the records.
         task = asyncio.ensure_future(send(number))
         sending.add(task)
         await asyncio.sleep(0.001)

@@ -1,4 +1,4 @@
-"""confluent-kafka, which is librdkafka."""
+"""confluent-kafka, which wraps librdkafka."""
 
 from __future__ import annotations
 

@@ -56,7 +56,7 @@ def copy(producer: Producer, consumer: Consumer, messages: Sequence[Message], co
 
 
 def rewind(consumer: Consumer) -> None:
-    """To what is committed: `position` has gone on with the messages of the aborted transaction."""
+    """Seek to the committed offsets: `position` has advanced past the messages of the aborted transaction."""
     for each in retried(lambda: consumer.committed(consumer.assignment(), PATIENCE_S)):
         consumer.seek(TopicPartition(each.topic, each.partition, max(0, each.offset)))
 

@@ -70,7 +70,7 @@ def main(servers: str, action: str, topic: str, *rest: str) -> None:
         consumer = KafkaConsumer(topic, **common, **settings, enable_auto_commit=False)
         left = int(rest[1]) if action == "consume" else sys.maxsize
         while left:
-            # Where a poll ends while the member joins, the client sometimes forgets to take its partitions.
+            # If a poll ends while the member is joining, the client sometimes fails to apply its assignment.
             for records in consumer.poll(10_000, max_records=min(left, 100)).values():
                 for one in records:
                     header = one.headers[0][1].decode()

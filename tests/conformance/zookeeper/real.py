@@ -1,4 +1,4 @@
-"""A real ZooKeeper, Debian's, on loopback for the length of a test."""
+"""Debian's ZooKeeper on loopback, for the duration of a test."""
 
 from __future__ import annotations
 
@@ -25,12 +25,12 @@ MISSING: Final = (
 
 
 class EndedError(Exception):
-    """It has stopped by itself: its port was taken meanwhile, or see its log."""
+    """ZooKeeper exited unexpectedly: another process took its port, or its log has the reason."""
 
 
 @contextlib.contextmanager
 def real_zookeeper(directory: Path) -> Iterator[str]:
-    """Its address. It is killed at the end; what it has written goes with the directory."""
+    """Yield the server's address. It is killed on exit, and its data is removed with the directory."""
     with contextlib.ExitStack() as stack:
         for attempt in range(TRIES):
             try:
@@ -71,7 +71,7 @@ def _wait_for(port: int, process: subprocess.Popen[bytes]) -> None:
         if process.poll() is not None:
             raise EndedError("ZooKeeper has ended, see its log")
         with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port), timeout=5) as connection:
-            connection.sendall(b"srvr")  # it says that it is well (ruok) before it serves
+            connection.sendall(b"srvr")  # `ruok` already succeeds before the server accepts requests
             if b"Mode: " in b"".join(iter(lambda: connection.recv(4096), b"")):
                 return
         time.sleep(0.1)

@@ -1,4 +1,4 @@
-"""Curator's caches and mutex, as kafka-manager uses them, do the same with the port and with a real ZooKeeper."""
+"""Curator's caches and mutex, as kafka-manager uses them, behave the same on our port and on a real ZooKeeper."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ JARS: Final = [
     )
 ]
 OPTIONS: Final = ("-nowarn", "-proc:none", "-source", "11", "-target", "11")
-"""ecj takes Java for that of 2003 unless it is told."""
+"""Without these options, ecj defaults to the Java version of 2003."""
 COMPILER: Final = shutil.which("javac") or shutil.which("ecj")
 NEEDS: Final = MISSING or (
     None

@@ -1,7 +1,7 @@
-"""Whatever is done to a tree, the port answers what a real ZooKeeper answers.
+"""The ZooKeeper port responds like a real ZooKeeper to any sequence of operations on a tree.
 
-Both get the same random operations, through the same client. Numbers that count something of their own (zxids, times, session ids) are
-compared by what they say: which nodes were changed later than which, and who owns what.
+Both get the same random operations through the same client. Server-specific numbers (zxids, times, session ids) are
+compared by meaning: the order in which nodes changed, and which session owns which node.
 """
 
 from __future__ import annotations
@@ -40,9 +40,9 @@ VERSIONS = st.sampled_from([-1, -1, -1, 0, 0, 1, 2])
 OWN = [ACL(perms=31, id=Id("auth", ""))]
 BAD = [ACL(perms=31, id=Id("bad", "x"))]
 FORBIDDING = [ACL(perms=17, id=Id("world", "anyone"))]
-"""All may read it and change its list, and nothing else."""
+"""Any client may read the node and change its ACL, but nothing else."""
 CLOSED = [ACL(perms=30, id=Id("world", "anyone"))]
-"""Nobody may read it."""
+"""No client may read the node."""
 ACLS = st.sampled_from([OPEN_ACL_UNSAFE, OPEN_ACL_UNSAFE, OPEN_ACL_UNSAFE, OWN, FORBIDDING, CLOSED, BAD, []])
 FLAGS = st.sampled_from([False, False, True])
 CREATE = st.tuples(st.just("create"), PLACES, DATA, ACLS, FLAGS, FLAGS)
@@ -71,7 +71,7 @@ OPERATIONS = st.lists(
 
 
 class Stranger:
-    """Another client, which has proved nothing and watches everything. Kazoo has no such watches, our own codec has."""
+    """An unauthenticated client that watches everything. It uses our own codec, as kazoo lacks such watches."""
 
     def __init__(self, address: str) -> None:
         host, _, port = address.partition(":")
@@ -83,7 +83,7 @@ class Stranger:
         self._next()
 
     def _next(self) -> None:
-        """Up to the next thing that is no event."""
+        """Read up to the next message that is not an event."""
         while True:
             found, consumed = self._session.receive(memoryview(self._received))
             self._received = self._received[consumed:]
@@ -99,12 +99,12 @@ class Stranger:
         self._next()
 
     def watch(self, root: str) -> None:
-        """From now on all that happens there; no longer what happens elsewhere."""
+        """Watch everything under `root`, and stop watching other paths."""
         self._ask(AddWatch(path=root, mode=AddWatchMode.PERSISTENT_RECURSIVE))
         self._events.clear()
 
     def heard(self, root: str) -> list[tuple[EventType, str]]:
-        """Sorted: in which order a session's nodes go with it is nobody's business."""
+        """The events, sorted: the order in which a closed session's nodes are deleted is unspecified."""
         self._ask(Sync(path=root))
         self._ask(RemoveWatches(path=root, kind=WatcherType.ANY))
         return sorted(self._events)
@@ -114,7 +114,7 @@ class Stranger:
 
 
 class Side:
-    """One server, and what it has answered so far."""
+    """One server and its responses so far."""
 
     def __init__(self, address: str) -> None:
         self.address = address
@@ -141,7 +141,7 @@ class Side:
         self.client.close()
 
     def end(self) -> list[Any]:
-        """All that is left, with everything that can be compared."""
+        """The remaining nodes, with all their comparable fields."""
         heard = self.stranger.heard(self.root)
         left = list(self._walk(self.root))
         order = {zxid: rank for rank, zxid in enumerate(sorted({zxid for _, zxids, _ in left for zxid in zxids}))}
@@ -193,7 +193,7 @@ class Side:
         return calls[name](path, *arguments[1:])
 
     def _exists(self, path: str) -> ZnodeStat | None:
-        """Refused without READ since 3.8.4, and Debian's ZooKeeper is older: getData says whether that is so."""
+        """`exists` needs READ since 3.8.4, but Debian's ZooKeeper is older, so getData checks the right."""
         stat = self.client.exists(path)
         if stat is not None:
             self.client.get(path)

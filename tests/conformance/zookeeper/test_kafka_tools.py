@@ -43,7 +43,7 @@ async def cluster(new_cluster: Callable[..., Cluster]) -> Cluster:
 
 @pytest.fixture
 def tool(cluster: Cluster) -> Tool:
-    """`tool(name, *arguments)`: what it prints; `{zookeeper}` is the address of the ports. It must end with `code`."""
+    """`tool(name, *arguments)` returns the output and must exit with `code`. `{zookeeper}` is the ports' address."""
     listeners = [
         line.partition("=")[2]
         for node_id in cluster.node_ids

@@ -1,6 +1,6 @@
-"""Whatever path an operation names, the port answers as a real ZooKeeper does.
+"""The ZooKeeper port responds like a real ZooKeeper for any path.
 
-Clients normalise paths or refuse them before they ask, so both servers are asked through our own codec, which does neither.
+Clients normalise or reject paths before sending them, so the tests use our own codec, which does neither.
 """
 
 from __future__ import annotations
@@ -92,7 +92,7 @@ def requests(path: str) -> Iterator[Request]:
 
 
 class Side:
-    """One server, asked for one thing after the other."""
+    """One server, queried one request at a time."""
 
     def __init__(self, address: str) -> None:
         host, _, port = address.partition(":")
@@ -103,7 +103,7 @@ class Side:
         self._next()
 
     def _next(self) -> object:
-        """The next thing that is no event."""
+        """The next message that is not an event."""
         while True:
             found, consumed = self._session.receive(memoryview(self._received))
             self._received = self._received[consumed:]
@@ -121,7 +121,7 @@ class Side:
         return outcome.reply.answer
 
     def answers(self, path: str) -> list[object]:
-        """To all that can be asked about it; the tree is the same for each request."""
+        """The responses to every operation on `path`; each request sees the same tree."""
         shown = []
         for request in requests(path):
             for node in NODES:

@@ -1,4 +1,4 @@
-"""The scripts' ZooKeeper client speaks to a real ZooKeeper, too."""
+"""The scripts' ZooKeeper client also works with a real ZooKeeper."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""ZooKeeper's own command line says the same, line by line, whether it talks to the port or to a real ZooKeeper."""
+"""ZooKeeper's own CLI prints the same lines for our port and for a real ZooKeeper."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.clusters import Cluster, _free_port
 from tests.conformance.zookeeper.real import JAR, MISSING, real_zookeeper
 
 ZKCLI = Path("/usr/share/zookeeper/bin/zkCli.sh")
-"""Of Debian's package zookeeper, which also needs a Java with a display; without it, what it runs is run directly."""
+"""From Debian's zookeeper package, which needs a non-headless Java. If it is missing, its class is run directly."""
 
 pytestmark = [pytest.mark.skipif(MISSING is not None, reason=MISSING or ""), pytest.mark.timeout(300)]
 
@@ -123,17 +123,17 @@ def transcript(address: str) -> str:
 
 
 def comparable(text: str) -> str:
-    """Times say nothing; of zxids counts which are equal and which are later; of sessions, that there is one.
+    """Mask times and session ids, and reduce zxids to their relative order.
 
-    Lists come in the order of a hash table. Events are shown by another thread than answers: they are compared on their own, but for
-    the last, which zkCli may no longer show.
+    Lists come in hash table order. Events and responses are printed by different threads, so events are compared
+    separately, except for the last one, which zkCli may exit before printing.
     """
     text = re.sub(r"^([cm]time) = .*$", r"\1 = TIME", text, flags=re.MULTILINE)
     text = re.sub(r"^ephemeralOwner = 0x[1-9a-f].*$", "ephemeralOwner = SESSION", text, flags=re.MULTILINE)
     text = re.sub(r"^SLF4J:.*\n|^log4j:.*\n", "", text, flags=re.MULTILINE)
     text = re.sub(r"^.*(?:INFO|DEBUG|WARN|ERROR) .*\n", "", text, flags=re.MULTILINE)
     events = [each for each in re.findall(r"^WatchedEvent (.*)$", text, re.MULTILINE) if "state:Closed" not in each]
-    # Line by line: an answer may come between the two lines of an event.
+    # Remove each line separately: a response may come between the two lines of an event.
     text = re.sub(r"^(?:WATCHER::|WatchedEvent .*)$", "", text, flags=re.MULTILINE)
     text = re.sub(r"^\[(.*)\]$", lambda found: str(sorted(found[1].split(", "))), text, flags=re.MULTILINE)
     text = re.sub(r"^(?:ip|digest): .*\n(?:ip|digest): .*$", "IDENTITIES", text, flags=re.MULTILINE)

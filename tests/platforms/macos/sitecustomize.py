@@ -1,6 +1,6 @@
-"""Removes from a Python on Linux what macOS lacks. Python imports this at startup if the directory is on PYTHONPATH.
+"""Removes from Python on Linux what macOS lacks. Python imports this at startup if the directory is on PYTHONPATH.
 
-The kernel is still Linux, and `sys.platform` says so: libraries with compiled code need the truth.
+`sys.platform` still reports Linux, because libraries with compiled code need the real platform.
 """
 
 import ctypes
