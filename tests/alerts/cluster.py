@@ -1,4 +1,4 @@
-"""Three nodes that can be broken in every way that an alert tells of."""
+"""Three nodes on which the cause of every alert can be injected."""
 
 from __future__ import annotations
 

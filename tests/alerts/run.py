@@ -1,7 +1,7 @@
-"""Sees every alert firing once, against a real cluster that is really broken, by the real Prometheus; and then resolved.
+"""Checks that every alert fires and then resolves, using a real Prometheus and real faults in a real cluster.
 
-`make test-alerts` runs it and prints what it saw. The rules are those of ops/prometheus with what they wait for made short, see
-`tests.prometheus_server`. Root has all causes: one needs a small file system, two a C compiler.
+`make test-alerts` runs it and prints the results. It uses the rules of ops/prometheus with shorter waits; see
+`tests.prometheus_server`. Injecting all causes requires root: one needs a small file system, and two need a C compiler.
 """
 
 from __future__ import annotations
@@ -34,16 +34,16 @@ from tests.open_transactions import leave_hanging
 from tests.prometheus_server import RULES, Prometheus, why_no_prometheus
 
 LIMIT_S: Final = 120.0
-"""For an alert to fire, and again to end: only an alert that does not work may meet it."""
+"""The timeout for an alert to fire, and again to resolve; only a broken alert should reach it."""
 PARTITIONS: Final = 6
 RECORDS_PER_S: Final = 60
 TRANSACTION_MAX_MS: Final = 3_000
-"""As long as a transaction may be open."""
+"""The maximum time that a transaction may stay open."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Cause:
-    """`strike` goes on until it is cancelled, or returns what it has done; `mend` undoes it. `why_not` says what is missing."""
+    """`strike` injects the fault and returns or runs until cancelled; `mend` undoes it. `why_not`: what is missing."""
 
     alerts: tuple[str, ...]
     text: str
@@ -71,7 +71,7 @@ class Trial:
         self.prometheus = prometheus
 
     def causes(self) -> list[list[Cause]]:
-        """Those of one list happen at the same time: they concern different alerts and do not meet."""
+        """The causes in one list run concurrently: they trigger different alerts and do not interfere."""
         no_library, no_disk = self.cluster.why_no_library, self.cluster.why_no_small_disk
         certificate = partial(issue_into, self.cluster.directory / "certs", "node", hosts=[HOST])
         return [
@@ -172,13 +172,13 @@ class Trial:
         ]
 
     async def see(self, cause: Cause) -> list[Row]:
-        """Strike until all its alerts have fired, then mend until they are over."""
+        """Inject the fault until all its alerts have fired, then repair it and wait until they resolve."""
         if cause.why_not is not None:
             return [
                 Row(alert=alert, cause=cause.text, fired_s=None, resolved_s=None, skipped=cause.why_not)
                 for alert in cause.alerts
             ]
-        # What came before may still be told of.
+        # Alerts from an earlier cause may still be firing.
         await self._seconds_until(cause.alerts, firing=False)
         striking = asyncio.ensure_future(cause.strike())
         try:
@@ -211,7 +211,7 @@ class Trial:
             await asyncio.sleep(0.2)
         return seen
 
-    # What goes wrong, and how it is mended
+    # Faults and their repairs
 
     async def _fault(self, node_id: int, name: str, *, on: bool) -> None:
         self.cluster.fault(node_id, name, on=on)
@@ -232,7 +232,7 @@ class Trial:
         await self._start(node_id)
 
     async def _lose_vote(self) -> None:
-        # The alert fires while the node is still down: it is to come back all the same.
+        # The alert fires while the node is still down: shield the restart from cancellation.
         self._with_new_files = asyncio.ensure_future(self._renew_raft_files())
         await asyncio.shield(self._with_new_files)
         await asyncio.Event().wait()
@@ -314,7 +314,7 @@ class Trial:
 
 
 async def produce(bootstrap: str) -> None:
-    """Some records a second, whatever happens to the cluster."""
+    """Produce records at a steady rate, whatever happens to the cluster."""
     async with Producer(bootstrap, acks="all", delivery_timeout_ms=10_000) as producer:
         while True:
             for number in range(RECORDS_PER_S // 10):
@@ -357,7 +357,7 @@ async def run(directory: Path, only: set[str]) -> list[Row]:
         await prometheus.start()
         load = asyncio.create_task(produce(cluster.bootstrap))
         trial = Trial(cluster, prometheus)
-        # What is created later would make a log directory anew that was removed.
+        # Commit first: logs created later would recreate a log directory that was removed.
         await trial.commit(at_end=True)
         for group in trial.causes():
             wanted = [cause for cause in group if not only or only & set(cause.alerts)]

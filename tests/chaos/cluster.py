@@ -1,4 +1,4 @@
-"""Three nodes that can be treated badly: on hosts whose cables can be cut, or on disks whose power can."""
+"""Three nodes for fault injection: on hosts whose network can be cut, or on disks that can lose power."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ logging.getLogger("raftkafka.partition").setLevel(logging.DEBUG)
 from raftkafka.cli.main import run
 run()
 """
-"""A node that tells its leaderships, for the checker of I2."""
+"""A node that logs its leaderships, for the I2 checker."""
 
 
 class ChaosCluster(Cluster):
-    """`hosts` None: all on loopback; `with_disks`: each node has a file system of its own. `close` undoes everything."""
+    """Without `hosts`, nodes use loopback. `with_disks` gives each its own file system. `close` undoes everything."""
 
     program = ("-c", _TALKATIVE)
 
@@ -80,7 +80,7 @@ class ChaosCluster(Cluster):
         return self.is_running(node_id) and await asyncio.to_thread(readiness_at, host, port) == "ready"
 
     def cut_power(self, *node_ids: int) -> None:
-        """Of all of them at the same moment: what no disk has is gone. They stay without power until `mount`."""
+        """Cut the power of these nodes at the same moment, losing unsynced data. They stay off until `mount`."""
         for node_id in node_ids:
             self.pause(node_id)
         for node_id in node_ids:
@@ -94,7 +94,7 @@ class ChaosCluster(Cluster):
         self.start(node_id)
 
     def reap(self, node_id: int) -> None:
-        """Forget a node that has ended by itself."""
+        """Forget a node that has exited on its own."""
         self._processes.pop(node_id).wait()
         self.paused.discard(node_id)
 

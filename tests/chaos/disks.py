@@ -1,7 +1,7 @@
-"""A file system of its own for a node, on a loop device, whose power can be cut: what was not synced is gone.
+"""A node's own file system on a loop device, which can simulate a power loss that drops unsynced writes.
 
-The kernel is asked to shut the file system down without writing its journal or its dirty pages (FS_IOC_SHUTDOWN); mounting
-it again replays the journal, as after a real loss of power. While it is shut down, every write and sync fails.
+FS_IOC_SHUTDOWN shuts the file system down without writing its journal or dirty pages; the next mount replays the
+journal, as after a real power loss. While it is shut down, every write and sync fails.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ from typing import Final
 FS_IOC_SHUTDOWN: Final = (2 << 30) | (4 << 16) | (ord("X") << 8) | 125
 """`_IOR('X', 125, __u32)` of linux/fs.h."""
 WRITE_NOTHING: Final = 2
-"""FS_SHUTDOWN_FLAGS_NOLOGFLUSH: neither data nor journal."""
+"""FS_SHUTDOWN_FLAGS_NOLOGFLUSH: flush neither data nor journal."""
 PATIENCE_S: Final = 60.0
-"""For what the kernel finishes some time after it was asked to."""
+"""The timeout for operations that the kernel completes asynchronously."""
 
 
 class LoopDisk:
@@ -39,7 +39,7 @@ class LoopDisk:
 
     def mount(self) -> None:
         if not self._mounted:
-            # Somebody else may be taking the same loop device.
+            # Another process may be claiming the same loop device.
             _until_done("mount", "-o", "loop", str(self.image), str(self.mount_point))
             self._mounted = True
 
@@ -52,10 +52,10 @@ class LoopDisk:
             os.close(directory)
 
     def unmount(self) -> None:
-        """Nobody may have a file open there any more.
+        """Unmount and wait for the loop device to detach. No process may have a file open on the file system.
 
-        The file system ends with its last mount, and whoever makes a mount namespace meanwhile has one of its own: mounted
-        again before that, it would be the same one, shut down for ever.
+        The file system lives until its last mount is gone, and a mount namespace created meanwhile holds its own mount.
+        Mounting again before then would return the same file system, which is permanently shut down.
         """
         if self._mounted:
             _until_done("umount", str(self.mount_point))
@@ -69,7 +69,7 @@ class LoopDisk:
                 if path.read_text().strip() == image:
                     return True
             except OSError:
-                continue  # let go while we looked
+                continue  # detached during the scan
         return False
 
     def close(self) -> None:
@@ -80,7 +80,7 @@ class LoopDisk:
 
 
 def why_no_disks(directory: Path) -> str | None:
-    """Why this machine cannot do it, None when it can; found out by trying."""
+    """Try to create a disk; return why this machine cannot, or None if it can."""
     if os.geteuid() != 0:
         return "mounting file systems needs root"
     for program in ("mkfs.ext4", "mount", "umount"):

@@ -1,7 +1,7 @@
-"""Hosts of a cluster as network namespaces on a switch of their own: packets between them can be dropped.
+"""Cluster hosts as network namespaces on a private switch, so that packets between them can be dropped.
 
-Nothing is added to the machine's own network and no route leads out. Packets are dropped where they arrive, so that a sender
-meets silence, as with a cut cable, on connections that exist as well.
+Nothing is added to the machine's own network and no route leads out. Packets are dropped at the receiver, so the sender
+gets no reply, as with a cut cable. This also affects established connections.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from typing import Final
 
 CLONE_NEWNET: Final = 0x40000000
 _CLIENTS: Final = 9
-"""The last number of the clients' address."""
+"""The last octet of the clients' address."""
 
 
 class Hosts:
@@ -37,15 +37,15 @@ class Hosts:
         return f"10.99.7.{number}"
 
     def prefix(self, number: int) -> list[str]:
-        """What goes before a command that is to run on this host.
+        """The command prefix that runs a command on this host.
 
-        `ip netns exec` would give it mounts of its own as well, and with them it would hold on to every disk of other tests.
+        `ip netns exec` would also create a mount namespace, which would keep the disks of other tests mounted.
         """
         return ["nsenter", f"--net=/run/netns/{self._name(number)}"]
 
     @contextlib.contextmanager
     def entered(self) -> Iterator[None]:
-        """This thread, and every thread and process that it starts, is on the host of the clients."""
+        """Move this thread, and every thread and process that it starts, to the clients' host."""
         libc = ctypes.CDLL(None, use_errno=True)
 
         def enter(path: str) -> None:
@@ -61,7 +61,7 @@ class Hosts:
                 enter(f"/proc/self/fd/{home.fileno()}")
 
     def one_way(self, source: int, target: int) -> None:
-        """Packets from `source` to `target` vanish."""
+        """Drop packets from `source` to `target`."""
         self._in(target, "nft", "add", "rule", "inet", "fault", "in", "ip", "saddr", self.address(source), "drop")
 
     def cut(self, one: int, other: int) -> None:
@@ -114,7 +114,7 @@ class Hosts:
 
 
 def why_no_hosts() -> str | None:
-    """Why this machine cannot do it, None when it can; found out by trying."""
+    """Try to create a host; return why this machine cannot, or None if it can."""
     if os.geteuid() != 0:
         return "network namespaces need root"
     for program in ("ip", "nft", "nsenter"):

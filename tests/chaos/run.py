@@ -1,6 +1,6 @@
-"""Real processes under faults, judged by the checkers of the simulator.
+"""Runs real processes under faults and applies the simulator's checkers.
 
-`python -m tests.chaos.run --seconds 60 --rounds 10` is the long form of what the tests here do once; `make chaos` runs it.
+`python -m tests.chaos.run --seconds 60 --rounds 10` repeats what these tests do once; `make chaos` runs it.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ from tests.simulation.history import History, Led, Record, Replica
 from tests.simulation.workload import PARTITIONS, TOPIC, Workload
 
 HEAL_S = 120.0
-"""Only a hang may meet it: a machine may be slow, and run other tests beside this one."""
+"""Only a hang should reach this timeout: the machine may be slow and run other tests at the same time."""
 KINDS = ("processes", "network", "disks")
 _LEADING = re.compile(rf"{TOPIC}-(\d+): leading in epoch (\d+) ")
 
@@ -42,7 +42,7 @@ _LEADING = re.compile(rf"{TOPIC}-(\d+): leading in epoch (\d+) ")
 class _Clock:
     @property
     def now(self) -> float:
-        """What the simulator's loop has: seconds since the beginning."""
+        """Seconds since the start, like the simulator loop's `now`."""
         return time.monotonic() - self._began
 
     def __init__(self) -> None:
@@ -51,7 +51,7 @@ class _Clock:
 
 @dataclass(kw_only=True)
 class RealWorld:
-    """What the simulator's workload needs of its world, in real time."""
+    """The part of `World` that the simulator's workload needs, in real time."""
 
     bootstrap: str
     history: History = field(default_factory=History)
@@ -65,7 +65,7 @@ class RealWorld:
         self.story.append(f"{self.loop.now:8.3f} {event}")
 
     def trace(self, *event: object) -> None:
-        """The simulator's hash of a run: real time has none."""
+        """Do nothing: unlike a simulated run, a real run has no hash."""
 
     def as_client(self, work: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
         return asyncio.get_running_loop().create_task(work)
@@ -90,9 +90,9 @@ async def storm_over(
     records_per_s: float = 200,
     before_judgement: Callable[[], Awaitable[None]] | None = None,
 ) -> Outcome:
-    """One round: work, faults for `seconds`, everything healed, everything checked. The cluster is stopped at the end.
+    """Run one round: a workload with faults for `seconds`, then heal and check everything, and stop the cluster.
 
-    `before_judgement` may do to the files what no test should survive.
+    `before_judgement` may damage the files so that the checks must fail.
     """
     random = Random(seed)
     world = RealWorld(bootstrap=cluster.bootstrap)
@@ -119,7 +119,7 @@ async def _storm(
     striking = asyncio.create_task(storm.run())
     done, _ = await asyncio.wait({striking}, timeout=seconds)
     if done:
-        striking.result()  # a node that ended of its own
+        striking.result()  # raises if a node exited unexpectedly
     striking.cancel()
     await asyncio.wait({striking})
     await storm.heal()
@@ -159,7 +159,7 @@ async def _until(cluster: ChaosCluster, condition: Any, what: str) -> None:
 
 
 async def _ends(cluster: ChaosCluster) -> dict[int, int]:
-    """The high watermarks, once everything that leaders have is committed."""
+    """The high watermarks, once the leaders have committed all their records."""
     partitions = [TopicPartition(TOPIC, number) for number in range(PARTITIONS)]
 
     async def settled() -> dict[int, int] | None:
@@ -177,7 +177,7 @@ async def _ends(cluster: ChaosCluster) -> dict[int, int]:
 
 
 def _leaderships(cluster: ChaosCluster, node_id: int) -> Iterator[Led]:
-    """From what the node has logged. The topic is made once, so that its name is enough."""
+    """The leaderships that the node has logged. The topic is created only once, so its name identifies it."""
     for partition, epoch in _LEADING.findall(cluster.node_log(node_id)):
         yield Led(0.0, f"node {node_id}", (TOPIC.encode(), int(partition)), int(epoch))
 
@@ -204,7 +204,7 @@ def _replica(cluster: ChaosCluster, node_id: int, partition: int, high_watermark
 
 @contextlib.contextmanager
 def chaos_cluster(kind: str, directory: Path) -> Iterator[ChaosCluster]:
-    """A cluster on which faults of this kind can be had; everything of it is gone afterwards."""
+    """Yield a cluster that supports this kind of fault, and remove it completely afterwards."""
     with contextlib.ExitStack() as stack:
         hosts = None
         if kind == "network":
@@ -217,7 +217,7 @@ def chaos_cluster(kind: str, directory: Path) -> Iterator[ChaosCluster]:
 
 
 def why_not(kind: str, directory: Path) -> str | None:
-    """Why faults of this kind cannot be had on this machine; None when they can."""
+    """Why this machine cannot inject this kind of fault; None if it can."""
     if kind == "network":
         return why_no_hosts()
     return why_no_disks(directory) if kind == "disks" else None

@@ -1,4 +1,4 @@
-"""What goes wrong with real processes, drawn by a seed: the seed replays the faults, not the processes' own timing."""
+"""Faults for real processes, chosen by a seed. The seed replays the faults, but not the timing of the processes."""
 
 from __future__ import annotations
 
@@ -56,10 +56,10 @@ class Storm:
         self._numbers = itertools.count()
         self._stopping: dict[int, asyncio.Task[None]] = {}
 
-    # Life
+    # Lifecycle
 
     async def run(self) -> None:
-        """Strike, and repair what has been broken for long enough, until cancelled."""
+        """Until cancelled, inject faults and repair those that have lasted long enough."""
         next_at = 0.0
         while True:
             now = asyncio.get_running_loop().time()
@@ -71,7 +71,7 @@ class Storm:
             await asyncio.sleep(0.05)
 
     async def heal(self) -> None:
-        """Everything works from now on, and every node is started."""
+        """Revert all faults and start every node."""
         for _, undo in self._undo.values():
             undo()
         self._undo.clear()
@@ -102,7 +102,7 @@ class Storm:
                 self._down[node_id] = boot_at
 
     def _look_for_dead(self, node_id: int, boot_at: float) -> None:
-        """A node whose disk has failed may end by itself, or go on without the disk: an operator replaces it then."""
+        """A node with a failed disk may exit, or keep running without the disk until an operator replaces it."""
         if node_id in self._down or node_id in self._stopping:
             return
         if not self.cluster.is_running(node_id):
@@ -137,7 +137,7 @@ class Storm:
         ]
 
     def _some(self, count: int) -> list[int]:
-        """Up to `count` nodes that run."""
+        """Up to `count` running nodes."""
         up = [each for each in self._up() if self.cluster.is_running(each)]
         return self.random.sample(up, min(count, len(up)))
 
@@ -198,7 +198,7 @@ class Storm:
         self._note(name, pairs)
         for source, target in pairs:
             hosts.one_way(source, target)
-        # Rules have no names: whatever heals first heals the whole network.
+        # The rules have no names, so the first fault to heal heals the whole network.
         self._for_a_while(hosts.heal)
 
     def _shuffled(self) -> list[int]:
@@ -213,12 +213,12 @@ class Storm:
         self._break("one_way", (one, other))
 
     def _isolate(self) -> None:
-        """From the other nodes, not from the clients: it must notice by itself that it may not lead any more."""
+        """Isolate a node from the other nodes but not from the clients: it must detect that it may no longer lead."""
         one, *others = self._shuffled()
         self._break("isolate", *[pair for each in others for pair in ((one, each), (each, one))])
 
     def _bridge(self) -> None:
-        """All see the middle one, nobody else sees each other."""
+        """One node reaches all others, which cannot reach each other."""
         _, *ends = self._shuffled()
         self._break("bridge", *itertools.permutations(ends, 2))
 

@@ -1,4 +1,4 @@
-"""A short storm over real processes, real files and, where root allows it, real networks and disks; `make chaos` runs long ones."""
+"""Short fault runs on real processes and files and, as root, real networks and disks; `make chaos` runs long ones."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ async def test_nothing_acknowledged_is_lost(chaotic: ChaosCluster) -> None:
 
 
 async def test_a_record_that_no_disk_has_is_missed(tmp_path: Path) -> None:
-    """The judge can say no: a log file that loses its end costs acknowledged records."""
+    """The checkers can fail: truncating a log file loses acknowledged records."""
     with chaos_cluster("processes", tmp_path / "cluster") as cluster:
 
         async def damage() -> None:
@@ -50,7 +50,7 @@ async def test_a_record_that_no_disk_has_is_missed(tmp_path: Path) -> None:
 
 
 def test_a_disk_gets_its_power_back_while_programs_run_on_other_hosts(tmp_path: Path) -> None:
-    """Several storms run at once; one that held on to the mounts of another kept its dead file systems alive."""
+    """Storms run concurrently: one that held another's mounts would keep its shut-down file systems alive."""
     for kind in ("network", "disks"):
         if (reason := why_not(kind, tmp_path)) is not None:
             pytest.skip(reason)

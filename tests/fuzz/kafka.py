@@ -1,7 +1,7 @@
-"""Mutated frames of Kafka's protocol against the broker's session: `make fuzz`, or a part of it in the unit tests.
+"""Fuzzes the broker's session with mutated Kafka frames. `make fuzz` runs it; the unit tests run a part of it.
 
-Only ProtocolError may leave the session. A frame may take AMPLIFICATION_MAX times its size in memory. Every request that was read has an answer, also if the
-answer is an error. A failure prints the seed and the bytes.
+The session may raise only ProtocolError. A frame may take AMPLIFICATION_MAX times its size in memory. Every request
+that was read gets a response, even if that is an error. A failure prints the seed and the bytes.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from tests.fuzz.zookeeper import mutated
 from tests.kafka_messages import REQUESTS, anything
 
 AMPLIFICATION_MAX = 120
-"""Bytes in memory per byte of a frame: an empty entry of CreateTopics takes some bytes, and becomes a value with five fields."""
+"""Bytes of memory per frame byte: an empty CreateTopics entry of a few bytes becomes a value with five fields."""
 MEASURED_EVERY = 50
 FREE_BYTES = 64 << 10
 REQUEST_MAX_BYTES = 1 << 20
@@ -50,7 +50,7 @@ class Names:
 
 
 def _frames() -> tuple[bytes, ...]:
-    """Two of every version of every request that kafka-python knows."""
+    """Two frames for every version of every request that kafka-python knows."""
     rng = random.Random(1)
     found = []
     for key, (low, high) in VERSIONS.items():
@@ -68,7 +68,7 @@ FRAMES = _frames()
 
 
 def feed(received: bytes, counts: Counter[str]) -> object:
-    """What a session makes of `received`; the result keeps alive what it holds in memory."""
+    """Feed `received` to a new session; the result keeps the session's allocations alive."""
     session = KafkaSession(request_max_bytes=REQUEST_MAX_BYTES, names=Names())
     kept: list[object] = [session]
     view = memoryview(bytearray(received))
@@ -93,11 +93,11 @@ def feed(received: bytes, counts: Counter[str]) -> object:
 
 
 _WELL_READ = KafkaSession(request_max_bytes=REQUEST_MAX_BYTES, names=Names())
-"""Has seen all requests that came before."""
+"""A session that has seen all earlier requests."""
 
 
 def _check_repeated(view: memoryview, incoming: Incoming) -> None:
-    """A session that remembers requests understands this one as a new session does."""
+    """Check that a session that caches requests decodes this one as a new session does."""
     if incoming.api_key <= 1:
         [again] = _WELL_READ.receive(view, limit=1).requests
         assert (again.request, again.asked) == (incoming.request, incoming.asked)  # type: ignore[attr-defined]
@@ -116,9 +116,9 @@ def _measured(received: bytes, counts: Counter[str]) -> None:
 
 
 def run(*, frames: int, seed: int) -> Counter[str]:
-    """Feeds `frames` mutated frames; what became of them, by kind."""
+    """Feed `frames` mutated frames; return the count of each outcome."""
     for frame in FRAMES:
-        feed(frame, Counter())  # the codecs are made on first use
+        feed(frame, Counter())  # the codecs are created on first use
     rng = random.Random(seed)
     counts: Counter[str] = Counter()
     for number in range(frames):

@@ -1,7 +1,7 @@
-"""Mutated frames of ZooKeeper's protocol against the server's session: `make fuzz`, or a part of it in the unit tests.
+"""Fuzzes the server's session with mutated ZooKeeper frames. `make fuzz` runs it; the unit tests run a part of it.
 
-Nothing but ProtocolError may leave the session; what a frame leaves in memory is at most AMPLIFICATION_MAX times its size; every
-whole request is answered, with an error of the session where it could not be read. A failure prints the seed and the bytes.
+The session may raise only ProtocolError. A frame may retain AMPLIFICATION_MAX times its size in memory. Every complete
+request gets a response, which is an error if the session cannot decode it. A failure prints the seed and the bytes.
 """
 
 from __future__ import annotations
@@ -26,10 +26,10 @@ from raftkafka.wire.zookeeper.four_letter_words import Word
 from raftkafka.wire.zookeeper.session import FRAME_MAX_BYTES, ClientSession, ServerSession
 
 AMPLIFICATION_MAX = 40
-"""Bytes in memory per byte of a frame: an access control list of empty entries is the worst, 12 bytes for 100 and a reference."""
+"""Bytes of memory per frame byte. The worst case is an ACL of empty entries: 12 bytes become 100 plus a reference."""
 MEASURED_EVERY = 50
 FREE_BYTES = 16 << 10
-"""What a session may take for any frame, however short."""
+"""The memory that a session may use for any frame, however short."""
 
 _ACL = (Acl(perms=31, scheme="digest", id="user:hash"), *OPEN_ACL)
 _CREATES = tuple(
@@ -82,7 +82,7 @@ _NUMBERS = (-(2**31), -2, -1, 0, 1, 2, 100, 0xFFFF, 0xFFFFF, FRAME_MAX_BYTES, 2*
 
 
 def mutated(rng: random.Random, frame: bytes, others: Sequence[bytes] = _FRAMES) -> bytes:
-    """`frame` after one to four changes; mostly with a length that is right again, so that its body is looked at. Parts come from `others`."""
+    """Mutate `frame` one to four times, splicing from `others`. Usually fix the length, so that the body is parsed."""
     found = bytearray(frame)
     for _ in range(rng.randint(1, 4)):
         at = rng.randrange(len(found)) if found else 0
@@ -110,7 +110,7 @@ def mutated(rng: random.Random, frame: bytes, others: Sequence[bytes] = _FRAMES)
 
 
 def feed(received: bytes, *, opened: bool, counts: Counter[str]) -> object:
-    """What a session makes of `received`, all of it; the result keeps alive what it holds in memory."""
+    """Feed all of `received` to a new session; the result keeps the session's allocations alive."""
     session = ServerSession()
     if opened:
         session.receive(memoryview(_CONNECTS[0]))
@@ -150,7 +150,7 @@ def _measured(received: bytes, *, opened: bool, counts: Counter[str]) -> None:
 
 
 def run(*, frames: int, seed: int) -> Counter[str]:
-    """Feeds `frames` mutated frames; what became of them, by kind."""
+    """Feed `frames` mutated frames; return the count of each outcome."""
     rng = random.Random(seed)
     counts: Counter[str] = Counter()
     for number in range(frames):

@@ -1,4 +1,4 @@
-"""`python -m tests.simulation --seed 7` tells the story of one seed; `--seeds 100 --first 1000 --jobs 2` runs many."""
+"""`python -m tests.simulation --seed 7` traces one seed; `--seeds 100 --first 1000 --jobs 2` runs many."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How many seeds a scenario needs until one of its checkers sees a deliberate bug."""
+"""Counts the seeds that a scenario needs until a checker detects a deliberate bug."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ Mutation = Callable[[], AbstractContextManager[None]]
 
 
 class Detection(NamedTuple):
-    """`seeds` is None when none of those that were tried found it."""
+    """`seeds` is None if no seed detected the bug."""
 
     name: str
     seeds: int | None
@@ -22,16 +22,16 @@ class Detection(NamedTuple):
 
 
 class MutationOutOfDateError(Exception):
-    """The code has changed under the bug: it raises instead of doing something wrong."""
+    """The mutation no longer fits the code: it raises instead of misbehaving."""
 
 
 def search(
     name: str, mutation: Mutation, violations: Callable[[int], Iterable[str]], *, seeds_max: int, first: int
 ) -> Detection:
-    """Run seed after seed with the bug switched on, until a checker finds it. `violations` runs the scenario of a seed.
+    """Run seeds with the bug enabled until a checker finds it. `violations` runs the scenario for one seed.
 
     Raises:
-        MutationOutOfDateError: what the checkers would find is that the bug does not fit the code any more.
+        MutationOutOfDateError: a violation only shows that the mutation no longer fits the code.
     """
     for count, seed in enumerate(range(first, first + seeds_max), start=1):
         with mutation():
@@ -47,7 +47,7 @@ def search(
 def print_table(
     prog: str, mutations: Mapping[str, Mutation], detect: Callable[[str, int], Detection], *, seeds_max: int
 ) -> int:
-    """The command of a table: a row for each bug, and 1 when one of them was missed. `detect` takes a name and how many seeds."""
+    """Print one row per bug; return 1 if any was missed. `detect` takes a name and the maximum number of seeds."""
     parser = argparse.ArgumentParser(prog=prog)
     parser.add_argument("names", nargs="*", metavar="name", help=", ".join(mutations))
     parser.add_argument("--seeds", type=int, default=seeds_max, help="for each bug, at most")

@@ -1,8 +1,8 @@
-"""A disk in memory: what was not synced is lost, torn or reordered with the power; it fills up, slows down and decays.
+"""An in-memory disk that can fill up, slow down and corrupt data. Power loss drops, tears or reorders unsynced writes.
 
-`SimDisk` is the hardware and the kernel of one host and outlives its processes. `ProcessDisk` implements `ports.disk` for
-one incarnation, with the bookkeeping of the real adapter (which names a sync makes durable), and does nothing any more
-once that is dead.
+`SimDisk` is the hardware and the kernel of one host and outlives its processes. `ProcessDisk` implements `ports.disk`
+for one incarnation and, like the real adapter, tracks which directory entries a sync makes durable. It does nothing
+once the incarnation is dead.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ PAGE_BYTES = 4096
 
 
 class Inode:
-    """A file: what is seen, what is on the platter, and the operations between the two, numbered."""
+    """A file: its visible content, its durable content, and the numbered operations that are not synced yet."""
 
     __slots__ = ("content", "durable", "first", "has_lost_pages", "modified_ms", "pending")
 
@@ -47,13 +47,13 @@ class Inode:
             self.first += count
 
     def fail_sync(self) -> None:
-        """The kernel takes the dirty pages for clean: they are seen as before, and zeros are on the platter."""
+        """The kernel marks the dirty pages clean: reads still return their data, but the disk holds zeros."""
         self.pending = [bytes(len(each)) if isinstance(each, bytes) else each for each in self.pending]
         self.sync()
         self.has_lost_pages = True
 
     def drop_cached(self) -> None:
-        """What is clean is read from the platter again; dirty pages stay."""
+        """Reread clean pages from the disk; dirty pages stay cached."""
         if self.has_lost_pages:
             self.has_lost_pages = False
             self.content = bytearray(self.durable)
@@ -72,10 +72,10 @@ class Inode:
             if survivors < len(self.pending) and isinstance(torn := self.pending[survivors], bytes):
                 content += torn[: random.randint(0, len(torn))]
             if mode == "reordered" and len(content) > len(self.durable):
-                # Pages reach the platter in any order: one that did not leaves zeros in what was not synced.
+                # Pages reach the disk in any order: a missing page leaves zeros in the unsynced range.
                 start = random.randrange(len(self.durable), len(content))
                 end = min(len(content), (start // PAGE_BYTES + 1) * PAGE_BYTES)
-                # A page is lost back to where it was written last, which is never within a few bytes of its end.
+                # A page reverts to its last written state, so the hole is never just the page's last few bytes.
                 start = min(start, max(len(self.durable), end - LOST_BYTES_MIN))
                 content[start:end] = bytes(end - start)
         self.content = content
@@ -92,7 +92,7 @@ def _replay(content: bytearray, operation: bytes | int) -> None:
 
 
 class Directory:
-    """Names: what is seen, what is durable, and the changes between the two (None for a removal)."""
+    """Directory entries: the visible ones, the durable ones, and the unsynced changes (None for a removal)."""
 
     __slots__ = ("durable", "entries", "pending")
 
@@ -132,9 +132,9 @@ def _rename(entries: dict[str, Inode | Directory], changes: dict[str, Inode | Di
 
 
 class SimDisk:
-    """The faults are attributes: `sync_s` is the time a sync takes (a range in seconds), `sync_failures` how many of the
-    next syncs fail, `capacity_bytes` when the disk is full. `on_last_step` is called when `steps_left` operations have
-    begun: a crash between two changes of the disk that belong together."""
+    """Attributes set the faults: `sync_s` is the duration of a sync (a range in seconds), `sync_failures` the number of
+    upcoming syncs that fail, `capacity_bytes` the disk size. `on_last_step` is called after `steps_left` operations
+    have begun, to crash the process between two related disk changes."""
 
     def __init__(self, random: Random) -> None:
         self.random = random
@@ -153,20 +153,20 @@ class SimDisk:
         self.failed_syncs = 0
 
     def lose_power(self, mode: str) -> None:
-        """`mode`: "none" of what was not synced survives, "all" of it, "some" with a torn end, or "reordered" pages."""
+        """`mode` selects the unsynced writes that survive: "none", "all", "some" (a torn tail) or "reordered" pages."""
         self.locks.clear()
         self.root.lose_power(self.random, mode)
         self.used_bytes = _used(self.root)
 
     def wipe(self, path: str) -> None:
-        """Somebody put an empty disk where `path` was."""
+        """Replace the disk at `path` with an empty one."""
         for entries in (self.root.entries, self.root.durable):
             entries.pop(path.strip("/"), None)
         self.root.pending.clear()
         self.used_bytes = _used(self.root)
 
     def lose_directory(self, path: str) -> None:
-        """Somebody deleted the directory at `path`; that is durable."""
+        """Delete the directory at `path` durably."""
         parent, _, name = path.rpartition("/")
         directory = self.find(parent)
         assert isinstance(directory, Directory)
@@ -181,12 +181,12 @@ class SimDisk:
 
     @staticmethod
     def flip(inode: Inode, position: int, mask: int) -> None:
-        """Damage one byte, in the cache and on the platter."""
+        """Corrupt one byte, in the cache and on the disk."""
         inode.sync()
         inode.content[position] ^= mask
         inode.durable[position] ^= mask
 
-    # What processes reach through ProcessDisk
+    # Operations that processes call through ProcessDisk
 
     def find(self, path: str) -> Inode | Directory | None:
         node: Inode | Directory | None = self.root
@@ -288,18 +288,18 @@ class SimLock:
 
 
 class DeadProcessError(BaseException):
-    """The process died in the middle of this step; unwinding must not reach anything outside of it."""
+    """The process died during this step; stack unwinding must have no effect outside the process."""
 
 
 class _Unstoppable(asyncio.Future[None]):
-    """Whoever waits for it and is cancelled hears of that when it is done."""
+    """A future that cannot be cancelled: a cancelled waiter sees its cancellation once the future is done."""
 
     def cancel(self, msg: object = None) -> bool:
         return False
 
 
 class ProcessDisk(SyncsThen):
-    """`ports.disk.Disk` for one life of a process."""
+    """`ports.disk.Disk` for one incarnation of a process."""
 
     def __init__(self, host: SimDisk, process: Incarnation) -> None:
         self.host = host
@@ -307,7 +307,7 @@ class ProcessDisk(SyncsThen):
         self._unsynced_directories: dict[str, None] = {}
 
     def check(self) -> None:
-        """Every change of the disk begins here."""
+        """Called before every change to the disk."""
         if self.process.alive:
             self.host.step()
         if not self.process.alive:
@@ -443,7 +443,7 @@ class ProcessDisk(SyncsThen):
         host.syncs += 1
         held = [(file, file.inode.last) for file in files if isinstance(file, SimFile) and not file.closed]
         directories = self._directories_to_sync([file.path for file, _ in held if file.is_new])
-        # The kernel is not cancelled with who asked it; a cancelled caller waits for it, as in the real adapter.
+        # Cancelling the caller does not cancel the sync; the caller waits for it, as in the real adapter.
         loop = asyncio.get_running_loop()
         done = _Unstoppable(loop=loop)
         loop.call_later(host.random.uniform(*host.sync_s), done.set_result, None)

@@ -1,7 +1,7 @@
-"""What an acknowledgement survives: one arrangement, one blow, and a look at what is left.
+"""Checks which failures an acknowledged record survives: one arrangement, one failure, then a read of the log.
 
-Each case is the worst that its name allows: the blow falls in the turn after the acknowledgement, unsynced writes vanish
-all of them, and the replicas that know least come back first.
+Each case is the worst of its kind: the failure occurs in the loop iteration after the acknowledgement, all unsynced
+writes are lost, and the least up-to-date replicas restart first.
 """
 
 from __future__ import annotations
@@ -20,10 +20,10 @@ TOPIC = "ledger"
 RECORDS = 20
 ACKS = ("0", "1", "all")
 BLOWS = ("kill_one", "kill_all", "power_one", "power_two", "power_three", "bit_flip")
-"""The one is the leader, the two are the leader and a member of the ISR."""
+"""`_one` affects the leader; `_two` affects the leader and another ISR member."""
 
 ARRANGEMENTS = ("full", "pair", "lonely")
-"""Every replica in sync; two of three, the least with which acks=all is answered; the leader cut off a moment ago."""
+"""All replicas in sync; two of three in sync (the minimum for acks=all); the leader has just been isolated."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -34,7 +34,7 @@ class Case:
     arrangement: str
     nodes: int = 3
     pause_s: float = 0.0
-    """Between the acknowledgement and the blow."""
+    """The delay between the acknowledgement and the failure."""
 
 
 def lost_records(case: Case, seed: int = 1) -> list[bytes]:
@@ -52,7 +52,7 @@ def lost_records(case: Case, seed: int = 1) -> list[bytes]:
         found.append(await _Run(world, case).play())
 
     history = world.run(scenario())
-    # After a flipped bit a process may say so; nothing else may go wrong unseen.
+    # A process may report a flipped bit; any other error fails the test.
     assert not history.unexpected, history.unexpected
     return found[0]
 
@@ -70,7 +70,7 @@ class _Run:
         await self._until(world.ready, "the cluster forms")
         await world.as_client(self._create())
         await self._until(lambda: self._isr() == len(world.nodes), "every replica is in sync")
-        # What is older than the test is on every disk: a checkpoint must not be what is missed.
+        # Let earlier writes reach every disk, so that the failure does not lose a checkpoint.
         await asyncio.sleep(0.5)
         leader = self._leader()
         others = [node for node in world.nodes.values() if node is not leader]
@@ -79,7 +79,7 @@ class _Run:
         self._strike(leader, others)
         await asyncio.sleep(0.3)
         world.network.heal_all()
-        # Those that may lack the record first, so that they would lead if they could.
+        # Start the replicas that may lack the record first, so that they get the chance to lead.
         for node in [*others, leader]:
             if not node.is_up:
                 world.boot(node.node_id)
@@ -101,7 +101,7 @@ class _Run:
         )
 
     def _isr(self) -> int:
-        """Members of the ISR as its leader has them; 0 without a leader."""
+        """The ISR size according to the leader; 0 without a leader."""
         for node in self.world.nodes.values():
             for partition in node.partitions():
                 if partition.topic == TOPIC and partition.leader is not None:
@@ -127,11 +127,11 @@ class _Run:
                     world.network.sever([(leader.host, each.host), (each.host, leader.host)])
                     world.network.reset(
                         leader.host, each.host
-                    )  # a fetch that waits at the leader must not be answered later
+                    )  # a fetch that is waiting at the leader must not be answered later
             values = [b"record-%d" % number for number in range(RECORDS)]
             await asyncio.gather(*[producer.send(TOPIC, value, partition=0) for value in values])
             if case.acks == "0":
-                # Sent is all that was promised; the bytes get as far as the leader.
+                # acks=0 only promises that the records were sent; wait until they reach the leader.
                 while self._end(leader) < 1 + RECORDS:
                     await asyncio.sleep(0.0001)
         return values

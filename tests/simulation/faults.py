@@ -1,7 +1,7 @@
-"""What goes wrong: the faults of the table, drawn at random by a seed, with swarm testing.
+"""Injects faults from the fault table, chosen at random by the seed (swarm testing).
 
-Each seed draws which faults there are in its run and how often they strike; most bugs need few kinds of faults that
-strike often, not all of them at once. Every fault undoes itself, and `heal` undoes what is left.
+Each seed chooses which faults occur in its run and how often: most bugs need a few frequent kinds of fault, not all
+kinds at once. Every fault reverts itself, and `heal` reverts those that are still active.
 """
 
 from __future__ import annotations
@@ -19,10 +19,10 @@ if TYPE_CHECKING:
 Undo = Callable[[], None]
 POWER_MODES = ("none", "all", "some", "reordered")
 UNSYNCED_WRITES_VANISH = ("power", "power_several", "blackout", "crash_at_step", "failing_sync")
-"""Under `log.flush.policy` os and interval nothing is promised about these while other nodes start again, too."""
+"""With `log.flush.policy` os or interval, these faults have no guarantee while other nodes are also restarting."""
 
 FAULT_CHANCE = 0.35
-"""Of each fault to be in a run."""
+"""The probability that a run includes a given fault."""
 
 
 class Faults:
@@ -71,17 +71,17 @@ class Faults:
         self._next = 0
         self._running = True
 
-    # Life
+    # Lifecycle
 
     async def run(self) -> None:
-        """Strike until cancelled."""
+        """Inject faults until cancelled."""
         while True:
             await asyncio.sleep(self.random.expovariate(1 / self.mean_pause_s))
             name = self.random.choices(self.names, self.weights)[0]
             self._table[name]()
 
     async def supervise(self) -> None:
-        """Start nodes again that are down, as systemd does."""
+        """Restart nodes that are down, as systemd does."""
         while True:
             now = self.world.loop.now
             for node in self.world.nodes.values():
@@ -93,7 +93,7 @@ class Faults:
             await asyncio.sleep(0.05)
 
     def heal(self) -> None:
-        """Everything works from now on."""
+        """Revert all faults and inject no more."""
         world = self.world
         self._running = False
         for undo in list(self._undo.values()):
@@ -127,7 +127,7 @@ class Faults:
         self.world.faults_injected[name] = self.world.faults_injected.get(name, 0) + 1
 
     def _one(self) -> SimNode:
-        """Anybody, but rather one that leads something."""
+        """A random node, biased towards partition leaders."""
         nodes = list(self.world.nodes.values())
         if self.random.random() < 0.5:
             leading = [node for node in nodes if any(partition.is_leader for partition in node.partitions())]
@@ -176,7 +176,7 @@ class Faults:
             self._later(resume)
 
     def _crash_loop(self) -> None:
-        """It dies again and again while it starts."""
+        """Crash a node repeatedly during startup."""
         node = self._one()
         self._count("crash_loop")
         at = 0.0
@@ -190,7 +190,7 @@ class Faults:
             self.world.boot(node.node_id)
 
     def _crash_at_step(self) -> None:
-        """It dies between two changes of its disk."""
+        """Crash a node between two disk changes."""
         node = self._one()
         if not node.is_up or node.disk.steps_left:
             return
@@ -220,7 +220,7 @@ class Faults:
             self._power_one(node)
 
     def _blackout(self) -> None:
-        """Every node at once, and nothing that was not synced survives anywhere."""
+        """Cut the power of all nodes at once; all unsynced writes are lost."""
         self._count("blackout")
         for node in self.world.nodes.values():
             if node.is_up:
@@ -259,7 +259,7 @@ class Faults:
         self._sever("isolate", [way for other in others for way in ((own, other), (other, own))])
 
     def _bridge(self) -> None:
-        """Everybody sees one node, and nobody else."""
+        """One node reaches all others, which cannot reach each other."""
         middle = self._one().host
         others = [node.host for node in self.world.nodes.values() if node.host != middle]
         self._sever("bridge", [(one, two) for one in others for two in others if one != two])
@@ -328,7 +328,7 @@ class Faults:
             node.disk.sync_failures = 1
 
     def _may_lose(self, node: SimNode) -> bool:
-        """At most one disk in a run loses what was synced, so that I1 says something."""
+        """At most one disk per run loses synced data, so that I1 still applies."""
         lossy = self.world.history.lossy
         if lossy and node.host not in lossy:
             return False
@@ -337,7 +337,7 @@ class Faults:
         return True
 
     def _bit_flip(self) -> None:
-        """A byte of a log, or of an index, changes on its own."""
+        """Flip one bit in a log or index file."""
         node = self._one()
         files = [
             (path, inode)
@@ -352,7 +352,7 @@ class Faults:
             node.disk.flip(inode, position, 1 << self.random.randrange(8))
 
     def _new_disk(self) -> None:
-        """The data directory comes back empty; Raft's is on another disk."""
+        """The node restarts with an empty data directory; the Raft directory is on another disk."""
         node = self._one()
         if self._may_lose(node):
             self._count("new_disk")

@@ -1,7 +1,7 @@
-"""Members of a group, as simple as the protocol allows: they join, take what they are given, commit, pause and vanish.
+"""Minimal group members: they join, accept their assignment, commit, pause and crash.
 
-They speak raw requests, so that the history says in which generation something was assigned, committed or read, which the
-shipped consumer keeps to itself. One that has paused goes on with what it believed: such a zombie must be refused.
+They send raw requests so that the history records the generation of each assignment, commit and read, which the shipped
+consumer does not expose. A paused member resumes with stale state: the coordinator must reject such a zombie.
 """
 
 from __future__ import annotations
@@ -41,15 +41,15 @@ SESSION_MS = 2_000
 REBALANCE_MS = 3_000
 BEAT_S = 0.2
 REQUEST_S = 4.0
-"""Longer than a rebalance, or no join of a slow one would ever be answered."""
+"""Longer than a rebalance; otherwise every join in a slow rebalance would time out."""
 
 
 class OutOfTurnError(Exception):
-    """The coordinator said no, or nothing: find it, and join again."""
+    """The coordinator refused or did not answer: the member must find it again and rejoin."""
 
 
 class Member:
-    """One process of an application: `live` is a life of it, from its first join to its end."""
+    """One application process that is a member of the group, from its first join until it ends."""
 
     def __init__(self, world: World, name: str, topic: str, partitions: int, random: Random) -> None:
         self.world = world
@@ -74,16 +74,16 @@ class Member:
                 await self._disconnect()
                 await asyncio.sleep(self.random.uniform(0.05, 0.3))
             if self.random.random() < 0.1:
-                # A crash: nobody is told, and the next life is another member.
+                # A crash: the coordinator is not notified, and the process rejoins as a new member.
                 self._member = NO_MEMBER
         await self._leave()
 
     async def _take_part(self) -> None:
-        """Join and sync; what is owned and from where it is read is known afterwards."""
+        """Join and sync, then fetch the start offsets of the assigned partitions."""
         await self._connect()
         joined = await self._ask(self._joining())
         if joined.error_code is ErrorCode.UNKNOWN_MEMBER_ID:
-            # The id belonged to nobody who had joined yet, and a new coordinator does not know it: begin as somebody new.
+            # A new coordinator does not know an id whose member had not joined yet: join as a new member.
             self._member = NO_MEMBER
             joined = await self._ask(self._joining())
         if joined.error_code is ErrorCode.MEMBER_ID_REQUIRED:
@@ -108,7 +108,7 @@ class Member:
         self._positions = await self._find(owned)
 
     def _shared_out(self, members: list[MemberId]) -> tuple[SyncGroupAssignment, ...]:
-        """A leader's work. Whom it favours differs from try to try: only one try may count."""
+        """The group leader's assignment. It differs between attempts, of which only one may take effect."""
         self._shares += 1
         shares: dict[MemberId, list[int]] = {each: [] for each in members}
         turn = self.random.randrange(100)
@@ -120,7 +120,7 @@ class Member:
         )
 
     async def _find(self, owned: tuple[int, ...]) -> dict[int, int]:
-        """Where the last owner came to."""
+        """Fetch the offsets that the previous owners committed."""
         asked_at = self.world.loop.now
         answer = await self._ask(OffsetFetch(groups=(OffsetFetchGroup(group_id=GROUP),)))
         (group,) = answer.groups
@@ -140,13 +140,13 @@ class Member:
         return positions
 
     async def _work(self) -> None:
-        """Commit ever higher offsets, until somebody objects."""
+        """Commit increasing offsets until the coordinator rejects a request."""
         random = self.random
         until = self.world.loop.now + random.expovariate(1 / 4)
         while self.working and self.world.loop.now < until:
             await asyncio.sleep(random.uniform(0.5, 1.5) * BEAT_S)
             if random.random() < 0.05:
-                # Out of the world for longer than a session, and back without knowing it.
+                # Pause for longer than the session timeout, then continue with stale state.
                 await asyncio.sleep(random.uniform(1, 3) * SESSION_MS / 1000)
                 await self._commit()
             beat = Heartbeat(group_id=GROUP, generation_id=self._generation, member_id=self._member)
@@ -207,7 +207,7 @@ class Member:
         )
 
     async def _connect(self) -> None:
-        """To the coordinator, as some node names it, which may be out of date."""
+        """Connect to the coordinator that a random node reports; the report may be stale."""
         if self._connection is not None and not self._connection.closed:
             return
         asked = self.random.choice(sorted(self.world.nodes))
@@ -238,7 +238,7 @@ class Member:
 
 
 class Group:
-    """Some members, and a last look from outside."""
+    """Several members, plus one that checks the group at the end."""
 
     def __init__(self, world: World, random: Random, *, topic: str, partitions: int) -> None:
         self.world = world
@@ -253,7 +253,7 @@ class Group:
         self._tasks = [self.world.as_client(each.run()) for each in self._members]
 
     async def stop(self, *, timeout_s: float) -> bool:
-        """All leave; one that comes then gets everything, and reads where the others came to. False: it does not get there."""
+        """All members leave; a new one gets every partition and reads the committed offsets. False if it fails."""
         for each in self._members:
             each.working = False
         for task in self._tasks:

@@ -1,4 +1,4 @@
-"""What happened in a run, as the checkers read it: what clients were told, what nodes did, and what lies on them at the end.
+"""The history of a run for the checkers: responses to clients, actions of nodes, and the final state of the replicas.
 
 Times are seconds of the simulated clock. A partition is `(topic name, number)` for clients and `(topic id, number)`
 for nodes.
@@ -14,7 +14,7 @@ NodePartition = tuple[bytes, int]
 
 
 class Acknowledged(NamedTuple):
-    """A producer was told that `value` lies at `offset`."""
+    """A producer was told that `value` is at `offset`."""
 
     at: float
     partition: ClientPartition
@@ -23,7 +23,7 @@ class Acknowledged(NamedTuple):
 
 
 class Keyed(NamedTuple):
-    """A producer was told that `value` (None: a tombstone) of `key` lies at `offset` of a compacted topic."""
+    """A producer was told that `value` (None: a tombstone) of `key` is at `offset` of a compacted topic."""
 
     at: float
     partition: ClientPartition
@@ -82,7 +82,7 @@ class CommittedTo(NamedTuple):
 
 
 class FoundCommitted(NamedTuple):
-    """A member that owns the partition in this generation asked at `asked_at` how far the group has come, and heard this."""
+    """The committed offset that the partition's owner in this generation fetched; it sent the request at `asked_at`."""
 
     asked_at: float
     generation: int
@@ -120,7 +120,7 @@ class Restored(NamedTuple):
 
 
 class Seen(NamedTuple):
-    """A replica, looked at from outside in the middle of a run."""
+    """The state of a replica, sampled during a run."""
 
     at: float
     node: str
@@ -131,12 +131,12 @@ class Seen(NamedTuple):
     high_watermark: int
     log_end: int
     opening: int = 0
-    """Which log of this partition it is in this life: a replica that is taken away and given back begins anew."""
+    """Numbers the partition's logs within one process: a replica that is removed and reassigned gets a new log."""
 
 
 class Counted(NamedTuple):
-    """A leader's high watermark moved. `controllers_isr` is the ISR in the newest image that any node has had, empty if
-    that has another leader epoch already; `there` the replicas that the leader knows to have everything below the watermark."""
+    """A leader's high watermark moved. `controllers_isr` is the ISR in the newest image of any node (empty if its
+    leader epoch differs); `there` lists the replicas that the leader knows to have everything below the watermark."""
 
     at: float
     node: str
@@ -148,7 +148,7 @@ class Counted(NamedTuple):
 
 
 class Member(NamedTuple):
-    """A running member of the ISR, or of the ELR, in the newest image that any node has had, and what has been committed by then."""
+    """A running ISR or ELR member according to the newest image of any node, and the committed offset at that time."""
 
     at: float
     node: str
@@ -159,7 +159,7 @@ class Member(NamedTuple):
 
 
 class Damaged(NamedTuple):
-    """Bytes with a wrong checksum got where they must not."""
+    """A batch with a wrong checksum got where it must not be, such as a follower's log."""
 
     at: float
     node: str
@@ -169,7 +169,7 @@ class Damaged(NamedTuple):
 
 
 class Load(NamedTuple):
-    """What a process holds at one time; `idle` once the clients have left and everything has come to rest."""
+    """The resources that a process holds at one time; `idle` once the clients have left and the cluster has settled."""
 
     at: float
     node: str
@@ -211,7 +211,7 @@ class History:
     compacted: set[str] = field(default_factory=set)
     """Topics in whose logs compaction may leave gaps."""
     perhaps_deleted: set[bytes] = field(default_factory=set)
-    """Keys that had a tombstone: a repetition of it may have deleted what was written after it."""
+    """Keys that had a tombstone: a retry of the tombstone may have deleted a later value."""
     unacknowledged: list[Unacknowledged] = field(default_factory=list)
     reads: list[Read] = field(default_factory=list)
     watermarks: list[Watermark] = field(default_factory=list)
@@ -227,16 +227,16 @@ class History:
     damaged: list[Damaged] = field(default_factory=list)
     loads: list[Load] = field(default_factory=list)
     sent: set[bytes] = field(default_factory=set)
-    """Every value that a producer was given for a topic that is not in `deleted`; empty where nobody wrote it down."""
+    """Every value given to a producer for a topic that is not in `deleted`; empty if the run does not record them."""
     deleted: set[str] = field(default_factory=set)
     idempotent: set[bytes] = field(default_factory=set)
-    """The names of the producers whose records may be there once only; see `checkers.one_copy`."""
+    """The names of the producers whose records must not be duplicated; see `checkers.one_copy`."""
     lossy: set[str] = field(default_factory=set)
     replicas: list[Replica] = field(default_factory=list)
     stranded: bool = False
-    """The only replica that may lead a partition is on a disk that was damaged: an operator has to decide (see
-    docs/verification.md). Nothing can be said about the end of such a run."""
+    """The only eligible replica of a partition is on a damaged disk: an operator has to decide (see
+    docs/verification.md). The final state of such a run cannot be checked."""
     healed: bool = False
     not_healed: str = "the run did not get that far"
     unexpected: list[str] = field(default_factory=list)
-    """Processes that stopped of their own, and errors that nobody caught."""
+    """Processes that exited unexpectedly, and uncaught errors."""

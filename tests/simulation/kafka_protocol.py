@@ -1,6 +1,6 @@
-"""Connections on which the client of this project uses Kafka's protocol: a part of the simulated producers, consumers and members has them.
+"""Connections that let this project's client use Kafka's protocol, for some simulated producers, consumers and members.
 
-The client stays the same, its requests and responses are translated at the connection. `connect()` is an argument of Producer and Consumer.
+The client is unchanged: the connection translates requests and responses. Pass `connect()` to Producer or Consumer.
 """
 
 from __future__ import annotations
@@ -33,11 +33,11 @@ from raftkafka.wire.session import Answer
 CLIENT_ID: Final = "kafka"
 BY_ID: Final = 13
 VERSIONS: Final = {PRODUCE: BY_ID, FETCH: BY_ID, 2: 7, 3: 12, 8: 9, 9: 9}
-"""Of the requests that are translated here; the others have their newest version."""
+"""The versions of the requests that are translated here; other requests use their newest version."""
 BEFORE_VERSION_2: Final = {PRODUCE: 11, 26: 4, 28: 4}
 """The last versions of Produce, EndTxn and TxnOffsetCommit without `transaction.version` 2."""
 ONE_TOPIC: Final = "ledger"
-"""Transactional producers write to no other, so earlier versions of Produce need not know the names of topics."""
+"""The only topic of transactional producers, so earlier versions of Produce need no lookup of topic names."""
 _HEAD: Final = Struct(">ihhih")
 _LEADER_TAGS: Final = {PRODUCE: 0, FETCH: 1}
 
@@ -67,13 +67,13 @@ _OFFSETS: Final = Structure(
         ),
     ),
 )
-"""The response to ListOffsets, with nothing left out that our class needs."""
+"""The ListOffsets response, with every field that our class needs."""
 
 
 def connect(client_id: str = CLIENT_ID, *, timeout_s: float = 1.0, before_version_2: bool = False) -> Connect:
-    """What a client opens its connections with. They share what Metadata has told of topics.
+    """Return a connection factory for one client. Its connections share the topic names learned from Metadata.
 
-    `before_version_2`: transactions as clients before Kafka 4 have them.
+    `before_version_2`: use the transaction protocol of clients before Kafka 4.
     """
     names: dict[TopicId, str] = {}
     versions = VERSIONS | (BEFORE_VERSION_2 if before_version_2 else {})
@@ -99,7 +99,7 @@ class _KafkaConnection(Connection):
 
 
 class _Session:
-    """In the place of `wire.session.ClientSession`."""
+    """Replaces `wire.session.ClientSession`."""
 
     def __init__(self, names: dict[TopicId, str], versions: Mapping[int, int]) -> None:
         self._names = names
@@ -112,7 +112,7 @@ class _Session:
         key = request.api_key
         version = self._version(key)
         out = FlexibleWriter()
-        out.tagged({})  # of the header
+        out.tagged({})  # the header's tagged fields
         if isinstance(request, Produce):
             _produce(out, request, version)
         elif isinstance(request, Fetch):
@@ -264,7 +264,7 @@ def _fetch(out: FlexibleWriter, request: Fetch) -> None:
 
 
 def _leader(given: FlexibleReader, key: int) -> tuple[int, int]:
-    """Out of the tagged fields at the end of a partition (KIP-951)."""
+    """Read the leader from the tagged fields at the end of a partition (KIP-951)."""
     raw = given.end_of_structure().get(_LEADER_TAGS[key])
     if raw is None:
         return NO_NODE, NO_EPOCH
@@ -316,7 +316,7 @@ def _fetched(given: FlexibleReader) -> FetchResponse:
             aborted = [_aborted(given) for _ in range(given.nullable_count(16) or 0)]
             preferred, records = given.int32(), given.nullable_byte_string() or b""
             if aborted:
-                records = without_aborted(records, aborted)  # what Kafka's consumers do, too
+                records = without_aborted(records, aborted)  # as Kafka's consumers do
             leader, epoch = _leader(given, FETCH)
             found.append(
                 FetchPartitionResponse(  # type: ignore[call-arg]

@@ -1,8 +1,7 @@
-"""An event loop on which time jumps, and the lives of the processes that run on it.
+"""An event loop with virtual time, and the process incarnations that run on it.
 
-Whatever a process schedules carries its incarnation in the context, so killing one makes everything it still had to do
-vanish, as SIGKILL does, and stopping one leaves it waiting, as SIGSTOP does. Invariant: the order of all callbacks is a
-function of the seed alone.
+Every callback carries its process's incarnation in its context. Killing an incarnation drops its pending callbacks,
+like SIGKILL; pausing it holds them back, like SIGSTOP. Invariant: the order of all callbacks depends on the seed alone.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ if TYPE_CHECKING:
     from tests.simulation.network import SimNetwork
 
 CANCELLED_MAX = 2_000
-"""Cancelled timers leave the heap when there are so many, and they are the larger part."""
+"""Cancelled timers are purged from the heap when there are this many and they are the majority."""
 
 
 class WorldStandsStillError(AssertionError):
@@ -29,7 +28,7 @@ class WorldStandsStillError(AssertionError):
 
 
 class Incarnation:
-    """One life of a process on the host `host`."""
+    """One run of a process on `host`, from start to exit."""
 
     def __init__(self, host: str) -> None:
         self.host = host
@@ -43,7 +42,7 @@ class Incarnation:
         self.context.run(OWNER.set, self)
 
     def keep(self, task: asyncio.Task[Any]) -> None:
-        """A killed process must not run its finally-blocks: somebody has to hold its tasks."""
+        """Keep a reference to the task, so that a killed process does not run its finally blocks."""
         self.tasks.append(task)
         if len(self.tasks) > self.tasks_kept:
             self.tasks = [each for each in self.tasks if not each.done()]
@@ -54,7 +53,7 @@ OWNER: contextvars.ContextVar[Incarnation | None] = contextvars.ContextVar("owne
 
 
 class Soon(asyncio.Handle):
-    """A handle that costs little to make: there are two thousand of them in a second of the cluster."""
+    """A handle that is cheap to create: the cluster needs two thousand per simulated second."""
 
     __slots__ = ()
 
@@ -86,13 +85,13 @@ class Timer(asyncio.TimerHandle):
 
 
 class Arrival(Timer):
-    """Something from outside the process: a stopped one finds it before its timers when it goes on."""
+    """An external event: a paused process handles it before its timers when it resumes."""
 
     __slots__ = ()
 
 
 class SimLoop(asyncio.BaseEventLoop):
-    """`network` must be set before anything connects. Errors that nobody caught are collected in `errors`."""
+    """`network` must be set before anything connects. Uncaught errors are collected in `errors`."""
 
     def __init__(self, random: Random) -> None:
         super().__init__()
@@ -128,7 +127,7 @@ class SimLoop(asyncio.BaseEventLoop):
         return self._push(Timer(self.now + delay, callback, args, self, context))
 
     def arrive(self, when: float, callback: Any, *args: Any, context: contextvars.Context) -> asyncio.TimerHandle:
-        """As `call_at`, for what comes from outside the process whose context is given."""
+        """Like `call_at`, for an external event that reaches the process with the given context."""
         return self._push(Arrival(when, callback, args, self, context))
 
     def _push(self, handle: Timer) -> asyncio.TimerHandle:
@@ -144,7 +143,7 @@ class SimLoop(asyncio.BaseEventLoop):
             self._cancelled = 0
 
     def _run_once(self) -> None:
-        """One turn: what is due now, in the order of the processes that the seed draws."""
+        """One iteration: run the callbacks that are due; the seed chooses the order of the processes."""
         ready, heap = self._ready, self._heap
         if not ready:
             while heap and heap[0][2]._cancelled:
@@ -189,7 +188,7 @@ class SimLoop(asyncio.BaseEventLoop):
                 )
 
     def run_in(self, context: contextvars.Context, callback: Callable[[], object]) -> None:
-        """Run this now, in a callback of somebody else, as if it were a handle of its own."""
+        """Run `callback` now, inside another callback, as if it had its own handle."""
         try:
             context.run(callback)
         except (SystemExit, KeyboardInterrupt):
@@ -199,7 +198,7 @@ class SimLoop(asyncio.BaseEventLoop):
             self.call_exception_handler({"message": f"Exception in {callback!r}", "exception": error, "handle": handle})
 
     def _shuffle_owners(self) -> None:
-        """Processes run side by side: at one instant any of them may be first; each keeps its own order."""
+        """Processes run concurrently: shuffle their order, but keep the order of each process's callbacks."""
         lots: dict[Incarnation | None, list[asyncio.Handle]] = {}
         for handle in self._ready:
             lots.setdefault(handle._context.get(OWNER), []).append(handle)
@@ -235,7 +234,7 @@ class SimLoop(asyncio.BaseEventLoop):
         handle = context.get("handle")
         owner = handle._context.get(OWNER) if handle is not None else OWNER.get()
         if owner is not None and not owner.alive:
-            return  # it died in the middle of a step
+            return  # the process died during a step
         where = owner.host if owner is not None else "world"
         self.errors.append((where, f"{self.now:.6f} {context.get('message')}", context.get("exception")))
 
@@ -248,7 +247,7 @@ class SimLoop(asyncio.BaseEventLoop):
         return await self.network.connect(protocol_factory, host, port)
 
     def run_in_executor(self, executor: Any, func: Callable[..., Any], *args: Any) -> asyncio.Future[Any]:
-        """The work is carried out at once and finished a little later."""
+        """Run `func` on the loop itself, after a short simulated delay."""
         future = self.create_future()
 
         def settle() -> None:
@@ -269,7 +268,7 @@ class SimLoop(asyncio.BaseEventLoop):
     def _write_to_self(self) -> None: ...
 
     def run(self, scenario: Coroutine[Any, Any, Any]) -> Any:
-        """Run `scenario` to its end; collecting garbage meanwhile would only cost time."""
+        """Run `scenario` to completion, with garbage collection disabled for speed."""
         collecting = gc.isenabled()
         gc.disable()
         try:
@@ -280,12 +279,12 @@ class SimLoop(asyncio.BaseEventLoop):
                 gc.enable()
 
     def _bury(self) -> None:
-        """Close the coroutines of the dead and of the living, so that nobody complains about them later."""
+        """Close the coroutines of all processes, dead or alive, to avoid warnings later."""
         self.set_exception_handler(lambda loop, context: None)
         with warnings.catch_warnings():
-            # Of coroutines that had not begun when the world ended.
+            # Ignore warnings about coroutines that had not started when the run ended.
             warnings.simplefilter("ignore", RuntimeWarning)
-            # What a finally-block begins belongs to this loop: without a running one, `asyncio.gather` makes another that nobody closes.
+            # Finally blocks need this loop to be running, or `asyncio.gather` creates another that is never closed.
             asyncio._set_running_loop(self)
             try:
                 self._close_coroutines()

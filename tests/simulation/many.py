@@ -1,6 +1,6 @@
-"""Many seeds, on several processes: what failed is told at once, everything else is counted into one report.
+"""Runs many seeds in several processes. Failures are printed at once; everything else is summed up in one report.
 
-A seed is a pure function of the commit, so the order in which processes take seeds changes nothing.
+A run depends only on its seed and the commit, so the order in which processes take seeds does not matter.
 """
 
 from __future__ import annotations
@@ -24,9 +24,9 @@ from typing import Any
 from tests.simulation.run import FAULTS_S, Outcome, replay_command, report, simulate
 
 SEEDS_PER_PROCESS = 16
-"""A process keeps the garbage of its seeds, which costs less than to collect it, and ends after so many."""
+"""A process exits after this many seeds and never collects their garbage, which would cost more."""
 REAL_S_MAX = 600
-"""A seed that takes longer goes round in circles at one instant, or the host is very slow."""
+"""A seed that takes longer is looping without advancing simulated time, or the host is very slow."""
 TELL_EVERY = 50
 ORDINARY = "cluster"
 TRANSACTIONS = "transactions"
@@ -35,7 +35,7 @@ SCENARIOS = (ORDINARY, TRANSACTIONS)
 
 @dataclass(frozen=True, kw_only=True)
 class Plan:
-    """What to run; the names are those of `simulate`."""
+    """What to run; the fields are named after the arguments of `simulate`."""
 
     seeds: range
     jobs: int = 1
@@ -47,7 +47,7 @@ class Plan:
 
 @dataclass(kw_only=True)
 class Totals:
-    """Of the outcomes so far."""
+    """Totals of the outcomes so far."""
 
     seeds: int = 0
     virtual_s: float = 0.0
@@ -73,11 +73,11 @@ class Totals:
 
 
 class TooLongError(KeyboardInterrupt):
-    """No code under test catches this one."""
+    """A KeyboardInterrupt, so that the code under test does not catch it."""
 
 
 def run_many(plan: Plan, *, report_to: Path | None = None) -> int:
-    """Run the seeds, tell of failures as they come; the exit status."""
+    """Run the seeds, print failures as they occur, and return the exit status."""
     totals = Totals()
     began = time.perf_counter()
     for outcome in _outcomes(plan):
@@ -118,7 +118,7 @@ def _outcomes(plan: Plan) -> Iterator[Outcome]:
 
 
 def _guarded(scenario: str, seed: int, **chosen: Any) -> Outcome:
-    """A seed on which the simulator itself breaks is a failed seed, not the end of the others."""
+    """If the simulator itself fails on a seed, that seed counts as failed and the others still run."""
     began = time.perf_counter()
     try:
         with _at_most(REAL_S_MAX):

@@ -1,4 +1,4 @@
-"""What operators do meanwhile: move partitions to other brokers, change their minds, let topics grow, call leaders back."""
+"""Operator actions during a run: start and cancel reassignments, add partitions, elect preferred leaders."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 class Moves:
-    """`stop` ends them and waits for the request that is under way."""
+    """`stop` ends the operator actions and waits for the request in flight."""
 
     def __init__(self, world: World, random: Random, *, topic: str, partitions: int, growing: list[str]) -> None:
         self.world = world
@@ -52,7 +52,7 @@ class Moves:
             partition = TopicPartition(random.choice(self.growing), random.randrange(3))
         dice = random.random()
         if dice < 0.55:
-            # Two replicas or more: with one the loss of one disk is the loss of the records.
+            # At least two replicas: with only one, losing a single disk loses the records.
             replicas = random.sample(sorted(world.nodes), random.choice([2, 3, 3]))
             world.tell(f"the operator moves {partition} to {replicas}")
             await admin.alter_partition_reassignments({partition: replicas})

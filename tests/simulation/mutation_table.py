@@ -13,7 +13,7 @@ FAULTS_S = 20.0
 
 
 def detect(name: str, seeds_max: int = SEEDS_MAX, *, first: int = 1, faults_s: float = FAULTS_S) -> Detection:
-    """As `detection.search`."""
+    """See `detection.search`."""
     return search(
         name,
         MUTATIONS[name],

@@ -1,6 +1,6 @@
-"""Deliberate bugs, each switched on by a test alone: a simulator that cannot find these finds nothing.
+"""Deliberate bugs that only tests enable, to prove that the simulator can find bugs.
 
-Every one is a mistake that brokers have made, on the line where it would be made here.
+Each is a mistake that real brokers have made, injected where it would occur in this code.
 """
 
 from __future__ import annotations
@@ -46,11 +46,11 @@ def _replaced(owner: Any, name: str, make: Callable[[Any], Any]) -> Iterator[Non
 
 
 async def _do_not_wait(self: Any) -> None:
-    """In place of a wait for the disk."""
+    """Replaces a wait for the disk."""
 
 
 def skip_the_fsync() -> contextlib.AbstractContextManager[None]:
-    """A sync that only looks like one."""
+    """A sync returns without syncing."""
 
     async def sync(self: ProcessDisk, files: Any) -> None:
         self.check()
@@ -59,7 +59,7 @@ def skip_the_fsync() -> contextlib.AbstractContextManager[None]:
 
 
 def acknowledge_before_the_sync() -> contextlib.AbstractContextManager[None]:
-    """Count what is written, not what is on the disk, on leaders and followers alike."""
+    """Leaders and followers count written records as synced."""
 
     @contextlib.contextmanager
     def both() -> Iterator[None]:
@@ -81,7 +81,7 @@ def acknowledge_before_the_sync() -> contextlib.AbstractContextManager[None]:
 
 
 def acknowledge_before_the_isr() -> contextlib.AbstractContextManager[None]:
-    """The leader's own copy is enough."""
+    """The leader commits a record without waiting for the ISR."""
 
     def advance(self: LeaderState) -> bool:
         if self._counted <= self.high_watermark:
@@ -93,7 +93,7 @@ def acknowledge_before_the_isr() -> contextlib.AbstractContextManager[None]:
 
 
 def truncate_to_the_watermark() -> contextlib.AbstractContextManager[None]:
-    """What brokers did before KIP-101."""
+    """A follower truncates to its high watermark on a leader change, as brokers did before KIP-101."""
 
     def make(original: Any) -> Any:
         def follow(self: Partition, state: Any) -> None:
@@ -109,7 +109,7 @@ def truncate_to_the_watermark() -> contextlib.AbstractContextManager[None]:
 
 
 def ignore_the_leader_epoch() -> contextlib.AbstractContextManager[None]:
-    """A leader answers whoever asks, in whatever epoch, and never sees that logs diverge."""
+    """A leader answers requests of any epoch and never detects diverging logs."""
 
     @contextlib.contextmanager
     def both() -> Iterator[None]:
@@ -130,7 +130,7 @@ def ignore_the_leader_epoch() -> contextlib.AbstractContextManager[None]:
 
 
 def forget_the_proposed_isr() -> contextlib.AbstractContextManager[None]:
-    """Take a proposed ISR for the one in force: a member that is about to leave is not waited for."""
+    """The leader treats a proposed ISR as committed and does not wait for a member that is about to leave."""
 
     def choose(self: LeaderState) -> None:
         members = set(self.proposed_isr or self.isr)
@@ -161,7 +161,7 @@ def elect_anybody() -> contextlib.AbstractContextManager[None]:
 
 
 def join_the_isr_at_once() -> contextlib.AbstractContextManager[None]:
-    """Whoever fetches is in sync."""
+    """Every follower that fetches counts as in sync."""
 
     def belongs(self: LeaderState, node_id: Any, now: float, is_eligible: Any) -> bool:
         return node_id not in self._followers or is_eligible(node_id)
@@ -193,7 +193,7 @@ def serve_beyond_the_watermark() -> contextlib.AbstractContextManager[None]:
 
 
 def truncate_nothing() -> contextlib.AbstractContextManager[None]:
-    """A follower that differs keeps what it has."""
+    """A diverging follower does not truncate its log."""
 
     def cut(*, epochs: Any, log_end_offset: Any, diverging: Any) -> Any:
         return log_end_offset
@@ -202,7 +202,7 @@ def truncate_nothing() -> contextlib.AbstractContextManager[None]:
 
 
 def believe_that_everything_is_committed() -> contextlib.AbstractContextManager[None]:
-    """A follower takes its log end for the high watermark, and consumers that read from it see what may go again."""
+    """A follower uses its log end as the high watermark, so its consumers see records that may be truncated."""
 
     def believe(self: Partition, leader_watermark: Any) -> None:
         self._high_watermark = self.log.log_end_offset
@@ -212,7 +212,7 @@ def believe_that_everything_is_committed() -> contextlib.AbstractContextManager[
 
 
 def lead_for_ever() -> contextlib.AbstractContextManager[None]:
-    """A leader without contact to the controller goes on, and so does a follower whose leader has changed."""
+    """A leader keeps leading without contact to the controller, and its leader epoch stays 0."""
 
     @contextlib.contextmanager
     def both() -> Iterator[None]:
@@ -230,7 +230,7 @@ def lead_for_ever() -> contextlib.AbstractContextManager[None]:
 
 
 def forget_what_was_fetched() -> contextlib.AbstractContextManager[None]:
-    """A follower says that it has synced what it has only asked for."""
+    """A follower reports its fetch offset as synced without waiting for the sync."""
 
     @contextlib.contextmanager
     def both() -> Iterator[None]:
@@ -251,7 +251,7 @@ def forget_what_was_fetched() -> contextlib.AbstractContextManager[None]:
 
 
 def forget_the_vote() -> contextlib.AbstractContextManager[None]:
-    """Raft without votedFor: whoever asks in a term gets the vote, one after the other."""
+    """Raft without votedFor: a node votes for every candidate that asks in a term."""
 
     def make(original: Any) -> Any:
         def receive(self: RaftCore, node_id: Any, message: Any) -> None:
@@ -264,12 +264,12 @@ def forget_the_vote() -> contextlib.AbstractContextManager[None]:
 
 
 def believe_a_failed_sync() -> contextlib.AbstractContextManager[None]:
-    """After a failed sync the page cache shows what no disk has; read it again from there, and count it."""
+    """After a failed sync, the node rereads and trusts cached pages that never reached the disk."""
     return _replaced(ProcessDisk, "drop_cached", lambda _: lambda self, path: None)
 
 
 def count_a_stale_member() -> contextlib.AbstractContextManager[None]:
-    """What KIP-903 forbids: the ISR takes a replica by what its former life had, whatever its disk lost since."""
+    """A replica joins the ISR based on its previous incarnation, even if it has lost data since (see KIP-903)."""
 
     def make(original: Any) -> Any:
         def why_not(draft: Any, partition: Any, command: Any) -> Any:
@@ -300,7 +300,7 @@ def count_a_stale_member() -> contextlib.AbstractContextManager[None]:
 
 
 def serve_damaged_bytes() -> contextlib.AbstractContextManager[None]:
-    """No checksum is looked at, on the way out nor on the way in."""
+    """Checksums are not verified, on reads or on writes."""
 
     class Anything(int):
         __hash__ = int.__hash__
@@ -315,12 +315,12 @@ def serve_damaged_bytes() -> contextlib.AbstractContextManager[None]:
 
 
 def call_the_unknown_refused() -> contextlib.AbstractContextManager[None]:
-    """A producer believes the refusal of what it repeats, although the first request was carried out."""
+    """A producer reports a rejected retry as a failure, although the first request succeeded."""
     return _replaced(Sender, "_verdict", lambda _: staticmethod(lambda batch, error: error))
 
 
 def let_waits_pile_up() -> contextlib.AbstractContextManager[None]:
-    """Who has heard of a partition stays on its list, and joins it again for the next news."""
+    """A notified waiter stays on the partition's list and is added again for the next notification."""
 
     class Again:
         def __init__(self, watcher: Any) -> None:
@@ -350,12 +350,12 @@ def let_waits_pile_up() -> contextlib.AbstractContextManager[None]:
 
 
 def accept_duplicates() -> contextlib.AbstractContextManager[None]:
-    """Nobody looks at the numbers of a producer."""
+    """The leader does not check producer sequence numbers."""
     return _replaced(ProducerTable, "check", lambda _: lambda self, headers: None)
 
 
 def forget_producers_at_fail_over() -> contextlib.AbstractContextManager[None]:
-    """A new leader knows no producers: it takes everything for new."""
+    """A new leader forgets the producer state and treats every batch as new."""
 
     def make(original: Any) -> Any:
         def lead(self: Partition, state: Any, **given: Any) -> None:
@@ -369,7 +369,7 @@ def forget_producers_at_fail_over() -> contextlib.AbstractContextManager[None]:
 
 
 def forget_producers_at_a_restart() -> contextlib.AbstractContextManager[None]:
-    """What a restarted node reads from its log is not noted; only a snapshot tells."""
+    """A restarted node restores producer state from the snapshot only, not from its log."""
 
     def note(table: ProducerTable, batch: Any, buffer: Any) -> None:
         table.end = max(table.end, batch.last_offset + 1)
@@ -378,7 +378,7 @@ def forget_producers_at_a_restart() -> contextlib.AbstractContextManager[None]:
 
 
 def answer_repetitions_at_once() -> contextlib.AbstractContextManager[None]:
-    """What stands in the leader's log already is taken for committed."""
+    """A duplicate of a batch in the leader's log is acknowledged as if it were committed."""
 
     @contextlib.contextmanager
     def both() -> Iterator[None]:
@@ -406,7 +406,7 @@ def answer_repetitions_at_once() -> contextlib.AbstractContextManager[None]:
 
 
 def number_anew_at_every_try() -> contextlib.AbstractContextManager[None]:
-    """A producer that takes a retry for something new."""
+    """A producer assigns new sequence numbers on every retry."""
 
     def make(original: Any) -> Any:
         def put_back(self: PartitionQueue) -> Any:
@@ -426,7 +426,7 @@ def serve_groups_before_they_are_read() -> contextlib.AbstractContextManager[Non
 
 
 def acknowledge_commits_before_they_are_replicated() -> contextlib.AbstractContextManager[None]:
-    """The coordinator's own copy of an offset is enough."""
+    """The coordinator acknowledges an offset commit before it is replicated."""
 
     def make(original: Any) -> Any:
         def append(self: CoordinatorLog, records: Any, settle: Any, **named: Any) -> None:
@@ -440,12 +440,12 @@ def acknowledge_commits_before_they_are_replicated() -> contextlib.AbstractConte
 
 
 def take_commits_of_any_generation() -> contextlib.AbstractContextManager[None]:
-    """Whoever knows a group's name commits."""
+    """The coordinator accepts commits from any client that knows the group's name."""
     return _replaced(ClassicMembership, "may_commit", lambda _: lambda self, *given, **named: ErrorCode.NONE)
 
 
 def assign_before_it_is_stored() -> contextlib.AbstractContextManager[None]:
-    """Members are told of an assignment that the next coordinator may never hear of."""
+    """Members receive an assignment before it is stored, so the next coordinator may not know it."""
 
     def make(original: Any) -> Any:
         def store(self: GroupShard, group: Any, store: Any) -> None:
@@ -458,7 +458,7 @@ def assign_before_it_is_stored() -> contextlib.AbstractContextManager[None]:
 
 
 def take_a_lost_log_for_a_new_one() -> contextlib.AbstractContextManager[None]:
-    """The cluster counts on what the log had, and an empty one is in its place."""
+    """An empty log silently replaces a lost one, while the cluster still relies on the lost records."""
     return _replaced(FoundLogs, "admit_losses", lambda _: lambda self, image: False)
 
 

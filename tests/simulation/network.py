@@ -1,8 +1,7 @@
-"""TCP between named hosts: late, slow, in pieces, cut one way or both, reset, or half-open after a power loss.
+"""Simulated TCP between named hosts: delay, low bandwidth, split writes, one- or two-way cuts, resets, half-open links.
 
-Bytes of one connection arrive in their order or not at all. A cut holds what is under way (TCP sends it again) until it
-heals; the other end of a connection to a host that lost its power learns of it only when it sends something to the host
-after that is up again.
+The bytes of a connection arrive in order or not at all. A cut holds the bytes in flight until it heals, since TCP
+retransmits them. When a host loses power, a peer notices only if it sends something after the host is up again.
 """
 
 from __future__ import annotations
@@ -16,7 +15,7 @@ from typing import Any
 from tests.simulation.loop import OWNER, Incarnation, SimLoop, Soon
 
 WINDOW_BYTES = 256 << 10
-"""What may be under way, or unread at the receiver, in one direction of a connection."""
+"""The maximum bytes in flight or unread at the receiver, per direction of a connection."""
 HIGH_WATER_BYTES = 64 << 10
 SYN_TIMEOUT_S = 60.0
 
@@ -35,7 +34,7 @@ class SimTransport(asyncio.Transport):
         self.protocol: Any = None
         self.remote: SimTransport
         self.closing = False  # this side will neither send nor read any more
-        self.gone = False  # the kernel has let go of it
+        self.gone = False  # the kernel has released the socket
         self.unsent: deque[bytes] = deque()
         self.unsent_bytes = 0
         self.window = WINDOW_BYTES
@@ -164,7 +163,7 @@ class _Server:
 
 
 class SimNetwork:
-    """Delays in seconds, `bytes_per_s` per direction of a pair of hosts. `piece_chance` tears a write into pieces."""
+    """Delays are in seconds; `bytes_per_s` is per host pair and direction; `piece_chance` is for splitting a write."""
 
     def __init__(self, loop: SimLoop, random: Random) -> None:
         self.loop = loop
@@ -198,7 +197,7 @@ class SimNetwork:
         await asyncio.sleep(self.latency(own, host) + self.latency(host, own))
         waited = 0.0
         while (own, host) in self.cut or (host, own) in self.cut or self.down.get(host):
-            await asyncio.sleep(0.2)  # SYN is sent again and again
+            await asyncio.sleep(0.2)  # SYN retransmission
             waited += 0.2
             if waited > SYN_TIMEOUT_S:
                 raise TimeoutError(110, "Connection timed out")
@@ -211,7 +210,7 @@ class SimNetwork:
         far = SimTransport(self, 2 * self.connections + 1, host, own, server.owner.context.copy())
         near.remote, far.remote = far, near
         self.ends[near] = self.ends[far] = None
-        # The far process accepts when it gets to it: its kernel has completed the handshake already.
+        # The remote kernel has completed the handshake; its process accepts the connection later.
         self.loop.call_soon(self._accept, server, far, context=far.context)
         near.protocol = factory()
         near.protocol.connection_made(near)
@@ -232,7 +231,7 @@ class SimNetwork:
     # Bytes
 
     def pump(self, end: SimTransport) -> None:
-        """Give the kernel what the window lets it take."""
+        """Pass as many bytes to the kernel as the window allows."""
         while end.unsent and end.window > 0 and not end.gone:
             data = end.unsent.popleft()
             if len(data) > end.window:
@@ -268,7 +267,7 @@ class SimNetwork:
             end.held.append(data)
             return
         if far.gone:
-            # Nobody has this connection open any more: its host says so.
+            # The remote end is closed: its host answers with a reset.
             if not end.gone and data is not None:
                 self._reset_later(end)
             return
@@ -279,7 +278,7 @@ class SimNetwork:
             if owner.paused:
                 owner.backlog.append(_Arrived(far._deliver, (), self.loop, far.context))
             elif owner.alive:
-                # The process is woken by this, so it reads now: another handle would only cost time.
+                # The data wakes the process, so it reads now: a separate handle would only cost time.
                 self.loop.run_in(far.context, far._deliver)
 
     def acknowledge(self, reader: SimTransport, count: int) -> None:
@@ -291,10 +290,10 @@ class SimNetwork:
             if writer.unsent and not writer.gone:
                 self.pump(writer)
 
-    # Ends of connections
+    # Closing connections
 
     def finish(self, end: SimTransport) -> None:
-        """An orderly close: everything was given to the kernel, the end of the stream follows it."""
+        """An orderly close: the kernel has all the data, and the end of the stream follows it."""
         end.flushing_to_close = False
         self._carry(end, None)
         self._let_go(end, None)
@@ -312,9 +311,9 @@ class SimNetwork:
             self._reset_later(end.remote)
 
     def _reset_later(self, end: SimTransport) -> None:
-        """A reset is on its way to `end`."""
+        """Send a reset to `end`."""
         if (end.other, end.own) in self.cut or self.down.get(end.own):
-            return  # lost; `end` learns of it when it sends something after the cut
+            return  # the reset is lost; `end` finds out when it sends something after the cut
         at = max(self.loop.now + self.latency(end.other, end.own), end.remote.arrives_at + 1e-7)
         self.loop.arrive(at, self._on_reset, end, context=_KERNEL)
 
@@ -338,7 +337,7 @@ class SimNetwork:
     # Faults
 
     def sever(self, ways: list[tuple[str, str]]) -> None:
-        """Cut these ways; cuts of several faults add up."""
+        """Cut these directions; cuts from several faults add up."""
         for way in ways:
             self.cut[way] = self.cut.get(way, 0) + 1
 
@@ -368,19 +367,19 @@ class SimNetwork:
                 end.unacknowledged = 0
                 self.pump(end)
             if end.remote.gone and not end.gone and (end.other, end.own) not in self.cut and end.remote.held:
-                # What the other side had still to say, its end of the stream included, is sent again.
+                # Retransmit the other side's remaining data, including its end of stream.
                 held, end.remote.held = end.remote.held, []
                 for data in held:
                     self._carry(end.remote, data)
 
     def reset(self, one: str, two: str) -> None:
-        """Every connection between the two breaks, at both ends, whatever was under way."""
+        """Reset every connection between the two hosts at both ends, regardless of data in flight."""
         for end in list(self.ends):
             if (end.own, end.other) in {(one, two), (two, one)} and not end.gone:
                 self._let_go(end, ConnectionResetError(104, "Connection reset by peer"))
 
     def died(self, host: str, *, power: bool) -> None:
-        """The process on `host` is gone. Its kernel says so, unless the host has lost its power."""
+        """The process on `host` has died. Its kernel notifies the peers, unless the host has lost power."""
         for address, server in list(self.servers.items()):
             if server.owner.host == host:
                 del self.servers[address]
@@ -396,7 +395,7 @@ class SimNetwork:
                     self._reset_later(end.remote)
 
     def power_on(self, host: str) -> None:
-        """The host answers again: with resets, to whatever is sent on connections of its former life."""
+        """The host is reachable again and answers data on its old connections with resets."""
         if self.down.pop(host, None):
             for end in list(self.ends):
                 if end.other == host and end.held:
@@ -406,7 +405,7 @@ class SimNetwork:
 
 
 class _Arrived(Soon):
-    """A callback for bytes that a process finds in its kernel."""
+    """A callback that delivers bytes buffered in the kernel to the process."""
 
     __slots__ = ()
 

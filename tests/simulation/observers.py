@@ -1,7 +1,7 @@
-"""Looks at the running nodes without changing them: every applied command, leadership and move of a watermark, what
-followers append once a disk is damaged, and replicas now and then.
+"""Observes running nodes without changing them: applied commands, leaderships, watermark moves, follower appends once a
+disk is damaged, and periodic samples of the replicas.
 
-The shipped methods are called through; what they were told is written into the history.
+The wrappers call the shipped methods and record their arguments in the history.
 """
 
 from __future__ import annotations
@@ -135,7 +135,7 @@ def _note_move(world: World, host: str, key: NodePartition, leader: LeaderState,
 
 
 def look(world: World) -> None:
-    """Note where the replicas stand, where that has changed."""
+    """Record the state of each replica that has changed."""
     for node in world.nodes.values():
         for partition in node.partitions():
             if partition.offline is not None:
@@ -164,7 +164,7 @@ def _note_member(world: World, node: SimNode, key: NodePartition, log_end: int) 
 
 
 def look_at_loads(world: World, *, idle: bool = False) -> None:
-    """Note what each process holds."""
+    """Record the resources that each process holds."""
     for node in world.nodes.values():
         running, process = node.node, node.process
         if not node.is_up or running is None or running._parts is None or process is None:
@@ -186,9 +186,9 @@ def look_at_loads(world: World, *, idle: bool = False) -> None:
 
 
 async def read_replica(node: SimNode, partition: Partition) -> Replica | None:
-    """Everything that lies in the log of one replica; None for damage on a disk that was damaged.
+    """Read the whole log of one replica; None if it is corrupt and a fault was injected into its disk.
 
-    Nobody reads a follower's log before it leads, so damage may lie there unseen. What matters is that it is not served.
+    A follower's log is not read until it leads, so corruption may go unnoticed there. It only must not be served.
     """
     try:
         return await _read(node, partition)

@@ -1,4 +1,4 @@
-"""One seed, one run: a cluster forms, works while things go wrong, is healed, and everything is checked."""
+"""One run per seed: a cluster forms, works under faults and is healed; then all invariants are checked."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ from tests.simulation.world import World
 FAULTS_S = 30.0
 FORM_S = 20.0
 WATERMARK_S = 5.0
-"""I17: within this time followers hear of the high watermark, although nothing is written."""
+"""I17: followers learn the high watermark within this time, even if nothing is written."""
 HEAL_S = 40.0
 """I17: within this time after the last fault every ISR is full again and every partition takes records."""
 
@@ -51,7 +51,7 @@ class Outcome:
 
 
 def make_world(seed: int, *, readable: bool = False) -> World:
-    """The cluster's settings are drawn by the seed, too."""
+    """The seed also chooses the cluster's settings."""
     random = Random(seed ^ 0x5EED)
     session_ms = random.choice([1_500, 3_000, 9_000])
     return World(
@@ -155,7 +155,7 @@ async def scenario(
 
 
 async def _heal(world: World, workload: Workload, group: Group) -> None:
-    """I17, and the last look of the clients."""
+    """Check I17 and run the clients' final reads."""
     history = world.history
     deadline = world.loop.now + HEAL_S
     if not await world.until(world.ready, timeout_s=HEAL_S):
@@ -166,7 +166,7 @@ async def _heal(world: World, workload: Workload, group: Group) -> None:
         history.not_healed = f"an ISR is not full after {HEAL_S} s: {_incomplete(world)}"
         history.stranded = _is_stranded(world)
         return
-    # Before anything is written: a new record brings the watermark along.
+    # Check before anything is written: a new record would propagate the watermark.
     committed = _committed(world)
     if not await world.until(lambda: not _uninformed(world, committed), timeout_s=WATERMARK_S):
         history.not_healed = f"replicas do not learn what is committed: {_uninformed(world, committed)}"
@@ -194,16 +194,16 @@ async def _heal(world: World, workload: Workload, group: Group) -> None:
     if len(ends) != PARTITIONS or not await world.as_client(workload.read_everything(ends, timeout_s=15)):
         history.not_healed = f"the last reader did not get to the end of {ends}"
         return
-    # Connections that clients have closed are gone, and so are the answers they waited for.
+    # Let the nodes drop the connections that clients have closed, and their pending responses.
     await asyncio.sleep(2)
     observers.look_at_loads(world, idle=True)
     history.healed = True
 
 
 def _is_stranded(world: World) -> bool:
-    """Every partition that does not heal has nobody eligible but the one whose disk was damaged.
+    """Whether the only eligible replica of every unhealed partition is on the damaged disk.
 
-    That has to be put up with only where a kill leaves a log in doubt, because nothing is synced before it is acknowledged.
+    This is acceptable only if the flush policy acknowledges before syncing, so that a kill leaves a log in doubt.
     """
     if world.nodes[1].settings.log.flush_policy is FlushPolicy.GROUP:
         return False
@@ -254,7 +254,7 @@ def _uninformed(world: World, committed: dict[TopicIdPartition, int]) -> list[st
 
 
 def unsettled(world: World) -> list[str]:
-    """Replicas that have not all of the leader's records, or do not know that they are committed."""
+    """Replicas that lack some of the leader's records, or do not know that they are committed."""
     ends: dict[object, int] = {}
     for node in world.nodes.values():
         for partition in node.partitions():
@@ -271,7 +271,7 @@ def unsettled(world: World) -> list[str]:
 
 
 def _left_over(world: World) -> list[str]:
-    """Logs, in use or lying about, of partitions that the image gives to other nodes or to nobody."""
+    """Logs, open or just on disk, of partitions that the image does not assign to their node."""
     found = []
     for node in world.nodes.values():
         if not node.is_up or node.node is None or node.node._parts is None:
@@ -286,7 +286,7 @@ def _left_over(world: World) -> list[str]:
         directories = (
             path.split("/")[2] for path, _ in node.disk.files() if path.startswith("/data/") and path.count("/") > 2
         )
-        # A damaged log that was set aside is kept for whoever wants to look.
+        # A damaged log that was set aside is kept for inspection.
         found += [
             f"{name} on the disk of {node.host}"
             for name in dict.fromkeys(directories)

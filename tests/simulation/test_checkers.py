@@ -1,4 +1,4 @@
-"""Each checker is shown a sound history and one in which its invariant is broken."""
+"""Each checker gets a valid history and one that violates its invariant."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def sound() -> History:
     history.unacknowledged = [Unacknowledged(1.2, HERE, b"c", "REQUEST_TIMED_OUT", False)]
     history.reads = [Read(1.3, "c1", HERE, 0, b"a"), Read(1.4, "c1", HERE, 1, b"b")]
     history.watermarks = [Watermark(1.3, "c1", HERE, 1), Watermark(1.4, "c1", HERE, 2)]
-    # A compacted topic: of four records of two keys the older ones are gone, here or there.
+    # A compacted topic with four records of two keys; the older records are gone from some replicas.
     history.compacted = {"states"}
     history.keyed = [
         Keyed(1.0, STATES, 0, b"k", b"1"),
@@ -62,7 +62,7 @@ def sound() -> History:
         for node, skipped in (("node1", 0), ("node2", 1), ("node3", 1))
     ]
     history.reads = [Read(1.3, "s1", STATES, 0, b"1"), Read(1.4, "s1", STATES, 2, b"3"), *history.reads]
-    # A group: m1 has both partitions, then shares them with m2, who goes on where m1 was told it had come to.
+    # A group: m1 has both partitions, then shares them with m2, which resumes at m1's acknowledged commit.
     history.assigned = [
         Assigned(1.0, 1, "m1", (0, 1)),
         Assigned(2.0, 2, "m1", (0,)),
@@ -202,7 +202,7 @@ def call_the_unknown_failed(history: History) -> None:
 
 
 def write_numbers(history: History, *numbers: int) -> None:
-    """An idempotent producer's records behind the others, on all replicas."""
+    """Append an idempotent producer's records to all replicas."""
     more = tuple(Record(2 + at, 0, b"i0-%06d" % number) for at, number in enumerate(numbers))
     end = 2 + len(more)
     history.replicas = [

@@ -1,4 +1,4 @@
-"""Consumers of a group while nodes die, stall and come back: nothing is left out, and nobody begins before what was committed."""
+"""Group consumers while nodes die, stall and restart: none skips a record or starts before the committed offset."""
 
 from __future__ import annotations
 
@@ -125,7 +125,7 @@ async def scenario(world: World, seed: int, strategy: str) -> None:
 
 
 async def break_and_mend(world: World, random: Random) -> None:
-    """One node at a time: two of three are enough for everything."""
+    """Break one node at a time: two of three are enough for every operation."""
     until = world.loop.now + FAULTS_S
     while world.loop.now < until:
         node_id = random.choice(sorted(world.nodes))

@@ -1,6 +1,6 @@
-"""docs/durability.md, cell by cell: what is promised is kept, and what is not promised is really lost.
+"""Checks each cell of docs/durability.md: guaranteed records survive, and the other cases really lose records.
 
-The second half keeps the page honest in the other direction: a promise that could be stronger is found out here.
+The second check detects a documented guarantee that could be stronger.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from tests.simulation.durability import BLOWS, Case, lost_records
 PAGE = Path(__file__).parents[2] / "docs" / "durability.md"
 SEEDS = (1, 2, 3)
 seeds = pytest.mark.parametrize("seed", [SEEDS[0], *[pytest.param(seed, marks=pytest.mark.long) for seed in SEEDS[1:]]])
-"""What is promised holds with every seed; what is not promised gets lost with one of them."""
+"""A guarantee must hold for every seed; a case without one must lose records for at least one seed."""
 EVERYTHING = frozenset(BLOWS)
 
 KEPT: dict[tuple[str, FlushPolicy], frozenset[str]] = {
@@ -31,7 +31,7 @@ KEPT_ALONE: dict[tuple[str, FlushPolicy], frozenset[str]] = {
     **{(acks, policy): frozenset({"kill_one"}) for acks in ("0", "1", "all") for policy in FlushPolicy},
     ("all", FlushPolicy.GROUP): frozenset({"kill_one", "power_one"}),
 }
-"""One replica. With acks=0 of what the node has received."""
+"""One replica. With acks=0, this covers only the records that the node has received."""
 
 CELLS = [(acks, policy, blow) for acks, policy in KEPT for blow in BLOWS]
 CELLS_ALONE = [(acks, policy, blow) for acks, policy in KEPT_ALONE for blow in ("kill_one", "power_one")]

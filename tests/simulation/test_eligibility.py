@@ -1,4 +1,4 @@
-"""Disks that come back empty: nobody who has lost records leads, unless somebody has decided to lose them."""
+"""Disks that come back empty: a replica that has lost records does not lead unless an operator accepts the loss."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ RECORDS = 5
 
 
 class Scenario:
-    """A cluster with one topic of one partition; every step waits, in simulated time, until it has come true."""
+    """A cluster with one single-partition topic; every step waits in simulated time until it has taken effect."""
 
     def __init__(self, world: World, *, replicas: int) -> None:
         self.world = world
@@ -36,7 +36,7 @@ class Scenario:
         assert await self.world.until(condition, timeout_s=timeout_s)
 
     async def produce(self, name: str) -> None:
-        """RECORDS records, each acknowledged with acks=all."""
+        """Produce RECORDS records, each acknowledged with acks=all."""
 
         async def send() -> None:
             producer = Producer(
@@ -62,7 +62,7 @@ class Scenario:
         await self.comes_true(self.world.ready)
 
     def state(self) -> PartitionState:
-        """As the node that has applied most sees it."""
+        """The partition state on the node with the highest applied index."""
         stores = [node.node.parts.store for node in self.world.nodes.values() if node.is_up and node.node is not None]
         image = max(stores, key=lambda store: store.applied_index).image
         topic = image.topic_by_name("t")
@@ -80,7 +80,7 @@ class Scenario:
 
 
 def test_an_emptied_disk_never_leads_over_those_who_have_the_records() -> None:
-    """All nodes die, and the leader's data disk is new when they come back: it starts first and takes the records over."""
+    """All nodes die. The leader restarts first, with an empty data disk, and copies the records from the others."""
     world = World(seed=1)
 
     async def story() -> None:
@@ -122,7 +122,7 @@ def test_without_its_last_disk_a_partition_is_offline_until_somebody_decides_to_
         world.boot(behind)
         world.boot(last)
         await scenario.comes_true(world.ready)
-        # The clean refusal: all nodes are up, but whoever led now would lose acknowledged records.
+        # All nodes are up, but no leader is elected: any candidate would lose acknowledged records.
         for _ in range(20):
             await asyncio.sleep(0.5)
             state = scenario.state()
@@ -132,7 +132,7 @@ def test_without_its_last_disk_a_partition_is_offline_until_somebody_decides_to_
         for node_id in world.nodes:
             await scenario.restart(node_id, unclean=True)
         await scenario.comes_true(lambda: len(scenario.state().isr) == 2)
-        # Of the two, the one that has lost less was chosen.
+        # The replica that lost fewer records was elected.
         assert scenario.ends() == {last: RECORDS, behind: RECORDS}
         await scenario.produce("anew")
 
@@ -140,7 +140,7 @@ def test_without_its_last_disk_a_partition_is_offline_until_somebody_decides_to_
 
 
 def test_a_data_directory_that_disappears_under_a_leader_ends_that_node_and_loses_nothing() -> None:
-    """Its files take writes and syncs as before; it is found missing while nothing but that has happened."""
+    """The open files still accept writes and syncs; the node must detect the loss without any other trigger."""
     world = World(seed=3)
 
     async def story() -> None:
@@ -151,7 +151,7 @@ def test_a_data_directory_that_disappears_under_a_leader_ends_that_node_and_lose
         node = world.nodes[leader]
         node.disk_suspect = True
         node.disk.wipe("/data")
-        # It was the only one, so the node ends.
+        # It was the only data directory, so the node exits.
         await scenario.comes_true(lambda: not node.is_up)
         await scenario.comes_true(lambda: scenario.state().leader not in (leader, NO_NODE))
         assert node.disk.find("/data") is None
@@ -180,7 +180,7 @@ def test_without_the_directory_of_its_vote_a_node_ends() -> None:
 
 
 def test_the_last_node_to_stop_may_lose_its_log() -> None:
-    """It starts first. The one that stopped before it has every record, and leads as soon as it is back."""
+    """That node restarts first. The node that stopped before it has every record and leads as soon as it is back."""
     world = World(seed=3, log=LogSettings(min_insync_replicas=2))
 
     async def story() -> None:
@@ -206,7 +206,7 @@ def test_the_last_node_to_stop_may_lose_its_log() -> None:
 
 
 def test_the_last_complete_log_leads_again_when_it_is_found() -> None:
-    """Its directory was elsewhere for one start. The other replica has less, and waits."""
+    """The log's directory is missing for one start. The other replica has fewer records and waits."""
     world = World(seed=4, log=LogSettings(min_insync_replicas=1))
 
     async def story() -> None:

@@ -1,4 +1,4 @@
-"""The members of the simulated group are as obstinate as the clients that they stand for."""
+"""The members of the simulated group retry as persistently as real clients do."""
 
 from __future__ import annotations
 

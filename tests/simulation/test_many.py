@@ -1,4 +1,4 @@
-"""Many seeds: failures are told at once and counted, in whatever process they happen."""
+"""Runs of many seeds: failures in any process are reported at once and counted."""
 
 from __future__ import annotations
 

@@ -14,9 +14,9 @@ QUICK = {
     "acknowledge_before_the_isr": 1,
     "accept_duplicates": 2,
 }
-"""With the seed to begin at, which showed the bug when this was written."""
+"""Each bug with the first seed to try, which is one that has detected it."""
 SEEDS_MAX = 60
-"""Every commit has other histories: a bug that one seed in three shows must not be missed by chance. A bug found costs no more seeds."""
+"""Histories change with each commit: enough seeds not to miss a bug that one in three shows. A hit ends the search."""
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""A few seeds of the whole cluster, and that a seed is a history. `make sim` runs as many as you give it."""
+"""Runs a few seeds of the whole cluster and checks that a seed is deterministic. `make sim` runs any number."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def test_without_faults_everything_is_acknowledged_and_read() -> None:
 
 @pytest.mark.long
 def test_one_seed_is_one_history() -> None:
-    """Under another hash seed and in another process, too."""
+    """The history is also the same in another process with another hash seed."""
     here = simulate(5, faults_s=4.0)
     code = "from tests.simulation.run import simulate; print(simulate(5, faults_s=4.0).hash)"
     hashes = [

@@ -1,4 +1,4 @@
-"""A member that dies is replaced in time, by a clock that no busy machine can make late."""
+"""A dead member is replaced in time. The clock is simulated, so a busy machine cannot affect the result."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ GROUPS = GroupSettings(min_session_timeout_ms=500, initial_rebalance_delay_ms=0,
 
 
 class Reader:
-    """One application; `process` is its life, on a host of its own."""
+    """One application; `process` is its incarnation, on its own host."""
 
     def __init__(self, world: World, name: str, strategy: str) -> None:
         self.world = world
@@ -33,7 +33,7 @@ class Reader:
         self.process.keep(self.world.loop.create_task(live, context=self.process.context.copy()))
 
     def die(self, *, power: bool) -> None:
-        """Nothing of it runs any more, not even its farewell; a host without power does not even close its connections."""
+        """Kill the process before it can leave the group; on power loss its connections are not closed either."""
         self.process.alive = False
         self.process.backlog.clear()
         self.world.network.died(self.process.host, power=power)
@@ -77,12 +77,12 @@ async def scenario(world: World, strategy: str, *, power: bool) -> None:
         victim.start()
         assert await world.until(lambda victim=victim: len(survivor.held) == len(victim.held) == 2, timeout_s=30)
         assert survivor.held | victim.held == set(range(PARTITIONS))
-        await asyncio.sleep(attempt * HEARTBEAT_S / 5)  # it dies at another moment between two heartbeats
+        await asyncio.sleep(attempt * HEARTBEAT_S / 5)  # vary the time of death between two heartbeats
         died_at = world.loop.now
         victim.die(power=power)
         assert await world.until(lambda: len(survivor.held) == PARTITIONS, timeout_s=30)
         took_s = world.loop.now - died_at
-        # Its last heartbeat was heard up to an interval before it died.
+        # Its last heartbeat arrived up to one interval before it died.
         assert SESSION_S - HEARTBEAT_S - 0.1 <= took_s <= SESSION_S + 1
 
 

@@ -1,4 +1,4 @@
-"""Transactions under faults, and that each check sees what it is there for."""
+"""Runs transactions under faults, and tests that each check detects its violation."""
 
 from __future__ import annotations
 
@@ -122,7 +122,7 @@ def test_a_seed_breaks_nothing(seed: int) -> None:
 
 @pytest.mark.long
 def test_one_seed_is_one_history() -> None:
-    """Under another hash seed, too: what the coordinator does must not follow the order of a set."""
+    """This also holds with another hash seed: the coordinator must not depend on set iteration order."""
     code = "from tests.simulation.transactions.scenario import simulate; print(simulate(4, faults_s=2.0).hash)"
     hashes = [
         subprocess.run(

@@ -1,4 +1,4 @@
-"""Nodes of two versions in one cluster: the feature level rises when all know it, and whoever does not know it stops."""
+"""A mixed-version cluster: the feature level rises once all nodes support it, and a node that does not stops."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def test_a_rolling_upgrade_ends_with_the_level_and_an_old_node_stops_with_one_li
             await upgrade(world, node_id, NEW)
         with pytest.raises(ApiError) as refused:
             await raise_level(world, 2)
-        # The controller of the moment may be the old node itself.
+        # The current controller may be the old node itself.
         assert refused.value.code is ErrorCode.FEATURE_UPDATE_FAILED
         assert "knows the levels 1 to 1, not 2" in refused.value.message
         await upgrade(world, last, NEW)
@@ -61,7 +61,7 @@ def test_a_rolling_upgrade_ends_with_the_level_and_an_old_node_stops_with_one_li
         assert await world.until(
             lambda: all(each.node is not None and each.node.image.feature_level == 2 for each in nodes), timeout_s=10
         )
-        # Back to the old version: nothing behind the level may be guessed.
+        # Downgrade: the old version must not guess the meaning of entries after the level change.
         world.kill(last)
         world.nodes[last].features = OLD
         world.boot(last)

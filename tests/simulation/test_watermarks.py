@@ -1,4 +1,4 @@
-"""Followers hear of the high watermark although nothing is written: consumers that read from them wait for it."""
+"""Followers learn the high watermark even if nothing is written: consumers that read from them wait for it."""
 
 from __future__ import annotations
 

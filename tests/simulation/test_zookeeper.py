@@ -1,4 +1,4 @@
-"""ZooKeeper's clients under faults, and that each checker sees what it is there for."""
+"""Runs ZooKeeper clients under faults, and tests that each checker detects its violation."""
 
 from __future__ import annotations
 
@@ -102,7 +102,7 @@ def test_clients_are_told_the_truth_under_faults(seed: int) -> None:
     assert kinds == set(Kind)
     sessions = {each.session: each.connection for each in history.told}
     connections = {(each.session, each.connection) for each in history.told}
-    assert len(connections) > len(sessions)  # some were taken up again
+    assert len(connections) > len(sessions)  # some sessions were resumed
 
 
 @pytest.mark.long

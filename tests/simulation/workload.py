@@ -1,4 +1,4 @@
-"""What applications do meanwhile, with the shipped client: produce unique values, read them, create and delete topics."""
+"""The application workload, using the shipped client: produce unique values, read them, create and delete topics."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ TOPIC = "orders"
 PARTITIONS = 2
 IDEMPOTENT_SHARE = 0.65
 KAFKA_SHARE = 0.3
-"""Of producers and consumers: they use Kafka's protocol."""
+"""The share of producers and consumers that use Kafka's protocol."""
 STATES = "states"
 """A compacted topic of one partition."""
 STATES_CONFIGS = {
@@ -29,20 +29,20 @@ STATES_CONFIGS = {
     "delete.retention.ms": "5000",
 }
 CHURNED = ["churn0", "churn1", "churn2"]
-"""Topics that come and go."""
+"""Topics that are repeatedly created and deleted."""
 _UNKNOWN = frozenset({ErrorCode.REQUEST_TIMED_OUT, ErrorCode.NETWORK_EXCEPTION})
-"""What a producer says when it does not know."""
+"""The errors with which a producer reports an unknown outcome."""
 
 
 BURST_EVERY_S = 8.0
 BURST_S = 1.0
-"""A heavy load comes in bursts: what it finds, it finds when queues fill and when they drain, and it costs time."""
+"""Heavy load comes in bursts: it is slow to simulate, and finds bugs only while queues fill and drain."""
 
 
 class Workload:
-    """Over all producers `records_per_s`, and `burst_per_s` for one second in eight.
+    """The producers together send `records_per_s`, and `burst_per_s` for one second in eight.
 
-    `stop` ends the producers and lets what is under way come to its end.
+    `stop` ends the producers and lets the requests in flight complete.
     """
 
     def __init__(
@@ -67,7 +67,7 @@ class Workload:
         self._tasks: list[asyncio.Task[None]] = []
         self._reading: list[asyncio.Task[None]] = []
         self._readers = 0
-        self._protocols = Random(f"{random.getstate()[1][:8]}")  # a stream of its own: it changes no other choice
+        self._protocols = Random(f"{random.getstate()[1][:8]}")  # separate stream: affects no other random choice
 
     def _random(self) -> Random:
         return Random(self.random.getrandbits(64))
@@ -77,7 +77,7 @@ class Workload:
         return kafka_protocol.connect() if self._protocols.random() < KAFKA_SHARE else None
 
     async def create_topic(self) -> None:
-        """Until it is there, whatever the answers are."""
+        """Retry on any error until the topic exists."""
         admin = Admin(self.world.bootstrap, random=self._random(), default_api_timeout_ms=5_000)
         await admin.start()
         while True:
@@ -91,7 +91,7 @@ class Workload:
         await admin.stop()
 
     async def create_compacted_topic(self) -> None:
-        """Until it is there."""
+        """Retry until the topic exists."""
         self.world.history.compacted.add(STATES)
         admin = Admin(self.world.bootstrap, random=self._random(), default_api_timeout_ms=5_000)
         await admin.start()
@@ -191,7 +191,7 @@ class Workload:
         return settled
 
     async def _keep_states(self, random: Random) -> None:
-        """Values of a few keys, and now and then a tombstone."""
+        """Produce values for a few keys, with an occasional tombstone."""
         world = self.world
         producer = Producer(
             world.bootstrap,
@@ -212,7 +212,7 @@ class Workload:
             value = b"s%06d" % number + b"." * random.choice([0, 50, 300])
             if key < b"k3" and random.random() < 0.3:
                 value = None
-                # Sent again after a time-out, it may come to stand behind a later value, and nobody is told.
+                # A retry after a timeout may land after a later value, without any error.
                 world.history.perhaps_deleted.add(key)
             number += 1
             world.history.sent.add(value or b"")
@@ -323,7 +323,7 @@ class Workload:
                     )
         await consumer.stop()
 
-    # Topics that come and go
+    # Topic creation and deletion
 
     async def _churn(self, random: Random) -> None:
         admin = Admin(self.world.bootstrap, random=self._random(), default_api_timeout_ms=3_000)
@@ -343,7 +343,7 @@ class Workload:
         await admin.stop()
 
     async def _replace_voters(self, random: Random) -> None:
-        """An operator who moves the vote from node to node, one at a time; two voters stay in any case."""
+        """Act as an operator who adds and removes voters one at a time; at least two voters always remain."""
         admin = Admin(self.world.bootstrap, random=self._random(), default_api_timeout_ms=3_000)
         await admin.start()
         while self.producing:
@@ -380,7 +380,7 @@ class Workload:
         await producer.stop(flush=False)
 
     async def prove_progress(self, *, timeout_s: float) -> bool:
-        """One more record in every partition, acknowledged in time."""
+        """Produce one more record to every partition; return whether all were acknowledged in time."""
         producer = Producer(
             self.world.bootstrap,
             client_id="last",
@@ -404,7 +404,7 @@ class Workload:
         return not any(isinstance(result, BaseException) for result in results)
 
     async def read_everything(self, ends: dict[int, int], *, timeout_s: float) -> bool:
-        """A consumer that begins now reads every partition to its end."""
+        """Read every partition to its end with a new consumer."""
         world = self.world
         consumer = Consumer(
             world.bootstrap, client_id="last", auto_offset_reset="none", busy_poll_us=0, random=self._random()

@@ -1,7 +1,7 @@
-"""Three hosts with a node each and one with clients, in one process; one seed explains everything that happens.
+"""Simulates three hosts with a node each and one client host, in one process; the seed determines the whole run.
 
-The nodes are the shipped `Node`, unmodified: their disk, their clock and their chance are constructor arguments, their
-network is the running loop's. A process dies by having its incarnation declared dead: nothing of it runs any more.
+The nodes are the shipped `Node`, unmodified: disk, clock and randomness are constructor arguments, and the running loop
+provides the network. A process is killed by marking its incarnation dead, after which none of its code runs.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ SECRET = b"a secret of the simulated cluster"
 
 
 class SimClock:
-    """The wall clock of one host: `jumped_ms` is how far somebody has set it wrong."""
+    """The wall clock of one host; `jumped_ms` is its offset from the true time."""
 
     def __init__(self, loop: SimLoop) -> None:
         self._loop = loop
@@ -72,14 +72,14 @@ class SimNode:
     process: Incarnation | None = None
     node: Node | None = None
     features: FeatureRange = SUPPORTED
-    """What the version of the program on this host knows."""
+    """The feature levels that the version on this host supports."""
     has_power: bool = True
     stopping: bool = False
     disk_suspect: bool = False
-    """A fault was injected into the disk: the process may stop of its own."""
+    """A fault was injected into the disk, so the process is allowed to exit."""
     last_seen: dict[Any, Any] = field(default_factory=dict)
     openings: dict[Any, tuple[Log, int]] = field(default_factory=dict)
-    """The log of each partition that was seen last, and how many others of it came before in this life."""
+    """For each partition, the log seen last and the number of earlier logs in this incarnation."""
 
     @property
     def is_up(self) -> bool:
@@ -96,7 +96,7 @@ class SimNode:
 
 
 class World:
-    """`readable` keeps the story of the run, line by line, besides its hash. `observers` are brokers without a Raft vote."""
+    """`readable` keeps a text trace of the run besides its hash. `observers` are brokers without a Raft vote."""
 
     def __init__(
         self,
@@ -161,27 +161,27 @@ class World:
         self.faults_injected: dict[str, int] = {}
         self.newest_index = 0
         self.newest_image = Image.empty()
-        """What the controllers have committed, as far as any node has ever applied it."""
+        """The newest committed metadata that any node has ever applied."""
         self.committed: dict[NodePartition, int] = {}
         """The highest high watermark that any leader has had."""
 
-    # What is told of the run
+    # Tracing
 
     def trace(self, *event: object) -> None:
-        """Everything that may differ between two runs goes into one number."""
+        """Add an event to the run's hash, which covers everything that may differ between two runs."""
         self.hash = zlib.crc32(repr((self.loop.now, event)).encode(), self.hash)
 
     def count(self, *numbers: int) -> None:
-        """As `trace`, for what happens thousands of times: the hash of a tuple of numbers is the same everywhere."""
+        """Like `trace`, for very frequent events: a tuple of numbers has the same hash in every process."""
         self.hash = hash((self.hash, self.loop.now, numbers)) & 0xFFFF_FFFF
 
     def tell(self, text: str) -> None:
-        """A line of the story, for people."""
+        """Add a line to the human-readable trace."""
         self.trace(text)
         if self.readable:
             self.story.append(f"{self.loop.now - 1_000:10.4f}  {text}")
 
-    # Lives of processes
+    # Process lifecycle
 
     def life_of(self, process: Incarnation) -> int:
         return next((node.life for node in self.nodes.values() if node.process is process), -1)
@@ -203,7 +203,7 @@ class World:
         self.loop.create_task(self._main(node, process, Random(self.random.getrandbits(64))), context=process.context)
 
     async def _main(self, node: SimNode, process: Incarnation, random: Random) -> None:
-        """What `node.main` does, without signals."""
+        """The equivalent of `node.main`, without signal handling."""
         running = node.node = Node(
             node.settings,
             disk=ProcessDisk(node.disk, process),
@@ -241,13 +241,13 @@ class World:
         self.loop.create_task(stop(), context=process.context)
 
     def kill(self, node_id: int) -> None:
-        """SIGKILL: the process is gone, its host tells whoever is connected."""
+        """SIGKILL: the process dies, and its host notifies the connected peers."""
         node = self.nodes[node_id]
         self.tell(f"{node.host} is killed")
         self._end(node, power=False)
 
     def cut_power(self, node_id: int, mode: str) -> None:
-        """The host vanishes without a word; `mode` says what becomes of unsynced writes (see `SimDisk.lose_power`)."""
+        """Power off without notifying peers; `mode` selects the surviving unsynced writes (`SimDisk.lose_power`)."""
         node = self.nodes[node_id]
         self.tell(f"{node.host} loses power, of its unsynced writes {mode} survive")
         self._end(node, power=True)
@@ -281,7 +281,7 @@ class World:
         return self.loop.create_task(work, context=self.clients.context.copy())
 
     async def until(self, condition: Callable[[], bool], *, timeout_s: float) -> bool:
-        """Wait, in simulated time; False when it did not come true."""
+        """Wait for `condition` in simulated time; return False on timeout."""
         deadline = self.loop.now + timeout_s
         while not condition():
             if self.loop.now >= deadline:
@@ -290,7 +290,7 @@ class World:
         return True
 
     def ready(self) -> bool:
-        """Every node is up and takes part."""
+        """Whether every node is up and ready."""
         return all(
             node.is_up and node.node is not None and node.node._parts is not None and node.node.ready()[0]
             for node in self.nodes.values()
@@ -337,7 +337,7 @@ class _StoryHandler(logging.Handler):
 
 @contextlib.contextmanager
 def _logging_to(world: World) -> Any:
-    """Log lines join the story of a readable world, and cost nothing in any other."""
+    """Add log lines to the trace of a readable world; in any other world, logging costs nothing."""
     logger = logging.getLogger("raftkafka")
     level, propagate = logger.level, logger.propagate
     asyncio_level = logging.getLogger("asyncio").level

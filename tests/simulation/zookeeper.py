@@ -1,7 +1,7 @@
 """ZooKeeper's clients under faults: `python -m tests.simulation.zookeeper --seeds 100 --first 1`.
 
-A scenario of its own, so that the draws of the ordinary seeds stay as they are. Clients die, sleep and are cut off, and take their
-sessions up at other nodes; nodes are killed, paused and cut off meanwhile.
+A separate scenario, so that the random draws of the ordinary seeds do not change. Clients die, sleep, are cut off and
+resume their sessions on other nodes, while nodes are killed, paused and cut off.
 """
 
 from __future__ import annotations
@@ -36,11 +36,11 @@ PATHS = tuple(f"/plain{number}" for number in range(3))
 NUMBERS = "/numbers"
 EPHEMERALS = "/live"
 LOST = (OSError, EOFError, ProtocolError)
-"""What a client takes for a lost connection; TimeoutError is an OSError."""
+"""The errors that a client treats as a lost connection; TimeoutError is an OSError."""
 
 
 class Connection(asyncio.Protocol):
-    """What arrives is told in `arrived` at once, so that it stands in the history in its order."""
+    """Passes each message to `arrived` at once, so that the history records messages in arrival order."""
 
     def __init__(self, arrived: Any) -> None:
         self._arrived = arrived
@@ -174,7 +174,7 @@ class Client:
         if self.session == NO_SESSION:
             self.world.tell(f"{self.process.host} has session {response.session_id:#x}")
         self.session, self._password = response.session_id, response.password
-        # Of those that are taken up, one that has changed meanwhile is told of before the answer.
+        # A restored watch whose node has changed in the meantime fires before the response.
         for path, mzxid in self._watched.items():
             self.tell(Kind.ARMED, path=path, mzxid=mzxid)
         await self.ask(SetWatches(relative_zxid=self._zxid, data=tuple(self._watched)))

@@ -1,7 +1,7 @@
-"""Deliberate bugs of the ZooKeeper port, each switched on by a test alone: `python -m tests.simulation.zookeeper_mutations [names]`.
+"""Deliberate ZooKeeper port bugs that only tests enable: `python -m tests.simulation.zookeeper_mutations [names]`.
 
-Counts the seeds of `tests.simulation.zookeeper` until a checker speaks. As in `mutations`, every one is a mistake on the line where it
-would be made here.
+Counts the seeds of `tests.simulation.zookeeper` until a checker finds the bug. As in `mutations`, each bug is injected
+where it would occur in this code.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ Bug = contextlib.AbstractContextManager[None]
 
 @contextlib.contextmanager
 def count_zxids_from_the_start_of_the_node() -> Iterator[None]:
-    """And take whoever has seen a later one elsewhere."""
+    """A node counts zxids from its own start and accepts clients that have seen a later zxid elsewhere."""
 
     def connect(original: Any) -> Any:
         def lenient(self: ZooKeeperService, link: Any, request: ConnectRequest, answer: Any) -> None:
@@ -52,7 +52,7 @@ def count_zxids_from_the_start_of_the_node() -> Iterator[None]:
 
 
 def tell_events_later() -> Bug:
-    """Not before the answer that shows the change."""
+    """A watch event arrives after the response that shows the change."""
 
     def fire(self: ZooKeeperService, happened: Any) -> None:
         for link in self._watches.fire(happened.kind, happened.path):
@@ -63,7 +63,7 @@ def tell_events_later() -> Bug:
 
 
 def tell_the_last_event_first() -> Bug:
-    """Several changes of one entry, or of one turn, are told in no order."""
+    """The events of one entry, or of one loop iteration, are delivered out of order."""
 
     def fire(original: Any) -> Any:
         def two_at_a_time(self: ZooKeeperService, happened: Any) -> None:
@@ -79,7 +79,7 @@ def tell_the_last_event_first() -> Bug:
 
 
 def leave_watches_that_have_fired() -> Bug:
-    """One-shot watches stay."""
+    """One-shot watches stay registered after they fire."""
 
     def fire(original: Any) -> Any:
         def again(self: WatchTable[Any], kind: Any, path: str) -> list[Any]:
@@ -95,7 +95,7 @@ def leave_watches_that_have_fired() -> Bug:
 
 
 def forget_what_was_missed() -> Bug:
-    """Watches are taken up again, and nobody is told what has happened meanwhile."""
+    """Restored watches do not fire for changes that the client missed."""
 
     def take_up(original: Any) -> Any:
         return lambda self, request: original(self, replace(request, relative_zxid=2**62))
@@ -104,7 +104,7 @@ def forget_what_was_missed() -> Bug:
 
 
 def forget_the_watches_of_others() -> Bug:
-    """With one connection that goes, all watches of the path go."""
+    """Closing one connection removes the watches of all connections on its paths."""
 
     def forget(self: WatchTable[Any], watcher: Any) -> None:
         for path in tuple(self._by_watcher.get(watcher, ())):
@@ -115,7 +115,7 @@ def forget_the_watches_of_others() -> Bug:
 
 
 def leave_ephemerals() -> Bug:
-    """A session ends, its nodes stay."""
+    """Ephemeral nodes remain after their session ends."""
 
     def end(self: TreeDraft, session_id: int, zxid: int) -> None:
         self.sessions = self.sessions.without(session_id)
@@ -125,17 +125,17 @@ def leave_ephemerals() -> Bug:
 
 
 def never_expire() -> Bug:
-    """Nobody's time runs out."""
+    """Sessions never expire."""
     return _replaced(SessionClocks, "expired", lambda _: lambda self, now: [])
 
 
 def hear_nobody() -> Bug:
-    """What brokers say of their clients is not taken in."""
+    """The client activity that brokers report is ignored."""
     return _replaced(SessionClocks, "heard", lambda _: lambda self, znodes, ages_s, now: None)
 
 
 def drop_ephemerals_of_who_moves() -> Bug:
-    """Whoever takes his session up elsewhere finds that his nodes are gone."""
+    """A client that resumes its session on another broker loses its ephemeral nodes."""
 
     def put(original: Any) -> Any:
         def moved(self: TreeDraft, session: Any) -> None:
@@ -149,12 +149,12 @@ def drop_ephemerals_of_who_moves() -> Bug:
 
 
 def count_every_other_change() -> Bug:
-    """Two values have one version."""
+    """Two values share one version."""
     return _replaced(operations, "int32", lambda original: lambda number: original(number & ~1))
 
 
 def say_it_is_done_before_it_is() -> Bug:
-    """A change is answered like the one before it, when it is handed over."""
+    """A change is answered on submission, with the response to the previous change."""
 
     def carry_out(original: Any) -> Any:
         async def at_once(self: ChangeQueue, client: Any, operation: Any, reply: Callable[..., None]) -> Any:
@@ -196,7 +196,7 @@ MUTATIONS: Final[dict[str, Mutation]] = {
 
 
 def detect(name: str, seeds_max: int = SEEDS_MAX, *, first: int = 1, faults_s: float = FAULTS_S) -> Detection:
-    """As `detection.search`."""
+    """See `detection.search`."""
     return search(
         name, MUTATIONS[name], lambda seed: simulate(seed, faults_s=faults_s)[2], seeds_max=seeds_max, first=first
     )

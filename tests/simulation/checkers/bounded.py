@@ -1,7 +1,7 @@
-"""I17: what a process holds is bounded throughout, and it comes to rest after the load: nothing waits, little is held.
+"""I17: a process's resource use is always bounded, and drops after the load: nothing waits, little is held.
 
-The bounds are several times what sound runs have needed with three nodes, two producers, and a few consumers. Small segments make
-many files: a run with 85 of them on each node has had 332 open on one that led most partitions.
+The bounds are several times what correct runs need with three nodes, two producers and a few consumers. Small segments
+mean many files: with 85 segments per node, a node that leads most partitions can have 332 files open.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ IDLE_MAX = {
     "open_files": 600,
     "tasks": 60,
 }
-"""Followers go on waiting at their leaders, and connections of hosts that lost their power stay until they have been idle for long."""
+"""Followers' fetches still wait at leaders, and connections from hosts that lost power stay until the idle timeout."""
 
 
 def check(history: History) -> Iterator[str]:

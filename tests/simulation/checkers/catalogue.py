@@ -47,7 +47,7 @@ CHECKERS: dict[str, Callable[[History], Iterable[str]]] = {
 
 
 def violations(history: History) -> list[str]:
-    """At most three per invariant: the first ones tell."""
+    """Return at most three violations per invariant: the first ones are the most informative."""
     found: list[str] = []
     for check in CHECKERS.values():
         for number, violation in enumerate(check(history)):

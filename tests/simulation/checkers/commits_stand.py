@@ -1,7 +1,7 @@
 """I11: commits are monotone per (group, generation); an older generation or a zombie coordinator is refused.
 
-An owner begins where the last one was told it had come to: every acknowledged commit of an older generation stands, and so does
-every one of this generation that was acknowledged before the question. What is assigned ends all older generations.
+A new owner starts at the last acknowledged commit: it sees every acknowledged commit of an older generation, and every
+commit of its own generation that was acknowledged before its fetch. An assignment ends all older generations.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ def check(history: History) -> Iterator[str]:
 
 
 def _outdated(history: History) -> Iterator[str]:
-    """Commits of a generation, sent when a newer one had been assigned, that were acknowledged."""
+    """Commits that were acknowledged although a newer generation had been assigned before they were sent."""
     newest: list[tuple[float, int]] = []
     for each in history.assigned:
         if not newest or each.generation > newest[-1][1]:

@@ -1,4 +1,4 @@
-"""I14: compaction keeps each key's last value, changes no record that it keeps, and removes nothing but the superseded."""
+"""I14: compaction keeps each key's last value, changes no record it keeps, and removes only superseded records."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def check(history: History) -> Iterator[str]:
             if partition != replica.partition or ack.offset < replica.log_start:
                 continue
             if ack.value is None or key in history.perhaps_deleted:
-                # A tombstone may go in its time, and what it covers was allowed to go before.
+                # A tombstone may expire, and the values that it deletes may be removed before that.
                 continue
             if ack.offset not in there and last.get(key, -1) < ack.offset:
                 yield (

@@ -1,4 +1,4 @@
-"""I15: damaged bytes are never served nor replicated: what readers and replicas have is what a producer was given."""
+"""I15: corrupt bytes are never served or replicated: readers and replicas have only values given to a producer."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""I17: after the faults heal there is progress, and every ISR is full, within a bound; no process stopped of its own."""
+"""I17: after the faults, progress resumes and every ISR is full within a bound; no process exits unexpectedly."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""I4: every member of the ISR and of the ELR holds all committed records, at any time, unless its disk lost what it had."""
+"""I4: every ISR and ELR member holds all committed records at all times, unless its disk lost data."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""I16: every node applies the same commands in the same order, and its applied index only rises in one life."""
+"""I16: all nodes apply the same commands in the same order; within an incarnation the applied index only rises."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""I13: log start <= high watermark <= log end on every replica at any time, and log start is monotone in one life."""
+"""I13: log start <= high watermark <= log end always holds on every replica; log start is monotone per incarnation."""
 
 from __future__ import annotations
 

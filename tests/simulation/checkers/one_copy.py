@@ -1,4 +1,4 @@
-"""I8: of an idempotent producer there is one copy of each record, in the order of sending, and where the producer was told.
+"""I8: each record of an idempotent producer is stored once, in send order, at the acknowledged offset.
 
 Its records are `<name>-<number of six digits>`, numbered in the order of sending over all partitions.
 """
@@ -44,6 +44,6 @@ def _check_replica(history: History, replica: Replica) -> Iterator[str]:
 
 
 def _sent(history: History, value: bytes) -> tuple[bytes, int] | None:
-    """The producer and its number; None for what no idempotent producer sent."""
+    """The producer's name and the record's number; None if no idempotent producer sent the value."""
     name, _, rest = value.partition(b"-")
     return (name, int(rest[:6])) if name in history.idempotent else None

@@ -1,4 +1,4 @@
-"""I12: one owner per partition per generation, however often and of whomever a member asks."""
+"""I12: one owner per partition per generation, however often a member asks and whichever coordinator answers."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from tests.simulation.history import History
 
 def check(history: History) -> Iterator[str]:
     if history.stranded or len(history.lossy) >= history.min_insync_replicas:
-        return  # a generation that was lost with its disks is decided again under the same number
+        return  # if the disks lose a generation, its number is reused for a new assignment
     owners: dict[tuple[int, int], str] = {}
     shares: dict[tuple[int, str], tuple[int, ...]] = {}
     for each in history.assigned:

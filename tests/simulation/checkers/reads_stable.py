@@ -1,4 +1,4 @@
-"""I6: what was once read at an offset never changes or disappears, for any reader, nor in the logs at the end."""
+"""I6: a record once read at an offset never changes or disappears, for any reader or in the final logs."""
 
 from __future__ import annotations
 

@@ -21,7 +21,7 @@ def check(history: History) -> Iterator[str]:
             second = {record.offset: record for record in other.records if start <= record.offset < end}
             for offset in range(start, end):
                 if compacted and (offset not in first or offset not in second):
-                    # Every replica compacts in its own time; I14 says what must be there.
+                    # Replicas compact independently; I14 defines what must remain.
                     continue
                 if first.get(offset) != second.get(offset):
                     yield (

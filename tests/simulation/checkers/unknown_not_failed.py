@@ -1,4 +1,4 @@
-"""I18: an outcome that nobody knows is never reported as a failure: what was said not to be written is not there."""
+"""I18: an unknown outcome is never reported as a failure: a record reported as not written is not in the log."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""I5: whoever the controller has in the ISR is counted: the high watermark passes nobody of them."""
+"""I5: the high watermark never passes a replica that the controller has in the ISR."""
 
 from __future__ import annotations
 

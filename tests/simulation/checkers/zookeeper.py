@@ -1,4 +1,4 @@
-"""What the ZooKeeper port promises its clients, of a `ZkHistory`: each checker yields what speaks against it."""
+"""Checks the ZooKeeper port's guarantees against a `ZkHistory`; each checker yields the violations it finds."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 
 ENDS_WITHIN_S = 8.0
-"""After its time-out, once all is healed: the controller looks in ticks, and one that took office late counts anew."""
+"""Slack after a session timeout, once healed: the controller checks in ticks, and a new one restarts the timeout."""
 
 
 class Kind(Enum):
@@ -24,7 +24,7 @@ class Kind(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Told:
-    """One thing that a client was told; lines of one client stand in the order in which it heard them."""
+    """One message that a client received; a client's entries are in the order of receipt."""
 
     kind: Kind
     at: float
@@ -57,13 +57,13 @@ class ZkHistory:
     silent_since: dict[int, float] = field(default_factory=dict)
     """Sessions whose clients are dead."""
     living_since: dict[int, float] = field(default_factory=dict)
-    """Sessions whose clients go on in a cluster that is whole again."""
+    """Sessions whose clients keep running after the cluster has healed."""
     healed_at: float = float("inf")
     connections: int = 0
 
 
 def no_orphans(history: ZkHistory) -> Iterator[str]:
-    """No ephemeral node outlives its session, nor a session its dead client for longer than promised."""
+    """No ephemeral node outlives its session, and a dead client's session ends within the promised time."""
     bound_s = history.timeout_s + ENDS_WITHIN_S
     for look in history.looks:
         for session, path in sorted(look.ephemerals):
@@ -75,7 +75,7 @@ def no_orphans(history: ZkHistory) -> Iterator[str]:
 
 
 def none_vanishes(history: ZkHistory) -> Iterator[str]:
-    """While a session lives its ephemeral nodes do; and it lives while its client is heard."""
+    """Ephemeral nodes exist as long as their session, and a session lasts as long as its client stays in contact."""
     made = [each for each in history.told if each.kind is Kind.EPHEMERAL]
     for look in history.looks:
         for each in made:
@@ -88,7 +88,7 @@ def none_vanishes(history: ZkHistory) -> Iterator[str]:
 
 
 def time_goes_on(history: ZkHistory) -> Iterator[str]:
-    """The zxid never goes back for a session, at whatever node it is."""
+    """The zxid never decreases for a session, whichever node serves it."""
     seen: dict[int, int] = {}
     for each in history.told:
         if each.kind is Kind.REPLY:
@@ -98,7 +98,7 @@ def time_goes_on(history: ZkHistory) -> Iterator[str]:
 
 
 def events_first(history: ZkHistory) -> Iterator[str]:
-    """Who watches hears of a change before a reply shows it, and of changes in their order, of each."""
+    """A watcher gets an event for every change, in order, and before any reply shows the change."""
     armed: dict[tuple[int, str], int] = {}
     numbers: dict[int, int] = {}
     for each in history.told:
@@ -122,7 +122,7 @@ def events_first(history: ZkHistory) -> Iterator[str]:
 
 
 def changes_stay(history: ZkHistory) -> Iterator[str]:
-    """One value per version of a path; versions follow zxids and time; the end is no older than what was acknowledged."""
+    """One value per version of a path; versions follow zxids and time; the final state has every acknowledged write."""
     values: dict[tuple[str, int], tuple[bytes | None, int]] = {}
     writes: dict[str, list[Told]] = {}
     last: dict[str, Told] = {}

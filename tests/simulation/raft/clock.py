@@ -1,7 +1,7 @@
-"""An event loop on which time jumps, and the lives of the nodes that run on it.
+"""An event loop with virtual time, and the node incarnations that run on it.
 
-Whatever a node schedules carries its incarnation in the context; killing the incarnation makes everything it still had
-to do vanish, as SIGKILL does.
+Every callback carries its node's incarnation in its context; killing the incarnation drops its pending callbacks, like
+SIGKILL.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 class Incarnation:
-    """One life of a node."""
+    """One run of a node, from start to exit."""
 
     def __init__(self, node_id: int) -> None:
         self.node_id = node_id
@@ -28,7 +28,7 @@ OWNER: contextvars.ContextVar[Incarnation | None] = contextvars.ContextVar("owne
 
 
 class _NoSelector:
-    """Nothing happens outside: instead of waiting for events, time jumps."""
+    """There is no real I/O: instead of waiting for events, advance the clock."""
 
     def __init__(self, loop: SimLoop) -> None:
         self._loop = loop
@@ -91,8 +91,8 @@ class SimLoop(asyncio.BaseEventLoop):
         return await self.network.connect(factory, host, port)
 
     def finish(self) -> None:
-        """Close coroutines of the dead, so that nobody complains about them later."""
-        asyncio._set_running_loop(self)  # for what their finally-blocks begin
+        """Close the coroutines of dead nodes, to avoid warnings later."""
+        asyncio._set_running_loop(self)  # their finally blocks may need a running loop
         try:
             self._close_coroutines()
         finally:

@@ -1,4 +1,4 @@
-"""A disk that forgets what was not synced."""
+"""A disk that loses unsynced writes on power loss."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ class SimLock:
 
 
 class SimDisk(SyncsThen):
-    """Implements `ports.disk.Disk` as far as Raft uses it; `power_loss` forgets what was not synced, or half of it.
+    """Implements the part of `ports.disk.Disk` that Raft uses; `power_loss` drops some or all unsynced writes.
 
     `on_step` is called with a name before every change and every sync: raising there is a crash at that step.
     """
@@ -134,7 +134,7 @@ class SimDisk(SyncsThen):
                 self.durable_names[file.path] = file.inode
 
     def power_loss(self) -> None:
-        """Directory entries: all as synced, or all as written. Contents: the synced part and a torn rest."""
+        """Keep either the synced or the written directory entries. Files keep their synced part and a torn tail."""
         if self.random.random() < 0.5:
             self.names = dict(self.durable_names)
         for inode in self.names.values():
@@ -142,7 +142,7 @@ class SimDisk(SyncsThen):
             keep = self.random.choice([0, unsynced, self.random.randint(0, unsynced)])
             del inode.data[inode.durable + keep :]
             if keep and self.random.random() < 0.5:
-                # Pages reach the disk in any order: a hole in what remained.
+                # Pages reach the disk in any order: leave a hole in the surviving tail.
                 hole = inode.durable + self.random.randrange(keep)
                 end = min(len(inode.data), hole + self.random.randint(1, 64))
                 inode.data[hole:end] = bytes(end - hole)

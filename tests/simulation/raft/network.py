@@ -1,4 +1,4 @@
-"""Connections between simulated nodes: late, in pieces, cut one way or both, broken, or half-open after a power loss."""
+"""Connections between simulated nodes: delays, split writes, one- or two-way cuts, resets, half-open links."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.simulation.raft.clock import OWNER, SimLoop
 
 
 class SimTransport(asyncio.Transport):
-    """One end of a connection. Bytes arrive in order, late, in pieces, or, while the way is cut, not before it heals."""
+    """One end of a connection. Bytes arrive in order, delayed and in pieces; a cut holds them until it heals."""
 
     def __init__(self, network: SimNetwork, own: int, other: int, context: contextvars.Context) -> None:
         super().__init__()
@@ -58,7 +58,7 @@ class _Server:
 
     @property
     def sockets(self) -> list[_Server]:
-        """One, which is the server itself."""
+        """The server acts as its own only socket."""
         return [self]
 
     def getsockname(self) -> tuple[str, int]:
@@ -158,7 +158,7 @@ class SimNetwork:
                     self.close(end, tell_owner=True, tell_remote=False)
 
     def reset(self, one: int, two: int) -> None:
-        """The connections between both break, at both ends, whatever was under way."""
+        """Reset the connections between the two nodes at both ends, regardless of data in flight."""
         for end in list(self.connections):
             if (end.own, end.other) == (one, two):
                 self.close(end, tell_owner=True)

@@ -1,4 +1,4 @@
-"""Random faults under random load: whatever the seed, Raft keeps its promises and comes back."""
+"""Random faults under random load: for every seed, Raft keeps its guarantees and recovers."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ async def client(world: World, random: Random, name: int) -> None:
 
 
 async def faults(world: World, random: Random) -> None:
-    """Faults until cancelled; each heals by itself."""
+    """Inject faults until cancelled; each heals automatically."""
     ids = list(world.nodes)
     background: set[asyncio.Task[None]] = set()
 
@@ -128,7 +128,7 @@ async def scenario(world: World, *, operated: bool = False) -> None:
     ends = await asyncio.gather(storm, *clients, return_exceptions=True)
     raised = [each for each in ends if not isinstance(each, asyncio.CancelledError)]
     assert not raised, f"seed {world.seed}: a client or the faults ended with {raised}"
-    # Calm: nothing is cut, everybody lives.
+    # Quiet period: no cuts, and all nodes are up.
     world.network.heal(set(world.network.cut))
     world.network.delay_s, world.network.jitter_s = 0.0005, 0.001
     for node_id, node in world.nodes.items():
@@ -151,13 +151,13 @@ async def scenario(world: World, *, operated: bool = False) -> None:
 
 
 def all_voters_moved(world: World) -> bool:
-    """Since the log named their addresses: no voter that was down can find another by it (docs/adr/0009)."""
+    """Whether all logged voter addresses are stale, so a restarted voter cannot find the others (docs/adr/0009)."""
     newest = max([node.consensus._book for node in world.up() if node.consensus], key=lambda book: book.index)
     return all((each.host, each.port) != world.addresses[each.node_id] for each in newest.current)
 
 
 async def renew_settings(world: World) -> None:
-    """What an operator does then."""
+    """Restart all nodes with updated settings, as an operator does after all voters have moved."""
     for node_id in world.nodes:
         world.kill(node_id)
         world.rewrite_settings(node_id)
@@ -166,7 +166,7 @@ async def renew_settings(world: World) -> None:
 
 
 async def find_lost_observers(world: World, leader: RaftConsensus) -> None:
-    """No node dials an observer: when all voters have moved, it needs new settings. A voter never does."""
+    """No node dials an observer, so it needs new settings when all voters have moved. A voter never needs them."""
     votes = {state.node_id for state in leader.voters()}
     lost = [node.node_id for node in world.up() if node.consensus and node.consensus.waiting_for is not None]
     assert not votes.intersection(lost), f"seed {world.seed}: voters without a leader: {lost}"
@@ -178,7 +178,7 @@ async def find_lost_observers(world: World, leader: RaftConsensus) -> None:
 
 
 def outdated(world: World) -> list[str]:
-    """Voters that the leader's log has at another address than their own."""
+    """Voters whose address in the leader's log is out of date."""
     leader = world.leader()
     assert leader is not None, f"seed {world.seed}: the leader is gone"
     assert leader.consensus is not None
@@ -199,7 +199,7 @@ def test_no_seed_breaks_raft(seed: int) -> None:
 
 @pytest.mark.long
 def test_one_seed_tells_one_story() -> None:
-    """Otherwise a failure could not be replayed."""
+    """A seed must be deterministic, or a failure could not be replayed."""
     stories = []
     for _ in range(2):
         world = World(seed=FIRST_SEED)
@@ -209,7 +209,7 @@ def test_one_seed_tells_one_story() -> None:
 
 
 async def operator(world: World, random: Random, *, new_disks: bool) -> None:
-    """Adds and removes voters, one at a time, and takes a no for an answer."""
+    """Add and remove voters, one at a time, and tolerate refusals."""
     while True:
         await asyncio.sleep(random.expovariate(1.5))
         leader = world.leader()
@@ -239,7 +239,7 @@ async def operator(world: World, random: Random, *, new_disks: bool) -> None:
 
 
 async def all_vote(world: World) -> None:
-    """In calm voters come and go as they are told: at the end each node has a vote, also those with new disks."""
+    """Without faults, voter changes succeed: in the end every node has a vote, including those with new disks."""
     leader = world.leader()
     assert leader is not None
     assert leader.consensus is not None
@@ -248,7 +248,7 @@ async def all_vote(world: World) -> None:
     def voting() -> list[int]:
         return [state.node_id for state in consensus.voters() if state.has_vote]
 
-    # Voters without a vote go first: beside one of them, no other of three can be spared.
+    # Handle voters without a vote first: while one of three has no vote, neither of the others can be removed.
     without = {state.node_id for state in consensus.voters() if not state.has_vote}
     for node_id in sorted(set(world.nodes) - {leader.node_id}, key=lambda each: (each not in without, each)):
         for state in consensus.voters():
@@ -265,7 +265,7 @@ async def all_vote(world: World) -> None:
 
 
 async def new_disk(world: World, random: Random) -> None:
-    """Only where the log names the disks of all voters: before, nobody can tell an empty disk from the one it replaces."""
+    """Replace a disk, but only once the log has all voters' directory ids: until then an empty disk is undetectable."""
     leader = world.leader()
     if leader is None or leader.consensus is None or leader.consensus._parts is None:
         return
@@ -273,7 +273,7 @@ async def new_disk(world: World, random: Random) -> None:
     if book.index > core.commit_index or not all(each.directory_id for each in book.current):
         return
     if len(book.current) < 3 or any(node.consensus and not node.consensus._book.index for node in world.nodes.values()):
-        # Two empty disks at once are a new cluster where both are bootstrap voters: the first has to know the voters again.
+        # Two bootstrap voters with empty disks would form a new cluster: the first must relearn the voters.
         return
     node_id = random.choice([each.node_id for each in book.current])
     if world.nodes[node_id].is_up:

@@ -1,4 +1,4 @@
-"""Voters whose addresses change: the cluster finds them by the log or by the settings, and the log follows."""
+"""Voters whose addresses change: the cluster finds them through the log or the settings, and updates the log."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def logged(world: World, node_id: int) -> list[tuple[int, str, int]]:
 
 
 async def follows(world: World) -> None:
-    """Wait until there is a leader, all voters are connected to it, and every log has the present addresses."""
+    """Wait until there is a leader, all voters are connected to it, and every log has the current addresses."""
     await elected(world)
 
     def settled() -> bool:
@@ -179,7 +179,7 @@ def test_a_leader_that_reaches_only_a_voter_without_a_vote_leads_no_longer():
 
 
 def test_a_voter_that_has_lost_its_promises_votes_for_nobody():
-    """Before the log names directories, a new one could pass for the old one."""
+    """Until the log records directory ids, a new directory could be mistaken for the old one."""
     world = World(seed=6)
 
     async def scenario():
@@ -194,7 +194,7 @@ def test_a_voter_that_has_lost_its_promises_votes_for_nobody():
         world.kill(leader.node_id)
         await world.boot(other.node_id)
         await world.boot(3)
-        # Two of three, of which one has forgotten what the other has never heard.
+        # Two of three nodes are up: one has lost the entry, and the other never received it.
         await asyncio.sleep(5)
         assert world.leader() is None
         with pytest.raises((NotLeaderError, OutcomeUnknownError)):

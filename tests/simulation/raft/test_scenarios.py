@@ -1,4 +1,4 @@
-"""What a cluster of voters does in situations that operators will meet, told step by step."""
+"""Step-by-step scenarios for a cluster of voters, in situations that operators encounter."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ def test_a_leader_is_announced_only_after_its_no_op_was_applied():
 
 
 def test_a_killed_leader_is_replaced_at_once():
-    """The closed connections are the news; nobody waits for the silence."""
+    """The closed connections trigger the election; no node waits for a timeout."""
     times_s = []
     for seed in range(10):
         world = World(seed=seed)
@@ -150,7 +150,7 @@ def test_mend_8_a_node_that_comes_back_does_not_depose_the_leader(fixed):
             for other in (leader, others(world, leader)[1])
             for way in ((cut_off.node_id, other.node_id), (other.node_id, cut_off.node_id))
         }
-        # Cut so that the connections stay: the library asks for votes only while it is connected to somebody.
+        # Cut without closing the connections: the library requests votes only while it is connected to a peer.
         world.network.cut |= ways
         await asyncio.sleep(2)
         world.network.heal(ways)
@@ -206,7 +206,7 @@ def test_a_proposal_that_a_snapshot_skips_is_unknown():
         waiting = asyncio.create_task(propose(world, leader, b"skipped", timeout_s=9))
         await world.until(lambda: announced(world) and world.leader() is not leader, timeout_s=3)
         new = world.leader()
-        await asyncio.sleep(4)  # until the silent connections are given up: they would bring every entry
+        await asyncio.sleep(4)  # let the silent connections time out, or they would deliver every entry
         for number in range(100):
             await propose(world, new, b"%d" % number)
         world.network.heal(ways)
@@ -408,7 +408,7 @@ def test_slow_disks_delay_but_do_not_depose():
 
 
 def test_idle_voters_wake_up_for_heartbeats_only(monkeypatch):
-    """The library was made to be polled: a hundred turns a second on every idle node."""
+    """The library is designed for polling, which would cost a hundred turns per second on every idle node."""
     world = World(seed=11)
     turns = 0
     turn = Driver._turn
@@ -427,6 +427,6 @@ def test_idle_voters_wake_up_for_heartbeats_only(monkeypatch):
         assert world.leader() is leader
 
     world.run(scenario())
-    # Every heartbeat: the leader's timer, two followers that hear it, two answers; and each follower's own timer.
+    # Per heartbeat: the leader's timer, two receiving followers, two responses, and each follower's own timer.
     heartbeats = 10_000 / world.settings.raft_heartbeat_ms
     assert 3 * heartbeats < turns < 5.5 * heartbeats + 2 * 100

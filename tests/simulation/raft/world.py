@@ -1,4 +1,4 @@
-"""A cluster of voters in one process, and what must hold in it; one seed explains everything that happens.
+"""A cluster of voters in one process, and its invariants; the seed determines the whole run.
 
 The nodes run unmodified: connections come from the running loop, files from the disk they are given.
 """
@@ -29,7 +29,7 @@ class Violation(AssertionError):
 
 
 class Machine:
-    """A state machine that is its own log, and compares it with everybody's."""
+    """A state machine whose state is the log of applied commands, which it compares with those of all other nodes."""
 
     def __init__(self, world: World, node_id: int) -> None:
         self.world = world
@@ -45,7 +45,7 @@ class Machine:
         return index
 
     def snapshot(self) -> Iterator[bytes]:
-        # As a whole before the first piece is taken: what is applied meanwhile must not be in it.
+        # Copy the whole log before the first chunk is read: commands applied later must not be in the snapshot.
         return iter([b"%d %s\n" % each for each in self.log])
 
     def restore(self, index: RaftIndex, snapshot: bytes) -> None:
@@ -89,16 +89,16 @@ class World:
         self.loop.network = self.network
         self.settings = settings or ControllerSettings(snapshot_min_entries=40)
         self.fixes = fixes
-        # Above the largest command of the tests, and small enough that everything comes in several messages.
+        # Larger than the largest test command, and small enough that transfers take several messages.
         self.batch_bytes = self.random.choice([600, 5_000, 4 << 20])
         self.chunk_bytes = self.random.choice([500, 10_000])
         self.voters = tuple(Voter(node_id=NodeId(i), host=f"node{i}", port=9093) for i in range(1, nodes + 1))
         self.nodes = {i: Node(i, SimDisk(Random(self.random.random()))) for i in range(1, nodes + observers + 1)}
         self.files = dict.fromkeys(self.nodes, self.voters)
-        """The voters as the settings of each node name them."""
+        """The voters listed in each node's settings."""
         self.addresses = {i: (f"node{i}", 9093) for i in self.nodes}
         self.listening_host: dict[int, str] = {}
-        """What `controller.listener` says in place of the node's host; "" is every interface."""
+        """Overrides the node's host in `controller.listener`; "" means every interface."""
         self.applied: dict[int, bytes] = {}
         self.leaders: dict[int, int] = {}
         self.acknowledged: dict[bytes, int] = {}
@@ -112,7 +112,7 @@ class World:
         error = context.get("exception")
         self.errors.append(f"{self.loop.now:.3f} {context.get('message')}: {error!r}")
 
-    # Lives of nodes
+    # Node lifecycle
 
     async def boot(self, node_id: int) -> None:
         node = self.nodes[node_id]
@@ -144,7 +144,7 @@ class World:
         await self.inside(node_id, consensus.start())
 
     async def inside(self, node_id: int, coroutine: Coroutine[Any, Any, Any], *, timeout_s: float = 10) -> Any:
-        """Run it as a task of the node; TimeoutError when the node died, or was too slow."""
+        """Run `coroutine` as a task of the node; raise TimeoutError if the node dies or is too slow."""
         task = self.loop.create_task(coroutine, context=self.nodes[node_id].context)
         done, _ = await asyncio.wait({task}, timeout=timeout_s)
         if not done:
@@ -161,12 +161,12 @@ class World:
             node.disk.power_loss()
 
     def move(self, node_id: int, host: str, port: int) -> None:
-        """A node that is down gets another address, and settings with what is right now; those of the others stay as they are."""
+        """Give a stopped node a new address and up-to-date settings; the other nodes' settings do not change."""
         self.addresses[node_id] = host, port
         self.rewrite_settings(node_id)
 
     def rewrite_settings(self, node_id: int) -> None:
-        """Let the settings of a node name the voters at their present addresses."""
+        """Update a node's settings with the current addresses of the voters."""
         present = [(each.node_id, *self.addresses[each.node_id]) for each in self.voters]
         self.files[node_id] = tuple([Voter(node_id=each, host=host, port=port) for each, host, port in present])
 
@@ -175,7 +175,7 @@ class World:
         self.nodes[node_id].disk = SimDisk(Random(self.random.random()))
         self.replaced.add(node_id)
 
-    # What must hold
+    # Invariants
 
     def check_applied(self, node_id: int, index: int, command: bytes) -> None:
         if self.applied.setdefault(index, command) != command:
@@ -186,7 +186,7 @@ class World:
             raise Violation(f"term {term} has the leaders {self.leaders[term]} and {leader}")
 
     def check_all(self) -> None:
-        """At the end, after a quiet time with all nodes up."""
+        """Run the final checks; call this after a quiet period with all nodes up."""
         fatal = {i: node.fatal for i, node in self.nodes.items() if node.fatal}
         assert not fatal, f"seed {self.seed}: {fatal}"
         assert not self.errors, f"seed {self.seed}: {self.errors[:3]}"
@@ -202,7 +202,7 @@ class World:
         false_refusals = [c for c in self.refused if c in final]
         assert not false_refusals, f"seed {self.seed}: refused, but applied: {false_refusals[:5]}"
 
-    # Looking
+    # Inspection
 
     def up(self) -> list[Node]:
         return [node for node in self.nodes.values() if node.is_up and node.consensus is not None]

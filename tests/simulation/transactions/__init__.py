@@ -1,1 +1,1 @@
-"""Transactions under faults: a scenario of its own, so that the draws of the ordinary seeds stay as they are."""
+"""Transactions under faults: a separate scenario, so that the random draws of the ordinary seeds do not change."""

@@ -19,7 +19,7 @@ def _by_transaction(history: TxnHistory) -> dict[tuple[str, int], Ended]:
 
 
 def whole_or_nothing(history: TxnHistory) -> Iterator[str]:
-    """T1: after the end every partition and the group's offset show the transaction, or none does."""
+    """T1: once a transaction has ended, either all its partitions and the group's offset show it, or none does."""
     if history.final is None:
         return
     shown: dict[tuple[str, int], dict[int, list[bytes]]] = defaultdict(lambda: defaultdict(list))
@@ -62,7 +62,7 @@ def exactly_the_committed(history: TxnHistory) -> Iterator[str]:
 
 
 def stable_offsets(history: TxnHistory) -> Iterator[str]:
-    """T3: the last stable offset never falls and never passes the high watermark; that it reaches it is part of healing."""
+    """T3: the last stable offset never falls or passes the high watermark. The healing check covers catching up."""
     last: dict[tuple[str, str, int], int] = {}
     for each in history.stable:
         key = each.node, each.partition, each.leader_epoch
@@ -74,7 +74,7 @@ def stable_offsets(history: TxnHistory) -> Iterator[str]:
 
 
 def decided_once(history: TxnHistory) -> Iterator[str]:
-    """T4: where each transaction has an epoch of its own, all its markers say the same."""
+    """T4: if each transaction has its own epoch, all its markers agree."""
     said: dict[tuple[int, int], tuple[bool, str]] = {}
     for each in history.markers:
         commits, where = said.setdefault((each.producer_id, each.epoch), (each.commits, each.partition))
@@ -83,7 +83,7 @@ def decided_once(history: TxnHistory) -> Iterator[str]:
 
 
 def _own_epochs(history: TxnHistory) -> set[tuple[int, int]]:
-    """Id and epoch of markers that end one transaction only: another epoch follows with the end."""
+    """The ids and epochs whose markers end exactly one transaction, because ending it bumps the epoch."""
     return {(each.producer_id, each.epoch) for each in history.given if not each.by_init}
 
 
@@ -102,7 +102,7 @@ def fenced(history: TxnHistory) -> Iterator[str]:
 
 
 def deposed_coordinators(history: TxnHistory) -> Iterator[str]:
-    """T7: a marker of a deposed coordinator never follows one of its successor. What a late request does (T6) shows in T1."""
+    """T7: a deposed coordinator's marker never follows its successor's. T1 covers the effects of late requests (T6)."""
     newest: dict[tuple[str, str, int], int] = {}
     for each in history.markers:
         key = each.node, each.partition, each.producer_id
@@ -112,7 +112,7 @@ def deposed_coordinators(history: TxnHistory) -> Iterator[str]:
 
 
 def offsets_after_the_commit(history: TxnHistory) -> Iterator[str]:
-    """T8: offsets of a transaction show after its commit, and stay."""
+    """T8: a transaction's offsets become visible only after its commit, and stay visible."""
     ended = {(each.name, each.offset): each for each in history.ended if each.offset is not None}
     for seen in history.offsets:
         if seen.offset < 0:
@@ -155,7 +155,7 @@ def same_answer(history: TxnHistory) -> Iterator[str]:
 
 
 def replicas_know(history: TxnHistory) -> Iterator[str]:
-    """T11, T12: on every replica open and aborted transactions are what its batches say."""
+    """T11, T12: every replica's open and aborted transactions match its batches."""
     for each in history.scanned:
         if each.believed != each.scanned:
             yield f"T12: {each.partition} on {each.node} believes {each.believed}, its log says {each.scanned}"
@@ -184,7 +184,7 @@ CHECKS: Final[tuple[Callable[[TxnHistory], Iterator[str]], ...]] = (
 
 
 def violations(history: TxnHistory) -> list[str]:
-    """At most three of each check: the first ones tell."""
+    """Return at most three violations per check: the first ones are the most informative."""
     found: list[str] = []
     for check in CHECKS:
         for number, violation in enumerate(check(history)):

@@ -1,6 +1,6 @@
-"""A transactional client, request by request as Kafka's clients do it, in either protocol and of either generation.
+"""A transactional client that sends raw requests like Kafka's clients, in either protocol and transaction version.
 
-The shipped producer has no part in it: what matters here is that any order of requests that a client may send is safe.
+It does not use the shipped producer: the goal is to show that every request order a client may send is safe.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ E = ErrorCode
 TOPIC: Final = "ledger"
 PARTITIONS: Final = 3
 TIMEOUT_MS: Final = 3_000
-"""Of a transaction."""
+"""The transaction timeout."""
 PATIENCE_S: Final = 6.0
 """A client that gets no answer for so long gives up."""
 _FENCED: Final = frozenset({E.PRODUCER_FENCED, E.INVALID_PRODUCER_EPOCH, E.INVALID_PRODUCER_ID_MAPPING})
@@ -41,7 +41,7 @@ _ABORTABLE: Final = frozenset(
 
 
 class Kind(NamedTuple):
-    """`kafka`: of the two protocols. `version` 2: leaders add partitions, and each transaction has an epoch of its own."""
+    """`kafka`: use Kafka's protocol. `version` 2: leaders add partitions, and each transaction has its own epoch."""
 
     kafka: bool
     version: int
@@ -60,7 +60,7 @@ class GaveUpError(Exception):
 
 
 class Links:
-    """Connections to the nodes. A request without an answer closes its connection, as in Kafka's clients; the node may still carry it out."""
+    """Node connections. As in Kafka's clients, an unanswered request closes its connection but may still run."""
 
     def __init__(self, world: World, kind: Kind, random: Random) -> None:
         self.world = world
@@ -73,7 +73,7 @@ class Links:
             self._connect = lambda host, port: Connection.open(host, port, client_id="txn", connect_timeout_s=1.0)
 
     async def ask(self, node_id: int, request: Request, *, timeout_s: float = 1.5) -> Any:
-        """Raises RaftKafkaError: there is no answer."""
+        """Raises RaftKafkaError if there is no response."""
         channel = self._open.get(node_id)
         if channel is None or channel.closed:
             channel = self._open[node_id] = await self._connect(f"node{node_id}", 9092)
@@ -93,7 +93,7 @@ class Links:
         return int(found.node_id)
 
     def leader(self, partition: int) -> int:
-        """By the newest metadata of any node: what a client would learn from Metadata after a while."""
+        """The leader in the newest metadata of any node, which a client would eventually learn from Metadata."""
         image = self.world.newest_image
         topic = image.topic_by_name(TOPIC)
         return -1 if topic is None else int(topic.partitions[partition].leader)
@@ -118,13 +118,13 @@ class Client:
         self._sequences: dict[int, int] = {}
         self._added: set[int] = set()
         self._has_asked = False
-        """The coordinator may know of a part of the transaction."""
+        """Whether the coordinator may know about part of the transaction."""
         self._coordinators: dict[tuple[str, int], int] = {}
 
     # Requests
 
     async def _repeat(self, send: Callable[[], Awaitable[E]], *, patience_s: float = PATIENCE_S) -> bool:
-        """Until there is an answer that does not pass; whether some answer was missing before it.
+        """Retry until there is a final response; return whether an earlier response was lost.
 
         Raises:
             FencedError, AbortableError, GaveUpError.
@@ -157,7 +157,7 @@ class Client:
         return await self.links.ask(node_id, request)
 
     async def init(self, *, patience_s: float = 1_000.0) -> None:
-        """InitProducerId. With a producer already: another epoch for the same client (KIP-360)."""
+        """Send InitProducerId. If the client already has a producer id, this bumps its epoch (KIP-360)."""
         asked = self.producer
         request = InitProducerId(
             transactional_id=self.name,
@@ -189,10 +189,10 @@ class Client:
     # Transactions
 
     async def run(self, number: int, *, commits: bool, writes: int, offset: bool) -> None:
-        """One transaction, whatever becomes of it.
+        """Run one transaction, whatever its outcome.
 
         Raises:
-            FencedError, GaveUpError: this client is over.
+            FencedError, GaveUpError: this client cannot continue.
         """
         self._added.clear()
         self._has_asked = self.kind.version >= 2
@@ -214,7 +214,7 @@ class Client:
         await self._end(number, sent, commits=commits, offset=offset)
 
     async def leave_open(self, number: int) -> None:
-        """Write something, and vanish."""
+        """Write a record and abandon the transaction."""
         sent = [(self.random.randrange(PARTITIONS), b"%s/%d/0" % (self.name.encode(), number))]
         try:
             await self._write(*sent[0])
@@ -337,7 +337,7 @@ class Client:
             self._note(number, unsure, sent, asked_at, offset=offset)
             raise
         except (FencedError, AbortableError) as error:
-            # A refusal is certain only if no earlier request can have been carried out.
+            # A refusal is definitive only if no earlier request can have taken effect.
             self._note(number, unsure if lost else Outcome.ABORTED, sent, asked_at, offset=offset)
             raise FencedError(str(error)) from error
         self._note(number, Outcome.COMMITTED if commits else Outcome.ABORTED, sent, asked_at, offset=offset)
@@ -349,5 +349,5 @@ class Client:
         if self.kind.version >= 2:
             self._take(answers[-1], by_init=False)
         elif not commits:
-            # A batch may have been refused or lost: its sequence number is taken or not.
+            # A batch may have been refused or lost, so its sequence number may or may not be used up.
             await self.init(patience_s=PATIENCE_S)

@@ -1,4 +1,4 @@
-"""What transactional clients were told, and what lay on the nodes at the end."""
+"""The responses that transactional clients received, and the final state of the nodes."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ class Outcome(Enum):
     COMMITTED = "committed"
     ABORTED = "aborted"
     UNKNOWN = "unknown"
-    """The client asked for a commit, and gave up before it heard of it."""
+    """The client requested a commit and gave up before it got the result."""
 
 
 class Ended(NamedTuple):
-    """A client is done with a transaction. `asked_at`: when it asked for the outcome first; `offset` is committed for the client's group."""
+    """A client finished a transaction. `asked_at`: its first request to end it; `offset`: committed for its group."""
 
     at: float
     asked_at: float
@@ -24,12 +24,12 @@ class Ended(NamedTuple):
     number: int
     outcome: Outcome
     values: tuple[tuple[int, bytes], ...]
-    """By partition, in the order of sending."""
+    """Pairs of partition and value, in send order."""
     offset: int | None
 
 
 class Given(NamedTuple):
-    """A client was given the right to write as this producer, by InitProducerId or by the end of a transaction."""
+    """A client received this producer id and epoch, from InitProducerId or at the end of a transaction."""
 
     at: float
     name: str
@@ -40,7 +40,7 @@ class Given(NamedTuple):
 
 
 class Repeated(NamedTuple):
-    """A request was sent once more after its answer."""
+    """A request was sent again after its response had arrived."""
 
     at: float
     client: str
@@ -60,7 +60,7 @@ class Seen(NamedTuple):
 
 
 class OffsetSeen(NamedTuple):
-    """A group's offset, asked for at `asked_at`; `stable`: without those that an open transaction may replace."""
+    """A group's offset, requested at `asked_at`; `stable` excludes offsets that an open transaction may replace."""
 
     asked_at: float
     at: float
@@ -91,7 +91,7 @@ class MarkerSeen(NamedTuple):
 
 
 class Scanned(NamedTuple):
-    """At the end: what the replica believes of its transactions, and what its batches say."""
+    """A replica's final transaction state: as it tracks it, and as scanned from its batches."""
 
     node: str
     partition: str

@@ -1,6 +1,6 @@
-"""Deliberate bugs of transactions, each switched on by a test alone: `python -m tests.simulation.transactions.mutations [names]`.
+"""Deliberate transaction bugs that only tests enable: `python -m tests.simulation.transactions.mutations [names]`.
 
-Counts the seeds until a check finds the bug. As in `tests.simulation.mutations`, each is a mistake on the line where it would be made here.
+Counts the seeds until a check finds the bug. As in `tests.simulation.mutations`, each is injected where it would occur.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ Bug = contextlib.AbstractContextManager[None]
 
 
 def lose_a_marker() -> Bug:
-    """One partition of a transaction is not told of its end."""
+    """One partition of a transaction gets no marker."""
 
     def make(original: Any) -> Any:
         async def end(self: MarkerSender, transaction: Any, **given: Any) -> None:
@@ -63,7 +63,7 @@ def send_markers_once() -> Bug:
 
 
 def check_no_epoch() -> Bug:
-    """The coordinator takes requests of every client that knows the producer id."""
+    """The coordinator accepts requests from any client that knows the producer id."""
 
     def why_not(known: Any, producer_id: int, epoch: int) -> ErrorCode:
         matches = known is not None and known.producer_id == producer_id
@@ -73,7 +73,7 @@ def check_no_epoch() -> Bug:
 
 
 def keep_the_epoch_of_the_last_client() -> Bug:
-    """InitProducerId gives a new client what the last one had."""
+    """InitProducerId gives a new client the previous client's epoch."""
 
     def make(original: Any) -> Any:
         def begin(known: Any, **given: Any) -> Any:
@@ -93,12 +93,12 @@ def read_past_open_transactions() -> Bug:
 
 
 def forget_aborted_transactions() -> Bug:
-    """Consumers are not told what to leave out."""
+    """Consumers are not told which transactions were aborted."""
     return _replaced(AbortedTransactions, "between", lambda _: lambda self, start, end: [])
 
 
 def end_before_the_decision_is_replicated() -> Bug:
-    """The coordinator's own copy of its decision is enough."""
+    """The coordinator acts on its decision before the decision is replicated."""
 
     def make(original: Any) -> Any:
         def append(self: CoordinatorLog, records: Any, settle: Any, **named: Any) -> None:
@@ -144,12 +144,12 @@ def decide_anew_after_a_fail_over() -> Bug:
 
 
 def let_transactions_stay_open() -> Bug:
-    """The coordinator ignores their time-outs."""
+    """The coordinator ignores transaction timeouts."""
     return _replaced(Deadlines, "note", lambda _: lambda self, transaction, now_ms: None)
 
 
 def open_transactions_unasked() -> Bug:
-    """The leader of a partition believes every batch that says it belongs to a transaction."""
+    """A partition leader accepts transactional batches without verifying them."""
 
     @contextlib.contextmanager
     def both() -> Iterator[None]:
@@ -178,7 +178,7 @@ def show_offsets_before_the_commit() -> Bug:
 
 
 def forget_offsets_of_open_transactions() -> Bug:
-    """A new coordinator of a group does not know what an open transaction has committed."""
+    """A new group coordinator forgets the pending offsets of open transactions."""
 
     def make(original: Any) -> Any:
         def feed(self: LoadedGroups, key: Any, value: Any, producer_id: int = -1) -> None:
@@ -211,7 +211,7 @@ MUTATIONS: Final[dict[str, Mutation]] = {
 
 
 def detect(name: str, seeds_max: int = SEEDS_MAX, *, first: int = 1, faults_s: float = FAULTS_S) -> Detection:
-    """As `detection.search`."""
+    """See `detection.search`."""
     violations: Callable[[int], list[str]] = lambda seed: simulate(seed, faults_s=faults_s).violations  # noqa: E731
     return search(name, MUTATIONS[name], violations, seeds_max=seeds_max, first=first)
 

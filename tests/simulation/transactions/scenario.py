@@ -1,4 +1,4 @@
-"""One seed: transactional clients of both protocols and generations, consumers with `read_committed`, and every fault of the table.
+"""One seed: transactional clients of both protocols and versions, `read_committed` consumers, and all faults.
 
 `python -m tests.simulation --scenario transactions` runs many seeds.
 """
@@ -96,7 +96,7 @@ class Scenario:
     # Clients
 
     async def _keep_client(self, name: str, kind: Kind, random: Random) -> None:
-        """One process after the other with the same id; now and then the next one does not wait for the end of the last."""
+        """Run successive processes with the same id; sometimes one starts before its predecessor has ended."""
         while self.going_on:
             self.clients += 1
             client = Client(self.world, self.history, random, name=name, label=f"{name}#{self.clients}", kind=kind)
@@ -128,7 +128,7 @@ class Scenario:
         client.links.close()
 
     async def _vanish(self, random: Random) -> None:
-        """A client that leaves its transaction open, again and again."""
+        """Repeatedly start a client that leaves its transaction open."""
         kind = Kind(random.random() < 0.5, 2)
         while self.going_on:
             self.clients += 1
@@ -184,7 +184,7 @@ class Scenario:
                         )
 
     async def _read_all(self) -> dict[int, list[bytes]]:
-        """Everything that is committed, after the end. Raw batches also show how far a partition is read."""
+        """Read all committed records at the end of the run. Raw batches also show the position in each partition."""
         ends = {
             int(partition.topic_partition.partition): int(partition.high_watermark)
             for partition, _ in self._partitions()
@@ -245,7 +245,7 @@ class Scenario:
             return None
         return int(rows[0].committed_offset) if rows else -1
 
-    # Looks at the nodes
+    # Node inspection
 
     def _partitions(self) -> list[tuple[Partition, str]]:
         return [
@@ -268,7 +268,7 @@ class Scenario:
             await asyncio.sleep(LOOK_S)
 
     async def _scan(self, partition: Partition, host: str) -> None:
-        """T12, and the markers for T4 and T7."""
+        """Scan a replica's log for T12, and collect its markers for T4 and T7."""
         log = partition.log
         table, aborted = ProducerTable(log.log_start_offset), AbortedTransactions()
         offset = log.log_start_offset
@@ -364,7 +364,7 @@ class Scenario:
                 try:
                     await self._scan(partition, host)
                 except CorruptionError as error:
-                    # Damage is found when the bytes are read, and such bytes are never served.
+                    # Corruption is detected on read, and corrupt bytes are never served.
                     if host not in world.history.lossy:
                         history.unexpected.append(f"damage on the sound disk of {host}: {error}")
         try:
@@ -374,7 +374,7 @@ class Scenario:
                 for name in NAMES:
                     offset = None
                     while offset is None:
-                        # An orderly stop from before the repair may end only now.
+                        # An orderly stop that began before the repair may still be finishing.
                         with contextlib.suppress(RaftKafkaError):
                             offset = await world.as_client(self._offset_of(links, name, stable=True))
                         await asyncio.sleep(0.05)
