@@ -1,6 +1,6 @@
 """The right that each API needs, as Apache Kafka's brokers demand it. Layer 3.
 
-An API without a row here does not start: `AuthorizedDispatch` checks it, and so does a test.
+If an API has no row here, a node with an authorizer does not start (see `AuthorizedDispatch`), and a test fails.
 """
 
 from __future__ import annotations

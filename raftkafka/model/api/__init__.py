@@ -14,6 +14,8 @@ from importlib import import_module
 from pkgutil import iter_modules
 from typing import ClassVar
 
+from raftkafka.model.errors import InvariantViolationError
+
 
 class Request:
     """The base of all requests."""
@@ -36,7 +38,12 @@ def response_of(request: type[Request]) -> type[Response]:
 @cache
 def requests() -> dict[int, type[Request]]:
     """All requests by API key. Imports every module of this package, so commands that send one request avoid it."""
-    return {each.api_key: each for each in sorted(_found(), key=lambda each: each.api_key)}
+    by_key: dict[int, type[Request]] = {}
+    for each in sorted(_found(), key=lambda each: each.api_key):
+        other = by_key.setdefault(each.api_key, each)
+        if other is not each:
+            raise InvariantViolationError(f"{other.__name__} and {each.__name__} both have the API key {each.api_key}")
+    return by_key
 
 
 def _found() -> Iterator[type[Request]]:

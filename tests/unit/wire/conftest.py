@@ -14,6 +14,7 @@ from raftkafka.model import ids
 from raftkafka.model.api import broker_lifecycle, response_of, znodes
 from raftkafka.model.api import requests as all_requests
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.fields import Range
 from raftkafka.model.shape import native_fields
 from tests import zookeeper_values
 
@@ -102,8 +103,15 @@ def _of(hint: object, name: str, owner: type | None = None) -> st.SearchStrategy
 
 
 def values_of(cls: type) -> st.SearchStrategy:
-    hints = typing.get_type_hints(cls)
-    return st.builds(cls, **{name: _of(hints[name], name, cls) for name in native_fields(cls)})
+    hints, annotated = typing.get_type_hints(cls), typing.get_type_hints(cls, include_extras=True)
+
+    def field(name: str) -> st.SearchStrategy:
+        for limits in getattr(annotated[name], "__metadata__", ()):
+            if hints[name] is int and isinstance(limits, Range) and name not in _RANGES:
+                return st.integers(limits.low, limits.high)
+        return _of(hints[name], name, cls)
+
+    return st.builds(cls, **{name: field(name) for name in native_fields(cls)})
 
 
 def _messages() -> Iterator[tuple[type, type]]:
