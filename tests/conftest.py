@@ -32,8 +32,9 @@ NOT_TO_BE_INSTALLED: Final = (
     "from a registry, which does not answer",
     "does not start here",
     "has not built",
+    "this version sends no signed tokens",
 )
-"""Parts of skip reasons that no package can fix: the cause is the container, the kernel or the distribution."""
+"""Parts of skip reasons that no package can fix: the cause is the container, kernel, distribution or an old client."""
 
 
 NEEDLESS_SKIPS_EXIT: Final = 9
