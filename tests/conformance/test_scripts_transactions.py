@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.skipif(MISSING is not None, reason=MISSING or ""), pyt
 OURS = (Path(sys.executable).parent / "kafka-transactions.sh",)
 THEIRS = (JAVA, "-Xmx256m", "-cp", f"{JARS}/*", "org.apache.kafka.tools.TransactionsCommand")
 DURATION = 7
-"""The column of `describe` that grows from call to call."""
+"""The column of `describe` and `find-hanging` that grows from call to call."""
 
 
 @pytest.fixture
@@ -38,7 +38,7 @@ async def output(tool: tuple[object, ...], cluster: Cluster, line: str) -> tuple
         subprocess.run, [*map(str, tool), *words], capture_output=True, text=True, timeout=100, check=False
     )
     rows = [each.split("\t") for each in done.stdout.splitlines()]
-    if line.startswith("describe --"):
+    if line.startswith(("describe --", "find-hanging")):
         rows = [[cell for at, cell in enumerate(row) if at != DURATION] for row in rows]
     return rows, done.returncode
 
@@ -46,7 +46,7 @@ async def output(tool: tuple[object, ...], cluster: Cluster, line: str) -> tuple
 async def test_same_output_and_exit_code(node: Cluster) -> None:
     await node.create_topic("orders", partitions=2)
     await leave_hanging(node, "orders")
-    producer = await open_transaction(node, "billing", "orders", 0, 1)
+    producer = await open_transaction(node, "billing", "orders", 0, 1, timeout_ms=600_000)
     for line in (
         "list",
         "list --duration-filter 3600000",
