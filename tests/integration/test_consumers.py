@@ -185,6 +185,7 @@ async def test_cooperative_members_read_on_while_the_group_rebalances(new_cluste
 
 
 @pytest.mark.long
+@pytest.mark.timeout(400)
 async def test_D7_200_kills_lose_nothing_and_repeat_only_what_was_not_committed(
     new_cluster: ClusterFactory, nursery: Nursery, tmp_path: Path
 ) -> None:

@@ -71,6 +71,7 @@ async def leads_what_it_should(cluster: Cluster) -> bool:
 
 
 @pytest.mark.long
+@pytest.mark.timeout(400)
 async def test_three_nodes_are_restarted_in_turn_under_load(new_cluster: ClusterFactory) -> None:
     cluster: Cluster = new_cluster(3, PROPERTIES)
     for node in cluster.node_ids:

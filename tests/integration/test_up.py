@@ -107,6 +107,7 @@ def test_a_node_grows_into_a_cluster_with_its_topics(tmp_path):
 
 
 @pytest.mark.long
+@pytest.mark.timeout(400)
 def test_a_secured_cluster_prints_what_its_clients_need(tmp_path, monkeypatch):
     monkeypatch.delenv("RK_COMMAND_CONFIG", raising=False)
     with Up(tmp_path, "--secure") as up:
