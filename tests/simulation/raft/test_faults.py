@@ -136,7 +136,7 @@ async def scenario(world: World, *, operated: bool = False) -> None:
         if not node.is_up:
             await world.boot(node_id)
     await asyncio.sleep(QUIET_S)
-    if world.leader() is None and all_voters_moved(world):
+    if world.leader() is None and too_many_voters_moved(world):
         await renew_settings(world)
     leader = world.leader()
     assert leader is not None, f"seed {world.seed}: no leader"
@@ -150,14 +150,16 @@ async def scenario(world: World, *, operated: bool = False) -> None:
     world.check_all()
 
 
-def all_voters_moved(world: World) -> bool:
-    """Whether all logged voter addresses are stale, so a restarted voter cannot find the others (docs/adr/0009)."""
+def too_many_voters_moved(world: World) -> bool:
+    """Whether a voter that moved cannot reach a majority. It finds only voters that stayed (docs/adr/0009)."""
     newest = max([node.consensus._book for node in world.up() if node.consensus], key=lambda book: book.index)
-    return all((each.host, each.port) != world.addresses[each.node_id] for each in newest.current)
+    stayed = {each.node_id for each in newest.current if (each.host, each.port) == world.addresses[each.node_id]}
+    reachable_votes = 1 + len(stayed - world.replaced)
+    return len(stayed) < len(newest.current) - 1 and reachable_votes <= len(newest.current) // 2
 
 
 async def renew_settings(world: World) -> None:
-    """Restart all nodes with updated settings, as an operator does after all voters have moved."""
+    """Restart all nodes with updated settings, as an operator does after several voters have moved."""
     for node_id in world.nodes:
         world.kill(node_id)
         world.rewrite_settings(node_id)
