@@ -12,6 +12,7 @@ from typing import Final
 from raftkafka.listeners.arrivals import Arrivals
 from raftkafka.listeners.connection import ServerConnection
 from raftkafka.listeners.held_bytes import HELD_MAX_BYTES, HeldBytes
+from raftkafka.listeners.hold import Gate
 from raftkafka.listeners.listening_socket import ListeningSocket
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.listeners.surroundings import ConnectionSurroundings, Dispatch
@@ -51,6 +52,7 @@ class BrokerServer:
         arrivals: Arrivals | None = None,
         on_closed: Callable[[RequestContext, str], None] | None = None,
         merges_produce: bool = False,
+        gate: Gate | None = None,
     ) -> None:
         self._arrivals = arrivals
         self._tls = tls
@@ -77,6 +79,7 @@ class BrokerServer:
             names_for=names_for,
             on_closed=on_closed,
             merges_produce=merges_produce,
+            gate=gate,
             # With TLS the rate limit delays the handshake, which is the expensive step.
             arrivals=arrivals if tls is None else None,
         )

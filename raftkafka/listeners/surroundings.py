@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from raftkafka.listeners.arrivals import Arrivals
 from raftkafka.listeners.held_bytes import HeldBytes
+from raftkafka.listeners.hold import Gate
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.model.api import Request, Response
 from raftkafka.model.context import RequestContext
@@ -66,6 +67,8 @@ class ConnectionSurroundings:
     """Called with the reason for which the node closed the connection, or with an empty string."""
     merges_produce: bool
     """Whether small pipelined Produce requests of a Kafka client may reach the dispatch as one."""
+    gate: Gate | None
+    """None where no request waits for the node."""
 
     @property
     def first_request_max_bytes(self) -> int:

@@ -64,6 +64,8 @@ class Incoming:
     kafka_version = -1
     requests = 1
     """How many of the client's requests were merged into this one."""
+    names_unknown = False
+    """Whether the request names a topic that this node does not know. Native requests carry ids, which are not resolved."""
 
     def __init__(  # noqa: PLR0917 - positional, because it is made for every request
         self,
@@ -173,6 +175,9 @@ class ServerSession:
                 return Received(requests, 0, len(PREFACE) + 8)
             self._opened = True
             consumed = len(PREFACE)
+            if limit == 1:
+                # Apart from the first request, which the caller may leave unconsumed and pass again.
+                return Received(requests, consumed, 0)
         while len(requests) < limit and size - consumed >= 4:
             try:
                 if size - consumed < 8:
