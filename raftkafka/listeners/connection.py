@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from raftkafka.listeners.authentication import ConnectionAuthentication
 from raftkafka.listeners.held_bytes import LIGHT_BYTES
+from raftkafka.listeners.hold import Hold
 from raftkafka.listeners.receive_ring import ReceiveRing
 from raftkafka.listeners.request_order import WRITES, is_same_api
 from raftkafka.listeners.surroundings import ConnectionSurroundings
@@ -78,6 +79,7 @@ class ServerConnection(asyncio.BufferedProtocol):
             logins=surroundings.logins,
             lifetime_s=self._settings.reauth_max_ms / 1000,
         )
+        self._hold = Hold(surroundings.gate, self._context, resume=self._schedule_turn, give_up=self.close)
         self._logging_in = False
         self._login_ends_at = 0.0  # 0: never
         self._transport: asyncio.Transport | None = None
@@ -139,6 +141,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         for timer in (self._timer, self._muted):
             if timer is not None:
                 timer.cancel()
+        self._hold.cancel()
         # Running handlers finish: their effects must not depend on whether the client is still connected.
         self._slots.clear()
         self._out.clear()
@@ -220,6 +223,7 @@ class ServerConnection(asyncio.BufferedProtocol):
             self._writing_paused
             or self._muted is not None
             or self._logging_in
+            or self._hold.waiting is not None
             or self._unanswered >= self._settings.in_flight_max
             or self._parts_waiting >= PARTS_WAITING_MAX
             or self._held_bytes + self._out_bytes >= self._settings.unsent_max_bytes
@@ -248,6 +252,9 @@ class ServerConnection(asyncio.BufferedProtocol):
             except ProtocolError as error:
                 self._refuse(error)
                 return
+            if received.requests and self._hold.keeps(received.requests[0]):
+                stalled = True
+                break
             for incoming in received.requests:
                 # Dispatch before consuming the bytes: a Produce request holds views of them.
                 left -= incoming.parts
