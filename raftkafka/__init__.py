@@ -2,6 +2,6 @@
 
 from raftkafka import _old_names
 
-__version__ = "0.1.0"
+__version__ = "0.3.0"
 
 _old_names.install()

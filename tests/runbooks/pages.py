@@ -23,10 +23,12 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Final
 
+from raftkafka import __version__
 from raftkafka.cli.up.layout import HOST
 from raftkafka.cli.up.processes import readiness
 from tests.clusters import ROOT, Cluster, eventually
 
+NEXT_VERSION = f"{__version__}.post1"
 RUNBOOKS: Final = ROOT / "ops" / "runbooks"
 _STEPS: Final = re.compile(r"<!-- test: (?P<step>[^>]+) -->|^```console\n(?P<block>.*?)^```", re.DOTALL | re.MULTILINE)
 _EXITS: Final = re.compile(r"# exits with (\d+)$")
@@ -239,8 +241,8 @@ def names(cluster: Cluster, node_id: int = 3) -> dict[str, str]:
         "PROPERTIES": str(place.properties),
         "VOTER": f"3@{HOST}:{cluster.place(3).ports.raft}",
         "OPT": str(cluster.directory / "opt"),
-        "OLD": "0.1.0",
-        "NEW": "0.2.0",
+        "OLD": __version__,
+        "NEW": NEXT_VERSION,
         "BACKUP": str(cluster.directory / "backup"),
         "CERTS": str(cluster.directory / "certs"),
         "TOPIC": "orders",

@@ -18,7 +18,7 @@ from raftkafka.cli.up.layout import HOST
 from raftkafka.client import Admin, ConfigResource, Consumer, ResourceType, TopicPartition
 from tests.cluster_fixtures import ClusterFactory, new_cluster, pytest_runtest_makereport
 from tests.clusters import ROOT, Cluster
-from tests.runbooks.pages import RUNBOOKS, Command, Runner, names, steps
+from tests.runbooks.pages import NEXT_VERSION, RUNBOOKS, Command, Runner, names, steps
 from tests.unit.ops.test_rules import rules
 
 __all__ = ["new_cluster", "pytest_runtest_makereport"]
@@ -170,8 +170,8 @@ async def test_a_cluster_grows_while_records_come_in(new_cluster: ClusterFactory
 class VersionedCluster(Cluster):
     """Nodes run the version that `versions/bin` points to at startup, as with `deploy/install.sh`."""
 
-    OLD = "0.1.0"
-    NEW = "0.2.0"
+    OLD = __version__
+    NEW = NEXT_VERSION
 
     def __init__(self, directory: Path, nodes: int, properties: Mapping[str, str]) -> None:
         super().__init__(directory, nodes, properties)

@@ -8,18 +8,22 @@ from __future__ import annotations
 import argparse
 import sys
 from collections.abc import Iterable
+from typing import Final
 
 from raftkafka import __version__
 from raftkafka.cli.scripts.arguments import Parser
 from raftkafka.cli.scripts.options import UsageError
 from raftkafka.model.features import METADATA_VERSION, SUPPORTED
 
+RELEASES: Final = {"0.1.0": 1, "0.2.0": 4, __version__: SUPPORTED.highest}
+"""The highest feature level of each release."""
+
 
 def add_commands(commands: argparse._SubParsersAction[Parser]) -> None:
     """`version-mapping` and `feature-dependencies`."""
     mapping = commands.add_parser("version-mapping", help="Show the feature levels that a new cluster begins with.")
     mapping.add_argument(
-        "--release-version", "-r", metavar="VERSION", help=f"A raftkafka version; only {__version__} is supported."
+        "--release-version", "-r", metavar="VERSION", help=f"A raftkafka version: {', '.join(RELEASES)}."
     )
     dependencies = commands.add_parser("feature-dependencies", help="Show the dependencies of a feature level.")
     dependencies.add_argument(
@@ -33,10 +37,11 @@ def add_commands(commands: argparse._SubParsersAction[Parser]) -> None:
 
 
 def show_mapping(release: str | None) -> None:
-    """Raises UsageError for any release but this one."""
-    if release not in (None, __version__):
-        raise UsageError(f"Unknown release.version '{release}'. Supported versions are: {__version__}")
-    sys.stdout.write(f"{METADATA_VERSION}={SUPPORTED.highest} ({__version__})\n")
+    """Raises UsageError for an unknown release."""
+    release = __version__ if release is None else release
+    if release not in RELEASES:
+        raise UsageError(f"Unknown release.version '{release}'. Supported versions are: {', '.join(RELEASES)}")
+    sys.stdout.write(f"{METADATA_VERSION}={RELEASES[release]} ({release})\n")
 
 
 def show_dependencies(features: Iterable[str]) -> None:

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from base64 import urlsafe_b64decode
 from pathlib import Path
 
 import pytest
 
 from raftkafka.cli.scripts.arguments import run_parsed
+from raftkafka.cli.scripts.feature_levels import RELEASES
 from raftkafka.cli.scripts.storage import main, parser, random_uuid
 
 
@@ -107,3 +109,12 @@ def test_feature_levels(capsys: pytest.CaptureFixture[str]) -> None:
     level, _, _ = capsys.readouterr().out.partition(" ")
     assert run("feature-dependencies", "--feature", level) == 0
     assert capsys.readouterr().out == f"{level} has no dependencies.\n"
+
+
+def test_each_release_of_the_manual_maps_to_its_level(capsys: pytest.CaptureFixture[str]) -> None:
+    page = (Path(__file__).parents[4] / "docs" / "compatibility.md").read_text(encoding="utf-8")
+    rows = re.findall(r"^\| (\d+\.\d+\.\d+) \| .* \| (\d+) \|$", page, re.MULTILINE)
+    assert [version for version, _ in rows] == list(RELEASES)
+    for version, level in rows:
+        assert run("version-mapping", "--release-version", version) == 0
+        assert capsys.readouterr().out == f"metadata.version={level} ({version})\n"
