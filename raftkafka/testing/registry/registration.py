@@ -12,7 +12,7 @@ from raftkafka.testing.registry.compatibility import violations
 from raftkafka.testing.registry.documents import SCHEMA, Json
 from raftkafka.testing.registry.errors import Code, InvalidSchemaError, RegistryError
 from raftkafka.testing.registry.queries import formatted
-from raftkafka.testing.registry.resolution import canonical, check_references_active, parsed
+from raftkafka.testing.registry.resolution import canonical, check_new, check_references_active, parsed
 from raftkafka.testing.registry.state import State
 from raftkafka.testing.registry.values import LATEST, Schema, Version, context_of
 
@@ -43,6 +43,7 @@ def check(state: State, call: Call) -> Json:
             raise RegistryError(Code.VERSION_NOT_FOUND, f"Version {call.version} not found.")
     try:
         schema = canonical(state, subject, schema, normalize=call.flag("normalize"))
+        check_new(state, subject, schema)
         messages = violations(state, subject, _completed(state, subject, schema), earlier)
     except InvalidSchemaError as error:
         if not call.flag("verbose"):
@@ -85,6 +86,7 @@ def add(state: State, subject: str, request: Json, *, normalize: bool) -> Versio
         raise InvalidSchemaError(f"the next version is {number}, not {wanted_number}")
     if wanted_number or contracts.VERSION_PROPERTY in schema.properties:
         schema = contracts.numbered(schema, number)
+    check_new(state, subject, schema)
     check_references_active(state, subject, schema)
     if messages := violations(state, subject, schema, active):
         raise RegistryError(

@@ -36,6 +36,13 @@ def canonical(state: State, subject: str, schema: Schema, *, normalize: bool) ->
     return replace(schema, text=parsed(state, subject, schema).text(normalize=normalize))
 
 
+def check_new(state: State, subject: str, schema: Schema) -> None:
+    """Apply `validateNewSchemas`. If it is not set, names are checked and defaults are not."""
+    wanted = state.config(subject).get("validateNewSchemas")
+    if wanted is not False:
+        parsed(state, subject, schema).check_new(defaults=wanted is True)
+
+
 def check_references_active(state: State, subject: str, schema: Schema) -> None:
     """A new version must not refer to a soft-deleted one."""
     for reference in schema.references:

@@ -27,6 +27,9 @@ class Parsed(Protocol):
     def text(self, *, normalize: bool) -> str:
         """The canonical text, which is stored and compared."""
 
+    def check_new(self, *, defaults: bool) -> None:
+        """Apply the rules that only new schemas must meet. Raises InvalidSchemaError."""
+
     def formatted(self, form: str) -> str | None:
         """The text for `?format=form`, or None if this format has no such form."""
 

@@ -25,7 +25,7 @@ class ParsedSchema:
         self._imported = frozenset(self._types.named)
         self._root = self._types.read(decoded(text))
         try:
-            self._schema = make_avsc_object(self._for_library(self._root, set()))
+            self._schema = make_avsc_object(self._for_library(self._root, set()), validate_names=False)
         except AvroException as error:
             # Each enclosing type wraps the error and repeats its own definition.
             cause: BaseException = error
@@ -35,9 +35,21 @@ class ParsedSchema:
 
     def text(self, *, normalize: bool) -> str:
         # Like Confluent's registry, accept a wrong default unless the schema is normalized.
-        if normalize and (fields := self._types.invalid_defaults()):
-            raise InvalidSchemaError(f"the default of field {fields[0]} does not match its type")
+        if normalize:
+            self._check_defaults()
         return compact(self._types.written(self._root, set(self._imported), sort=normalize))
+
+    def check_new(self, *, defaults: bool) -> None:
+        for name, definition in self._types.named.items():
+            for each in () if name in self._imported else (name, *definition.get("symbols", ())):
+                if not all(part.isascii() and part.isidentifier() for part in each.split(".")):
+                    raise InvalidSchemaError(f"{each} is not a valid Avro name; validateNewSchemas=false allows it")
+        if defaults:
+            self._check_defaults()
+
+    def _check_defaults(self) -> None:
+        if fields := self._types.invalid_defaults():
+            raise InvalidSchemaError(f"the default of field {fields[0]} does not match its type")
 
     def formatted(self, form: str) -> str | None:
         return compact(self._types.written(self._root, set(), sort=False)) if form == "resolved" else None
@@ -67,6 +79,9 @@ class ParsedSchema:
         definition = self._types.named[node]
         result: Json = {key: definition[key] for key in ("type", "size", "symbols", "default") if key in definition}
         result["name"] = name
+        if definition["type"] == "enum":
+            result["symbols"] = [_in_ascii(each) for each in result["symbols"]]
+            result |= {"default": _in_ascii(result["default"])} if "default" in result else {}
         aliases = [full_name(each, node.rpartition(".")[0]) for each in definition.get("aliases", ())]
         result["aliases"] = [full_name(each, _NO_NAMESPACE) for each in aliases]
         if definition["type"] in ("record", "error"):
@@ -75,3 +90,8 @@ class ParsedSchema:
                 each | {"type": self._for_library(each["type"], defined)} for each in definition["fields"]
             ]
         return result
+
+
+def _in_ascii(symbol: str) -> str:
+    """The library accepts only ASCII in the symbols of a nested enum."""
+    return "".join(each if each.isascii() else f"_u{ord(each):x}_" for each in symbol)

@@ -64,6 +64,9 @@ class Types:
         name = full_name(head["name"], head.get("namespace", namespace))
         if name in self.named or name in _PRIMITIVES:
             raise ValueError(f"type {name!r} is already defined")
+        for each in (name.rpartition(".")[2], *head.get("symbols", ())):
+            if not each.isidentifier():
+                raise ValueError(f"{each!r} is not a valid Avro name")
         definition = {key: value for key, value in (node | head).items() if value is not None and key != "namespace"}
         self.named[name] = definition
         if kind == "enum" and "default" in head and head["default"] not in head["symbols"]:

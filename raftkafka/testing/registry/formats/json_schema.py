@@ -46,6 +46,9 @@ class ParsedSchema:
     def text(self, *, normalize: bool) -> str:
         return compact(self._document, sort=normalize)
 
+    def check_new(self, *, defaults: bool) -> None:
+        """JSON Schema has no further rules for new schemas."""
+
     def formatted(self, form: str) -> str | None:
         return None
 

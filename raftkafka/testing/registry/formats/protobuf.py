@@ -57,6 +57,9 @@ class ParsedSchema:
     def text(self, *, normalize: bool) -> str:
         return Printer(self._file, self._pool, normalize=True).text() if normalize else self._text
 
+    def check_new(self, *, defaults: bool) -> None:
+        """Protobuf has no further rules for new schemas."""
+
     def formatted(self, form: str) -> str | None:
         return base64.b64encode(self._file.SerializeToString()).decode() if form == "serialized" else None
 

@@ -279,3 +279,32 @@ def test_bad_requests(http, line, body, code):
     assert (answer.json()["error_code"], answer.status_code) == (code, int(str(code)[:3]))
     assert len(answer.json()["message"].splitlines()) == 1
     assert "none" not in http.get("/subjects").json()
+
+
+def test_validate_new_schemas_decides_about_avro_namespaces_and_defaults(client, http, subject):
+    def record(*fields, name="Value", namespace="db-main.1shop.orders"):
+        return Schema(json.dumps({"type": "record", "name": name, "namespace": namespace, "fields": fields}))
+
+    def validate(wanted):
+        http.put(f"/config/{subject}", json={"validateNewSchemas": wanted}).raise_for_status()
+
+    kind = {"type": "enum", "name": "Größe", "symbols": ["groß"]}
+    first = record({"name": "a", "type": kind}, {"name": "b", "type": ["null", "Value", "Größe"]})
+    with refused(42201):
+        client.register_schema(subject, first)
+    validate(False)
+    schema_id = client.register_schema(subject, first)
+    assert client.test_compatibility(subject, record())
+    assert not client.test_compatibility(subject, record({"name": "c", "type": "int"}))
+    for wrong in (record(name="a-b"), record({"name": "a", "type": kind | {"symbols": ["a b"]}})):
+        with refused(42201):
+            client.register_schema(subject, wrong)
+
+    validate(True)
+    client.clear_caches()
+    assert client.lookup_schema(subject, first).schema_id == schema_id
+    for wrong in (record(), record({"name": "c", "type": "int", "default": "x"}, namespace="shop")):
+        with refused(42201):
+            client.register_schema(subject, wrong)
+        with refused(42201):
+            client.test_compatibility(subject, wrong)
