@@ -56,4 +56,5 @@ def _reachable(settings: Settings) -> Listener:
     """The inter-broker listener address that the node's certificate covers."""
     own = settings.listeners[0]
     told = next((each for each in settings.advertised_listeners if each.name == own.name), own)
-    return Listener(name=own.name, host="127.0.0.1", port=told.port) if is_every_interface(told.host) else told
+    host = next((each.host for each in (told, own) if not is_every_interface(each.host)), "127.0.0.1")
+    return Listener(name=own.name, host=host, port=told.port or own.port)

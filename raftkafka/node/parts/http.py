@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Final
 
@@ -109,7 +110,7 @@ def http_port(
         hosts=allowed_hosts(
             listener,
             given=settings.http_allowed_hosts,
-            advertised=[each.host for each in settings.advertised_listeners],
+            advertised=[each.host or socket.gethostname() for each in settings.advertised_listeners],
         ),
         access=access,
         console=console if serves_console(settings) else None,
