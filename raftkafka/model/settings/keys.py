@@ -72,7 +72,7 @@ KEYS: Final = (
         "allow.insecure.listeners",
         "allow_insecure_listeners",
         parsers.boolean,
-        "allow non-loopback listeners without encryption or client authentication",
+        "allow non-loopback listeners without encryption or client authentication, and PLAIN without TLS on them",
         ours=True,
     ),
     _row(

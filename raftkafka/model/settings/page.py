@@ -79,7 +79,7 @@ Unlike Kafka, a node rejects these settings:
 |---|---|
 | unknown keys | A typo would silently leave the default in effect. |
 | unsecured `listeners` that other hosts can reach | Anyone could connect. |
-| `sasl.enabled.mechanisms=PLAIN` without TLS | Passwords would travel in clear text. |
+| `sasl.enabled.mechanisms=PLAIN` without TLS, on a listener that other hosts can reach | Passwords would travel in clear text. |
 | `sasl.enabled.mechanisms=GSSAPI` | Kerberos is not supported. |
 | `controller.quorum.bootstrap.servers` with other nodes, but no `controller.quorum.voters` | The node needs the voters' ids. |
 | several nodes without `cluster.secret.file` | Nodes must authenticate each other. |

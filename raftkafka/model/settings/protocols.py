@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any, Final, Protocol
 
 from raftkafka.model.settings import logins, parsers
-from raftkafka.model.settings.sasl import OAUTHBEARER, PLAIN, SaslSettings
+from raftkafka.model.settings.sasl import OAUTHBEARER, SaslSettings
 from raftkafka.model.settings.tls import ClientAuth, SecurityProtocol, StoreSettings, TlsSettings
 from raftkafka.model.settings.values import Listener
 
@@ -97,7 +97,7 @@ class ListenerSecurity:
         if protocol.encrypts:
             self._add_tls(key, name)
         if protocol.has_logins and name not in self._controllers:
-            self._add_sasl(key, name, protocol)
+            self._add_sasl(name, protocol)
 
     def _protocol(self, name: str, default: str) -> SecurityProtocol | None:
         if name in self._controllers:
@@ -117,14 +117,11 @@ class ListenerSecurity:
             text = f"ssl.client.auth: {name} needs the certificates to trust; set ssl.truststore.location"
             self._keys.error("ssl.client.auth", text, *KEYS)
 
-    def _add_sasl(self, key: str, name: str, protocol: SecurityProtocol) -> None:
+    def _add_sasl(self, name: str, protocol: SecurityProtocol) -> None:
         jaas = self._keys.parsed(f"listener.name.{name.lower()}.{logins.JAAS}", logins.plain_users)
         sasl = self.sasl[name] = logins.sasl_of(
             lambda each: self._value(name, each, logins.KEYS[each]), jaas, encrypts=protocol.encrypts
         )
-        if not protocol.encrypts and PLAIN in sasl.mechanisms:
-            text = f"sasl.enabled.mechanisms: PLAIN sends passwords in clear text, so {name} has to be SASL_SSL for it"
-            self._keys.error("sasl.enabled.mechanisms", text, key, _MAP)
         if OAUTHBEARER in sasl.mechanisms and not sasl.oauth.jwks_url:
             text = (
                 "sasl.enabled.mechanisms: OAUTHBEARER needs the issuer's keys; set sasl.oauthbearer.jwks.endpoint.url"

@@ -13,6 +13,7 @@ from itertools import combinations
 
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.frozen import frozen
+from raftkafka.model.settings.sasl import PLAIN
 from raftkafka.model.settings.tls import ClientAuth, TlsSettings
 from raftkafka.model.settings.values import Listener, Settings
 
@@ -99,14 +100,19 @@ def _family(host: str) -> int:
 
 
 def _exposure(settings: Settings) -> Iterator[Fault]:
-    """Listeners that other hosts can reach although they do not authenticate clients."""
+    """Listeners that other hosts can reach although they do not authenticate clients, or do not protect passwords."""
     if settings.allow_insecure_listeners:
         return
-    tls = dict(settings.tls)
+    tls, sasl = dict(settings.tls), dict(settings.sasl)
     exposed = [
         ("listeners", each, "clients do not log in there: use SASL_SSL, or SSL with ssl.client.auth=required")
         for each in settings.listeners
-        if each.name not in dict(settings.sasl) and not _wants_certificates(tls.get(each.name))
+        if each.name not in sasl and not _wants_certificates(tls.get(each.name))
+    ]
+    exposed += [
+        ("listeners", each, "PLAIN sends passwords in clear text: use SASL_SSL, or SCRAM in sasl.enabled.mechanisms")
+        for each in settings.listeners
+        if each.name in sasl and PLAIN in sasl[each.name].mechanisms and each.name not in tls
     ]
     http, zookeeper, raft = settings.http_listener, settings.zookeeper.listener, controller_listener(settings)
     if http is not None and http.name not in tls:

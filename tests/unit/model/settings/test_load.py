@@ -267,7 +267,7 @@ def test_an_unknown_key_names_the_nearest() -> None:
         ("listeners=PLAINTEXT://localhost:1,PLAINTEXT://localhost:2", 1, "a name of its own"),
         ("listeners=PLAINTEXT://localhost:1\nadvertised.listeners=OTHER://localhost:1", 2, "not among the listeners"),
         ("listeners=SSL://localhost:9092", 1, "SSL needs a certificate; set ssl.keystore.location"),
-        ("listeners=SASL_PLAINTEXT://localhost:9092\nsasl.enabled.mechanisms=PLAIN", 2, "has to be SASL_SSL for it"),
+        ("listeners=SASL_PLAINTEXT://:9092\nsasl.enabled.mechanisms=PLAIN", 1, "PLAIN sends passwords in clear text"),
         ("listeners=SASL_PLAINTEXT://localhost:9092\nsasl.enabled.mechanisms=GSSAPI", 2, "OAUTHBEARER, not GSSAPI"),
         (
             "listeners=SASL_PLAINTEXT://localhost:9092\nsasl.enabled.mechanisms=OAUTHBEARER",
@@ -376,3 +376,19 @@ def test_there_is_no_zookeeper_port_by_default() -> None:
 def test_a_zookeeper_port_that_cannot_be_is_refused(text: str, problem: str) -> None:
     with pytest.raises(ConfigurationError, match=problem):
         load(text, source="x")
+
+
+@pytest.mark.parametrize(
+    "listeners",
+    [
+        "listeners=SASL_PLAINTEXT://localhost:9092",
+        "listeners=SASL_PLAINTEXT://[::1]:9092",
+        "listeners=SASL_PLAINTEXT://:9092\nallow.insecure.listeners=true",
+    ],
+)
+def test_plain_needs_no_tls_on_loopback_or_with_consent(listeners: str) -> None:
+    def mechanisms(text: str) -> tuple[str, ...]:
+        return dict(load(text, source="s").settings.sasl)["SASL_PLAINTEXT"].mechanisms
+
+    assert mechanisms(f"{listeners}\nsasl.enabled.mechanisms=PLAIN") == ("PLAIN",)
+    assert "PLAIN" not in mechanisms(listeners)
