@@ -38,6 +38,8 @@ from raftkafka.wire.session import Incoming, Received
 
 HEADER_FLEXIBLE_FROM: Final = 3
 """The first flexible version of the ApiVersions request. Its response header is never flexible."""
+LEVEL_ZERO_FROM: Final = 4
+"""The first version of ApiVersions in which a feature's lowest level may be 0. Older Java clients fail on that level."""
 ELEMENTS_MAX: Final = 20_000
 """The limit on topics, partitions, groups and keys per request: each blocks the event loop for microseconds."""
 
@@ -297,11 +299,11 @@ def _api_versions_response(version: int, code: ErrorCode, feature_level: int) ->
         out.tagged({})
     if version >= 1:
         out.int32(0)
-    out.tagged(_features(feature_level) if served and version >= HEADER_FLEXIBLE_FROM else {})
+    out.tagged(_features(feature_level, version) if served and version >= HEADER_FLEXIBLE_FROM else {})
     return out.done()
 
 
-def _features(level: int) -> dict[int, bytes]:
+def _features(level: int, version: int) -> dict[int, bytes]:
     """Tagged fields (KIP-584): the supported and the finalized levels of each feature."""
 
     def levels(of: dict[str, tuple[int, int]]) -> bytes:
@@ -317,8 +319,7 @@ def _features(level: int) -> dict[int, bytes]:
     in_force = {METADATA_VERSION: (level, level)}
     if (transactions := transaction_version(level)) > 0:
         in_force[TRANSACTION_VERSION] = (transactions, transactions)
-    known = {
-        METADATA_VERSION: (SUPPORTED.lowest, SUPPORTED.highest),
-        TRANSACTION_VERSION: (0, EPOCH_PER_TRANSACTION),
-    }
+    known = {METADATA_VERSION: (SUPPORTED.lowest, SUPPORTED.highest)}
+    if version >= LEVEL_ZERO_FROM:
+        known[TRANSACTION_VERSION] = (0, EPOCH_PER_TRANSACTION)
     return {0: levels(known)} | ({1: level.to_bytes(8, "big"), 2: levels(in_force)} if level else {})
