@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from math import inf
 from typing import Final
 
 from raftkafka.model.ids import TimestampMs
@@ -24,7 +25,9 @@ class Deadlines:
         self._on_due = on_due
         self._deadlines: dict[str, float] = {}
         """Loop time by transactional id."""
-        self._timer: asyncio.TimerHandle | None = None
+        self._timer: asyncio.Handle | None = None
+        self._rings_at = inf
+        """When the timer fires. The timer cannot tell: uvloop returns a plain handle for a time that has passed."""
 
     def note(self, transaction: Transaction, now_ms: TimestampMs) -> None:
         """Update the deadline from the transaction's new state."""
@@ -34,13 +37,16 @@ class Deadlines:
         elif name not in self._deadlines:
             left_s = left_ms(transaction, now_ms=now_ms) / 1000
             deadline = self._deadlines[name] = asyncio.get_running_loop().time() + left_s
-            if self._timer is None or deadline < self._timer.when():
+            if deadline < self._rings_at:
                 self._arm(deadline)
 
     def due(self) -> list[str]:
         """The ids whose transactions have timed out."""
         now = asyncio.get_running_loop().time()
         return [name for name, deadline in self._deadlines.items() if deadline <= now]
+
+    def is_due(self, name: str) -> bool:
+        return self._deadlines.get(name, inf) <= asyncio.get_running_loop().time()
 
     def stop(self) -> None:
         self._deadlines.clear()
@@ -50,10 +56,10 @@ class Deadlines:
     def _arm(self, at: float) -> None:
         if self._timer is not None:
             self._timer.cancel()
-        self._timer = asyncio.get_running_loop().call_at(at, self._ring)
+        self._timer, self._rings_at = asyncio.get_running_loop().call_at(at, self._ring), at
 
     def _ring(self) -> None:
-        self._timer = None
+        self._timer, self._rings_at = None, inf
         if self._deadlines:
             if self.due():
                 self._on_due()
