@@ -28,7 +28,9 @@ class CountingMarkerSender(MarkerSender):
     aborted = 0
     timed_out = 0
 
-    async def end(self, transaction: Transaction, *, coordinator_epoch: LeaderEpoch, number: int) -> None:
+    async def end(
+        self, transaction: Transaction, *, coordinator_epoch: LeaderEpoch, number: int, raises_epoch: bool
+    ) -> None:
         if transaction.state is TransactionState.PREPARE_COMMIT:
             self.committed += 1
         elif transaction.started_ms >= 0:  # a producer may abort although it has written nothing
@@ -36,7 +38,7 @@ class CountingMarkerSender(MarkerSender):
                 self.timed_out += 1
             else:
                 self.aborted += 1
-        await super().end(transaction, coordinator_epoch=coordinator_epoch, number=number)
+        await super().end(transaction, coordinator_epoch=coordinator_epoch, number=number, raises_epoch=raises_epoch)
 
 
 class TransactionStatisticsReader:

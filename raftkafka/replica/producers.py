@@ -262,6 +262,10 @@ class ProducerTable:
         entry = self.entries.get(producer_id)
         return entry is not None and entry.open_from >= 0 and entry.epoch == epoch
 
+    def has_open(self, producer_id: int) -> bool:
+        """Whether records of the producer, in any epoch, wait for a marker."""
+        return producer_id in self._open
+
     def allow(self, producer_id: int, epoch: int) -> None:
         """The next batch of the producer may open a transaction here, unless a marker comes before it."""
         self._may_open[producer_id] = epoch
@@ -296,7 +300,8 @@ class ProducerTable:
     def check_marker(self, producer_id: int, epoch: int, coordinator_epoch: int, *, raises_epoch: bool = False) -> None:
         """Check that the coordinator may end the producer's transaction.
 
-        With `raises_epoch`, the transaction's records have an earlier epoch than the marker.
+        With `raises_epoch`, the transaction's records have an earlier epoch than the marker. Open records with the
+        marker's epoch belong to the next transaction (KIP-1228).
 
         Raises:
             ApiError: TRANSACTION_COORDINATOR_FENCED, INVALID_PRODUCER_EPOCH.
@@ -309,7 +314,7 @@ class ProducerTable:
                 ErrorCode.TRANSACTION_COORDINATOR_FENCED,
                 f"a marker of coordinator epoch {coordinator_epoch} after one of {entry.coordinator_epoch}",
             )
-        self.check_epoch(producer_id, epoch - raises_epoch)
+        self.check_epoch(producer_id, epoch - (raises_epoch and entry.open_from >= 0))
 
     def check_epoch(self, producer_id: int, epoch: int) -> None:
         """Raise ApiError (INVALID_PRODUCER_EPOCH) if the producer has written here with a newer epoch."""

@@ -35,6 +35,7 @@ class Decision:
 
 
 _NEEDS_ID: Final = Decision(needs_id=True)
+_BUSY: Final = Decision(error=_E.CONCURRENT_TRANSACTIONS)
 
 
 def begin(
@@ -58,29 +59,31 @@ def begin(
             updated_ms=now_ms,
         )
         return Decision(store=made)
-    producer_id, epoch = asked
-    if producer_id not in (NO_PRODUCER_ID, known.producer_id):
-        return Decision(error=_E.PRODUCER_FENCED)
     if known.state.is_decided:
-        return Decision(error=_E.CONCURRENT_TRANSACTIONS)
+        return _BUSY
+    is_new = asked[0] == NO_PRODUCER_ID
+    is_current = asked == (known.producer_id, known.producer_epoch)
     if known.state is _S.ONGOING:
-        if producer_id != NO_PRODUCER_ID and epoch != known.producer_epoch:
+        if not is_new and not is_current:
             return Decision(error=_E.PRODUCER_FENCED)
-        # The current producer may reinitialize itself. After the abort, its last epoch identifies it.
-        last = epoch if producer_id != NO_PRODUCER_ID else -1
-        return Decision(error=_E.CONCURRENT_TRANSACTIONS, store=replace(fenced(known, now_ms=now_ms), last_epoch=last))
-    if producer_id != NO_PRODUCER_ID and epoch != known.producer_epoch:
-        # The response with the current epoch was lost: send it again.
-        return Decision() if epoch == known.last_epoch else Decision(error=_E.PRODUCER_FENCED)
-    if known.producer_epoch >= EPOCH_MAX:
-        if new_id is None:
+        aborted = abort(known, new_id=new_id, now_ms=now_ms).store
+        if aborted is None:
             return _NEEDS_ID
-        fresh = replace(
-            known, producer_id=new_id, producer_epoch=0, last_epoch=-1, previous_producer_id=known.producer_id
-        )
-    else:
-        last = known.producer_epoch if producer_id != NO_PRODUCER_ID else -1
+        # A producer that reinitializes itself is recognized by its last epoch. A replaced producer is not.
+        return Decision(error=_E.CONCURRENT_TRANSACTIONS, store=replace(aborted, last_epoch=-1) if is_new else aborted)
+    last = -1 if is_new else known.producer_epoch
+    if not is_new and not is_current:
+        if not _is_before(known, *asked):
+            return Decision(error=_E.PRODUCER_FENCED)
+        fresh = known  # the producer has missed the response with the current epoch, or its transaction has timed out
+    elif known.producer_epoch < EPOCH_MAX:
         fresh = replace(known, producer_epoch=known.producer_epoch + 1, last_epoch=last)
+    elif new_id is None:
+        return _NEEDS_ID
+    else:
+        fresh = replace(
+            known, producer_id=new_id, producer_epoch=0, last_epoch=last, previous_producer_id=known.producer_id
+        )
     return Decision(
         store=replace(
             fresh,
@@ -94,6 +97,9 @@ def begin(
 
 
 def _why_not(known: Transaction | None, producer_id: int, epoch: int) -> ErrorCode:
+    # Check this first: until the transaction is complete, the producer may be ahead of `known` by a new id.
+    if known is not None and known.state.is_decided:
+        return _E.CONCURRENT_TRANSACTIONS
     if known is None or known.producer_id != producer_id:
         return _E.INVALID_PRODUCER_ID_MAPPING
     return _E.NONE if known.producer_epoch == epoch else _E.PRODUCER_FENCED
@@ -112,8 +118,6 @@ def add(
     refusal = _why_not(known, producer_id, epoch)
     if known is None or refusal is not _E.NONE:
         return Decision(error=refusal)
-    if known.state.is_decided:
-        return Decision(error=_E.CONCURRENT_TRANSACTIONS)
     if known.state is _S.ONGOING:
         if partitions <= known.partitions:
             return Decision()
@@ -134,8 +138,6 @@ def verify(known: Transaction | None, *, producer_id: int, epoch: int, partition
     refusal = _why_not(known, producer_id, epoch)
     if known is None or refusal is not _E.NONE:
         return refusal
-    if known.state.is_decided:
-        return _E.CONCURRENT_TRANSACTIONS
     return _E.NONE if known.state is _S.ONGOING and partitions <= known.partitions else _E.INVALID_TXN_STATE
 
 
@@ -149,51 +151,65 @@ def end(
     raises_epoch: bool = False,
     new_id: ProducerId | None = None,
 ) -> Decision:
-    """EndTxn. A repeated request gets the same answer (T10). With `raises_epoch` the next transaction has a new epoch."""
-    if raises_epoch and known is not None and _is_before(known, producer_id, epoch):
-        return Decision(error=_once_more(known, commits=commits, otherwise=_E.PRODUCER_FENCED))
+    """EndTxn. A repeated request gets the same answer (T10). With `raises_epoch` the next transaction has a new epoch.
+
+    This request alone decides whether the epoch rises. The transaction may have begun under the other protocol: after a
+    restore, Flink commits it through a new client.
+    """
+    if raises_epoch and known is not None and _was_ended_by(known, producer_id, epoch):
+        return _once_more(known, commits=commits)
     refusal = _why_not(known, producer_id, epoch)
     if known is None or refusal is not _E.NONE:
         return Decision(error=refusal)
-    prepared = replace(known, state=_S.PREPARE_COMMIT if commits else _S.PREPARE_ABORT, updated_ms=now_ms)
-    if known.state is _S.ONGOING:
-        return _raised(prepared, new_id) if raises_epoch else Decision(store=prepared)
-    if not raises_epoch:
-        return Decision(error=_once_more(known, commits=commits, otherwise=_E.INVALID_TXN_STATE))
-    if commits or known.state.is_decided:
+    if known.state is not _S.ONGOING and not raises_epoch:
+        return _once_more(known, commits=commits)
+    if not commits and raises_epoch:
+        # Also without an open transaction: a late first batch must not open one that the client has aborted.
+        return abort(known, new_id=new_id, now_ms=now_ms)
+    if known.state is not _S.ONGOING:
         return Decision(error=_E.INVALID_TXN_STATE)
-    # The client cannot know whether its first batch has arrived: a late one must not open a transaction that it has aborted.
-    return _raised(replace(prepared, client_version=EPOCH_PER_TRANSACTION), new_id)
+    prepared = replace(known, state=_S.PREPARE_COMMIT if commits else _S.PREPARE_ABORT, updated_ms=now_ms)
+    return _raised(prepared, new_id) if raises_epoch else Decision(store=replace(prepared, client_version=0))
+
+
+def abort(known: Transaction, *, new_id: ProducerId | None, now_ms: TimestampMs) -> Decision:
+    """Abort and raise the epoch, which fences the producer's requests in flight.
+
+    After a timeout the producer can go on: EndTxn (an abort that raises the epoch) and InitProducerId tell it the new epoch.
+    """
+    return _raised(replace(known, state=_S.PREPARE_ABORT, updated_ms=now_ms), new_id)
 
 
 def _is_before(known: Transaction, producer_id: int, epoch: int) -> bool:
-    """Whether these were the producer's id and epoch until its last EndTxn."""
-    if producer_id == known.producer_id:
-        return epoch == known.last_epoch and epoch < known.producer_epoch
-    return producer_id == known.previous_producer_id and known.producer_epoch == 0 and epoch >= EPOCH_MAX
+    """Whether these were the producer's id and epoch until the epoch last rose."""
+    same_id = known.last_epoch < known.producer_epoch
+    return epoch == known.last_epoch >= 0 and producer_id == (
+        known.producer_id if same_id else known.previous_producer_id
+    )
 
 
-def _once_more(known: Transaction, *, commits: bool, otherwise: ErrorCode) -> ErrorCode:
+def _was_ended_by(known: Transaction, producer_id: int, epoch: int) -> bool:
+    """Whether the last complete transaction had this id and epoch, and raised the epoch at its end."""
+    is_complete = known.state in (_S.COMPLETE_COMMIT, _S.COMPLETE_ABORT)
+    return is_complete and known.raises_epoch and _is_before(known, producer_id, epoch)
+
+
+def _once_more(known: Transaction, *, commits: bool) -> Decision:
     """The answer to a repeated EndTxn."""
-    if known.state is (_S.COMPLETE_COMMIT if commits else _S.COMPLETE_ABORT):
-        return _E.NONE
-    if known.state is (_S.PREPARE_COMMIT if commits else _S.PREPARE_ABORT):
-        return _E.CONCURRENT_TRANSACTIONS
-    return otherwise
+    is_same = known.state is (_S.COMPLETE_COMMIT if commits else _S.COMPLETE_ABORT)
+    return Decision(error=_E.NONE if is_same else _E.INVALID_TXN_STATE)
 
 
 def _raised(known: Transaction, new_id: ProducerId | None) -> Decision:
-    raised = replace(known, producer_epoch=known.producer_epoch + 1, last_epoch=known.producer_epoch)
+    raised = replace(
+        known,
+        producer_epoch=min(known.producer_epoch, EPOCH_MAX) + 1,
+        last_epoch=known.producer_epoch,
+        client_version=EPOCH_PER_TRANSACTION,
+    )
     if known.producer_epoch < EPOCH_MAX:
         return Decision(store=raised)
     return _NEEDS_ID if new_id is None else Decision(store=replace(raised, next_producer_id=new_id))
-
-
-def fenced(known: Transaction, *, now_ms: TimestampMs) -> Transaction:
-    """Abort the open transaction and fence its producer."""
-    return replace(
-        known, state=_S.PREPARE_ABORT, producer_epoch=known.producer_epoch + 1, last_epoch=-1, updated_ms=now_ms
-    )
 
 
 def left_ms(known: Transaction, *, now_ms: TimestampMs) -> int:
@@ -226,7 +242,6 @@ def completed(known: Transaction, *, now_ms: TimestampMs) -> Transaction:
         done,
         producer_id=known.next_producer_id,
         producer_epoch=0,
-        last_epoch=-1,
         previous_producer_id=known.producer_id,
         next_producer_id=NO_PRODUCER_ID,
     )

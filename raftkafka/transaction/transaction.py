@@ -40,8 +40,8 @@ class TransactionState(IntEnum):
 class Transaction:
     """`last_epoch` is the previous epoch, which a client that has missed an answer still has (KIP-360); -1 for none.
 
-    `client_version` 2: each EndTxn raises the epoch (KIP-890). At the last epoch the producer gets another id: `next_producer_id` until the
-    transaction is complete, `previous_producer_id` afterwards.
+    `client_version` is 2 in a decided or complete transaction if its end raised the epoch (KIP-890). At the last epoch the
+    producer gets another id: `next_producer_id` until the transaction is complete, `previous_producer_id` afterwards.
     """
 
     transactional_id: str
@@ -59,5 +59,5 @@ class Transaction:
 
     @property
     def raises_epoch(self) -> bool:
-        """Whether each transaction has an epoch of its own."""
+        """Whether the end of the transaction raised the epoch."""
         return self.client_version >= EPOCH_PER_TRANSACTION

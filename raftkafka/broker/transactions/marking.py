@@ -6,6 +6,7 @@ Layer 3. Invariant: a marker is acknowledged once it is committed, and repeated 
 from __future__ import annotations
 
 import asyncio
+import logging
 from asyncio.tasks import sleep
 from typing import Final, Protocol, cast
 
@@ -36,8 +37,9 @@ MARKERS_MAX: Final = 1_000
 """Maximum number of markers per request."""
 REMEMBERED_MAX: Final = 100_000
 """How many markers are remembered to detect duplicates by their number."""
-_ENDED: Final = frozenset({ErrorCode.NONE, ErrorCode.TRANSACTION_COORDINATOR_FENCED})
-"""Results after which the partition no longer needs a marker from this coordinator."""
+_REFUSALS: Final = frozenset({ErrorCode.INVALID_PRODUCER_EPOCH, ErrorCode.TRANSACTION_COORDINATOR_FENCED})
+"""The partition has seen a newer producer or coordinator than the marker names."""
+_log = logging.getLogger("raftkafka.transactions")
 
 
 class OnMarked(Protocol):
@@ -53,9 +55,10 @@ class MarkerWriter:
         self._replicas = replicas
         self._clock = clock
         self._on_marked = on_marked
-        self._newest: dict[tuple[TopicIdPartition, int], tuple[int, int]] = {}
-        """Coordinator epoch and number of the newest marker, by partition and producer id. This need not be stored: a
-        delayed request cannot survive a restart, which closes its connection.
+        self._newest: dict[tuple[TopicIdPartition, LeaderEpoch, int], tuple[int, int]] = {}
+        """Coordinator epoch and number of the newest marker, by partition, leader epoch and producer id. An entry says
+        nothing about a later leader epoch, because the marker may have been truncated in between. This need not be
+        stored: a delayed request cannot survive a restart, which closes its connection.
         """
 
     async def write(self, request: WriteTxnMarkers) -> WriteTxnMarkersResponse:
@@ -68,34 +71,37 @@ class MarkerWriter:
         outcome: asyncio.Future[ErrorCode] = asyncio.get_running_loop().create_future()
         key = TopicIdPartition(wanted.topic_id, wanted.partition)
 
+        try:
+            partition = self._replicas.require(wanted.topic_id, wanted.partition)
+            is_new = self._append(partition, request, wanted)
+        except ApiError as error:
+            outcome.set_result(error.code)
+            return outcome
+
         def done(code: ErrorCode) -> None:
-            if code is ErrorCode.NONE:
+            # A repeated marker must not end the offsets of the producer's next transaction.
+            if code is ErrorCode.NONE and is_new:
                 self._on_marked(key, request.producer_id, commits=request.committed)
             if not outcome.done():
                 outcome.set_result(code)
 
-        try:
-            partition = self._replicas.require(wanted.topic_id, wanted.partition)
-            last_offset = self._append(partition, request, wanted)
-        except ApiError as error:
-            outcome.set_result(error.code)
-            return outcome
+        last_offset = Offset(partition.log.log_end_offset - 1)
         if partition.high_watermark > last_offset:
             done(ErrorCode.NONE)
         else:
             partition.waiting_commits.add(CommitWait(last_offset, done))
         return outcome
 
-    def _append(self, partition: Partition, request: TxnMarker, wanted: MarkedPartition) -> Offset:
-        """The offset up to which the log has to be committed: that of the marker, or the last one if the log has the marker already."""
-        producer = partition.topic_partition, request.producer_id
+    def _append(self, partition: Partition, request: TxnMarker, wanted: MarkedPartition) -> bool:
+        """Append the marker. Return False if the log has it already or does not need it."""
+        producer = partition.topic_partition, partition.leader_epoch, request.producer_id
         number = request.coordinator_epoch, request.number
         by_operator = request.number < 0
         if not by_operator and self._newest.get(producer, (-1, -1)) >= number:
             partition.check_leader(wanted.leader_epoch)
-            return Offset(partition.log.log_end_offset - 1)
+            return False
         try:
-            appended = partition.append_marker(
+            partition.append_marker(
                 Marker(request.committed, request.coordinator_epoch),
                 producer_id=request.producer_id,
                 producer_epoch=request.producer_epoch,
@@ -104,16 +110,16 @@ class MarkerWriter:
                 raises_epoch=request.transaction_version >= EPOCH_PER_TRANSACTION,
             )
         except ApiError as error:
-            if error.code is not ErrorCode.INVALID_PRODUCER_EPOCH or by_operator:
+            if error.code not in _REFUSALS or by_operator or partition.log.producers.has_open(request.producer_id):
                 raise
-            # The epoch only increases after the transaction has ended.
-            return Offset(partition.log.log_end_offset - 1)
+            # The producer has no records here that wait for a marker.
+            return False
         if not by_operator:
             self._newest.pop(producer, None)
             if len(self._newest) >= REMEMBERED_MAX:
                 del self._newest[next(iter(self._newest))]
             self._newest[producer] = number
-        return appended.last_offset
+        return True
 
 
 class MarkerSender:
@@ -131,9 +137,12 @@ class MarkerSender:
         """Markers queued in this loop iteration, by destination leader. One sync decides many transactions at once."""
         self._tasks = background.Tasks("transaction markers")
 
-    async def end(self, transaction: Transaction, *, coordinator_epoch: LeaderEpoch, number: int) -> None:
+    async def end(
+        self, transaction: Transaction, *, coordinator_epoch: LeaderEpoch, number: int, raises_epoch: bool
+    ) -> None:
         """Returns when every partition has its marker, or does not exist any more. `number`: see `TxnMarker`."""
         left = set(transaction.partitions)
+        reported: set[Place] = set()
         while left:
             sent = []
             for leader, rows in self._leaders(left).items():
@@ -143,13 +152,22 @@ class MarkerSender:
                     committed=transaction.state is TransactionState.PREPARE_COMMIT,
                     coordinator_epoch=coordinator_epoch,
                     partitions=tuple([each for _, each in rows]),
-                    transaction_version=transaction.client_version,
+                    transaction_version=EPOCH_PER_TRANSACTION if raises_epoch else 0,
                     number=Offset(number),
                 )
                 sent.append((rows, self._send(leader, marker)))
             for rows, outcome in sent:
-                codes = await outcome
-                left -= {place for (place, _), code in zip(rows, codes, strict=False) if code in _ENDED}
+                for (place, _), code in zip(rows, await outcome, strict=False):
+                    if code is ErrorCode.NONE:
+                        left.discard(place)
+                    elif code in _REFUSALS and place not in reported:
+                        reported.add(place)
+                        _log.warning(
+                            "%s: %s-%d refuses the marker with %s, so the transaction cannot complete yet",
+                            transaction.transactional_id,
+                            *place,
+                            code.name,
+                        )
             if left:
                 await sleep(RETRY_S)
 

@@ -128,10 +128,10 @@ class TransactionShard:
         self.is_loaded = True
         if loaded.unreadable:
             _log.error("%s: %d malformed records are left out", self.log.partition, loaded.unreadable)
-        _log.info("%s: coordinator of %d transactional ids", self.log.partition, len(self._transactions))
+        _log.debug("%s: coordinator of %d transactional ids", self.log.partition, len(self._transactions))
         for each in self:
             if each.state.is_decided:
-                self._tasks.start(self._finish(each))
+                self._tasks.start(self._finish(each, is_recovered=True))
 
     def get(self, transactional_id: str) -> Transaction | None:
         return self._transactions.get(transactional_id)
@@ -268,27 +268,44 @@ class TransactionShard:
         self.log.append([TransactionRecord(transactional_id=name, value=transaction)], settle)
         return stored
 
-    async def _finish(self, transaction: Transaction) -> None:
+    async def _finish(self, transaction: Transaction, *, is_recovered: bool = False) -> None:
         """Tell every partition the outcome, then note that the transaction is complete."""
         self._decisions += 1
-        await self._sender.end(transaction, coordinator_epoch=self.log.epoch, number=self._decisions)
+        await self._sender.end(
+            transaction,
+            coordinator_epoch=self.log.epoch,
+            number=self._decisions,
+            # Version 0.2.0 stored some decisions as if they had raised the epoch. Partitions would refuse their markers.
+            raises_epoch=transaction.raises_epoch and not is_recovered,
+        )
         while await self._store(decide.completed(transaction, now_ms=self._clock.now_ms())) is not _NONE:
             if self._closed or not self.log.is_led:
                 return  # the next coordinator finds the decision in the log
             await sleep(LOAD_RETRY_S)
 
     async def _abort_overdue(self) -> None:
+        """Failed aborts need no handling here: `Deadlines` calls again while a transaction is overdue."""
         for name in self._deadlines.due():
-            each = self._transactions.get(name)
-            if each is None or name in self._underway or not self.log.is_led:
+            if name in self._underway or not self.log.is_led:
                 continue
+            try:
+                await self._decide(name, self._time_out)
+            except ApiError as error:
+                _log.warning("%s: no new producer id for the abort: %s", name, error)
+
+    def _time_out(self, known: Transaction | None, new_id: ProducerId | None) -> Decision:
+        # Check again: the producer may have ended the transaction while other aborts were being stored.
+        if known is None or not self._deadlines.is_due(known.transactional_id):
+            return Decision()
+        decision = decide.abort(known, new_id=new_id, now_ms=self._clock.now_ms())
+        if decision.store is not None:
             _log.warning(
                 "%s: the transaction of producer %d has been open for longer than %d ms and is aborted",
-                name,
-                each.producer_id,
-                each.timeout_ms,
+                known.transactional_id,
+                known.producer_id,
+                known.timeout_ms,
             )
-            await self._store(decide.fenced(each, now_ms=self._clock.now_ms()))
+        return decision
 
     def sweep(self) -> None:
         """Forget ids that no producer uses."""

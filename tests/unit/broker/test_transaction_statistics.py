@@ -104,5 +104,5 @@ async def test_outcomes_are_counted_as_markers_are_sent(sender: CountingMarkerSe
         transaction(state.PREPARE_ABORT, started=0, updated=500),
         transaction(state.PREPARE_ABORT, started=-1, updated=900),  # no transaction had started
     ):
-        await sender.end(ended, coordinator_epoch=LeaderEpoch(0), number=1)
+        await sender.end(ended, coordinator_epoch=LeaderEpoch(0), number=1, raises_epoch=False)
     assert (sender.committed, sender.aborted, sender.timed_out) == (1, 1, 1)

@@ -58,7 +58,7 @@ def test_a_transaction_from_its_beginning_to_its_end() -> None:
         prepared = stored(end(both, commits=commits, producer=(7, 0)))
         assert (prepared.state, prepared.partitions) == (decided, both.partitions)
         assert end(prepared, commits=commits, producer=(7, 0)).error is E.CONCURRENT_TRANSACTIONS
-        assert end(prepared, commits=not commits, producer=(7, 0)).error is E.INVALID_TXN_STATE
+        assert end(prepared, commits=not commits, producer=(7, 0)).error is E.CONCURRENT_TRANSACTIONS
         assert add(prepared, ORDERS, producer=(7, 0)).error is E.CONCURRENT_TRANSACTIONS
         done = decide.completed(prepared, now_ms=60)  # type: ignore[arg-type]
         assert (done.state, done.partitions) == (complete, frozenset())
@@ -78,7 +78,7 @@ def test_each_producer_has_an_epoch_of_its_own() -> None:
 def test_a_client_that_missed_the_answer_gets_it_again() -> None:
     raised = stored(begin(KNOWN, (7, 4)))
     assert (raised.producer_epoch, raised.last_epoch) == (5, 4)
-    assert begin(raised, (7, 4)) == decide.Decision()
+    assert decide.next_producer(stored(begin(raised, (7, 4)))) == (7, 5)
     assert begin(raised, (7, 3)).error is E.PRODUCER_FENCED
     assert begin(raised, (9, 5)).error is E.PRODUCER_FENCED
 
@@ -98,8 +98,9 @@ def test_after_the_last_epoch_comes_another_id() -> None:
     assert begin(last) == decide.Decision(needs_id=True)
     renewed = stored(begin(last, new_id=9))
     assert (renewed.producer_id, renewed.producer_epoch) == (9, 0)
-    fenced = decide.fenced(replace(last, state=S.ONGOING), now_ms=1)  # type: ignore[arg-type]
-    assert fenced.producer_epoch == EPOCH_MAX + 1 < 1 << 15
+    assert begin(renewed, (7, EPOCH_MAX)).error is E.PRODUCER_FENCED, "the producer that was replaced"
+    own = stored(begin(last, (7, EPOCH_MAX), new_id=9))
+    assert decide.next_producer(stored(begin(own, (7, EPOCH_MAX)))) == (9, 0), "the response was lost"
 
 
 def end_and_raise(
@@ -124,7 +125,7 @@ def test_each_transaction_has_an_epoch_of_its_own(commits: bool) -> None:
     assert end_and_raise(prepared, commits=commits).error is E.CONCURRENT_TRANSACTIONS, "repeated too early"
     done = decide.completed(prepared, now_ms=60)  # type: ignore[arg-type]
     assert end_and_raise(done, commits=commits) == decide.Decision(), "repeated"
-    assert end_and_raise(done, commits=not commits).error is E.PRODUCER_FENCED
+    assert end_and_raise(done, commits=not commits).error is E.INVALID_TXN_STATE
     assert add(done, ORDERS, producer=(7, 4)).error is E.PRODUCER_FENCED, "a late batch"
     following = stored(add(done, ORDERS, producer=(7, 5)))
     assert end_and_raise(following, commits=commits).error is E.PRODUCER_FENCED, "a late end"
@@ -142,17 +143,50 @@ def test_the_last_epoch_ends_with_another_id() -> None:
     prepared = stored(end_and_raise(ongoing, commits=True, producer=(7, EPOCH_MAX), new_id=9))
     assert (prepared.producer_id, prepared.producer_epoch) == (7, EPOCH_MAX + 1), "of the markers"
     assert decide.next_producer(prepared) == (9, 0)
+    assert add(prepared, ORDERS, producer=(9, 0)).error is E.CONCURRENT_TRANSACTIONS, "the new id is not refused"
     done = decide.completed(prepared, now_ms=60)  # type: ignore[arg-type]
     assert (done.producer_id, done.producer_epoch, done.previous_producer_id) == (9, 0, 7)
     assert end_and_raise(done, commits=True, producer=(7, EPOCH_MAX)) == decide.Decision(), "repeated"
 
 
-def test_a_producer_that_starts_anew_within_its_transaction_is_recognized() -> None:
+def test_a_producer_that_reinitializes_within_its_transaction_is_recognized() -> None:
     ongoing = replace(KNOWN, state=S.ONGOING, partitions=frozenset({ORDERS}))  # type: ignore[arg-type]
     fenced = begin(ongoing, (7, 4)).store
     assert fenced is not None
     aborted = decide.completed(fenced, now_ms=60)  # type: ignore[arg-type]
-    assert begin(aborted, (7, 4)) == decide.Decision(), "the answer has epoch 5"
+    assert decide.next_producer(stored(begin(aborted, (7, 4)))) == (7, 5)
+
+
+@pytest.mark.parametrize("begun_with", [0, 2])
+@pytest.mark.parametrize("commits", [True, False])
+def test_the_end_alone_decides_whether_the_epoch_rises(begun_with: int, commits: bool) -> None:
+    ongoing = replace(KNOWN, state=S.ONGOING, partitions=frozenset({ORDERS}), client_version=begun_with)
+    kept, raised = stored(end(ongoing, commits=commits)), stored(end_and_raise(ongoing, commits=commits))
+    assert (kept.producer_epoch, kept.raises_epoch) == (4, False)
+    assert (raised.producer_epoch, raised.raises_epoch) == (5, True)
+
+
+@pytest.mark.parametrize(("epoch", "following"), [(4, (7, 5)), (EPOCH_MAX, (9, 0))])
+def test_a_producer_goes_on_after_its_transaction_timed_out(epoch: int, following: tuple[int, int]) -> None:
+    ongoing = replace(KNOWN, producer_epoch=epoch, state=S.ONGOING, partitions=frozenset({ORDERS}))
+    aborted = decide.completed(stored(decide.abort(ongoing, new_id=9, now_ms=60)), now_ms=70)
+    assert decide.next_producer(aborted) == following
+    assert end_and_raise(aborted, commits=False, producer=(7, epoch)) == decide.Decision()
+    assert end_and_raise(aborted, commits=True, producer=(7, epoch)).error is E.INVALID_TXN_STATE
+    assert decide.next_producer(stored(begin(aborted, (7, epoch)))) == following
+
+
+def test_a_late_commit_does_not_get_the_outcome_of_another_transaction() -> None:
+    ongoing = replace(KNOWN, state=S.ONGOING, partitions=frozenset({ORDERS}))
+    aborted = decide.completed(stored(decide.abort(ongoing, new_id=None, now_ms=60)), now_ms=70)
+    following = stored(add(aborted, ORDERS, producer=(7, 5)))
+    committed = decide.completed(stored(end(following, commits=True, producer=(7, 5))), now_ms=80)
+    assert end_and_raise(committed, commits=True, producer=(7, 4)).error is E.PRODUCER_FENCED
+
+
+def test_an_abort_waits_for_the_previous_commit() -> None:
+    prepared = stored(end_and_raise(replace(KNOWN, state=S.ONGOING, partitions=frozenset({ORDERS})), commits=True))
+    assert end_and_raise(prepared, commits=False, producer=(7, 5)).error is E.CONCURRENT_TRANSACTIONS
 
 
 def test_time_outs() -> None:
@@ -177,4 +211,5 @@ def test_only_an_open_transaction_may_be_written_to(state: S, place: tuple[str, 
     known = replace(KNOWN, state=state, partitions=frozenset({ORDERS}))  # type: ignore[arg-type]
     given: Any = frozenset({place})
     assert decide.verify(known, producer_id=7, epoch=4, partitions=given) is code
-    assert decide.verify(known, producer_id=7, epoch=3, partitions=given) is E.PRODUCER_FENCED
+    stale = E.CONCURRENT_TRANSACTIONS if state.is_decided else E.PRODUCER_FENCED
+    assert decide.verify(known, producer_id=7, epoch=3, partitions=given) is stale
