@@ -1,0 +1,127 @@
+"""Compares raftkafka with Apache Kafka on histories of requests. See docs/verification.md."""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import contextlib
+import re
+import signal
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+import uvloop
+
+from tests.conformance.apache_kafka import MISSING
+from tests.histories.brokers import THIS_CHECKOUT, Node, apache_kafka, connected
+from tests.histories.comparing import first_difference
+from tests.histories.difference import Difference
+from tests.histories.judging import AT_ONCE, Judge
+from tests.histories.link import Broker
+from tests.histories.playing import play
+from tests.histories.shrinking import shrunk
+from tests.histories.storing import load, save
+
+
+def _arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="python -m tests.histories", description=__doc__)
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--replay", nargs="+", type=Path, metavar="FILE", help="compare with the answers in these files")
+    mode.add_argument("--record", nargs="+", type=Path, metavar="FILE", help="write Kafka's answers into these files")
+    mode.add_argument("--serve-kafka", action="store_true", help="run an Apache Kafka for --kafka, until Ctrl-C")
+    parser.add_argument("--first", type=int, default=1, help="the first seed")
+    parser.add_argument("--count", type=int, default=200, help="the number of histories")
+    parser.add_argument("--shrink", type=int, default=10, metavar="N", help="shrink at most N kinds of differences")
+    parser.add_argument("--save", type=Path, metavar="DIRECTORY", help="write the shrunk histories there")
+    parser.add_argument("--rk", metavar="PROGRAM", help="the rk to test, instead of this checkout")
+    parser.add_argument("--kafka", metavar="ADDRESS", help="a broker from --serve-kafka, instead of a new one")
+    parser.add_argument("--kafka-twice", action="store_true", help="compare Kafka with itself, to test new steps")
+    return parser.parse_args()
+
+
+async def _search(ours: Broker, kafka: Broker, arguments: argparse.Namespace) -> bool:
+    judge, started = Judge(ours, kafka), time.monotonic()
+    await judge.search(range(arguments.first, arguments.first + arguments.count))
+    kinds = sorted(judge.found, key=lambda kind: -len(judge.found[kind]))
+    print(f"{arguments.count} histories, {judge.steps} steps, {time.monotonic() - started:.0f} s")
+    print(f"known differences: {dict(judge.known)}\nseeds on which Kafka differs from itself: {judge.unsteady}")
+    print(f"histories with another difference: {sum(map(len, judge.found.values()))}")
+    for kind in kinds:
+        print(f"{len(judge.found[kind]):5}  {kind}  (seed {min(judge.found[kind])})", flush=True)
+    room = asyncio.Semaphore(AT_ONCE)
+
+    async def report(kind: str) -> None:
+        seed, longer = min(judge.found[kind].items(), key=lambda each: len(each[1].history))
+        async with room:
+            short = await shrunk(longer, judge.trial)
+        print(f"\n{kind}  (seed {seed})\n{short}", flush=True)
+        if arguments.save:
+            arguments.save.mkdir(parents=True, exist_ok=True)
+            name = re.sub(r"[\W_]+", "-", kind.lower()).strip("-")
+            save(arguments.save / f"{name}.jsonl", short.history, short.kafkas_answers)
+
+    await asyncio.gather(*map(report, kinds[: arguments.shrink]))
+    return not kinds
+
+
+async def _replay(ours: Broker, paths: list[Path]) -> bool:
+    async def replayed(path: Path) -> Difference | None:
+        history, kafkas = load(path)
+        return first_difference(history, await play(history, ours), kafkas)
+
+    differences = await asyncio.gather(*map(replayed, paths))
+    for path, difference in zip(paths, differences, strict=True):
+        print(f"{path}: " + (f"{difference.kind}\n{difference}" if difference else "no difference"))
+    return not any(differences)
+
+
+async def _record(kafka: Broker, paths: list[Path]) -> bool:
+    for path in paths:
+        history, _ = load(path)
+        save(path, history, await play(history, kafka))
+    return True
+
+
+async def _run(arguments: argparse.Namespace, ours: str | None, kafkas: str | None) -> bool:
+    async with contextlib.AsyncExitStack() as stack:
+        node = ours and await stack.enter_async_context(connected(ours, is_kafka=False))
+        kafka = kafkas and await stack.enter_async_context(connected(kafkas, is_kafka=True))
+        if arguments.replay:
+            return await _replay(node, arguments.replay)
+        if arguments.record:
+            return await _record(kafka, arguments.record)
+        return await _search(node or kafka, kafka, arguments)
+
+
+def main() -> int:
+    arguments = _arguments()
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the brokers are stopped
+    with contextlib.ExitStack() as stack:
+        # Kafka always syncs its metadata log, which costs nothing in memory.
+        memory = "/dev/shm" if Path("/dev/shm").is_dir() else None
+        directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="histories-", dir=memory)))
+        kafka, node = arguments.kafka, None
+        if not kafka and not arguments.replay:
+            if MISSING:
+                sys.exit(f"the comparison {MISSING}")
+            kafka = stack.enter_context(apache_kafka(directory / "kafka"))
+        if arguments.serve_kafka:
+            print(kafka, flush=True)
+            with contextlib.suppress(KeyboardInterrupt):
+                signal.pause()
+            return 0
+        if not arguments.record and not arguments.kafka_twice:
+            node = Node(directory / "raftkafka", [arguments.rk] if arguments.rk else THIS_CHECKOUT)
+            stack.callback(node.close)
+        try:
+            agrees = uvloop.run(_run(arguments, node and node.address, kafka))
+        finally:
+            if trouble := node and node.trouble():
+                print(f"\n{trouble}")
+        return 0 if agrees and not trouble else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,88 @@
+"""Starts a raftkafka node and an Apache Kafka broker with the settings that histories need."""
+
+from __future__ import annotations
+
+import contextlib
+import subprocess
+import sys
+from collections.abc import AsyncIterator, Iterator, Sequence
+from pathlib import Path
+from typing import Final
+
+from tests.clusters import PROGRAM, Cluster, eventually
+from tests.conformance.apache_kafka import ApacheKafka
+from tests.histories.link import Broker, NoResponseError
+
+THIS_CHECKOUT: Final = (sys.executable, *PROGRAM)
+
+_BOTH: Final = {
+    "auto.create.topics.enable": "false",
+    "group.initial.rebalance.delay.ms": "0",
+    "offsets.topic.num.partitions": "1",
+    "transaction.state.log.num.partitions": "1",
+    "transaction.abort.timed.out.transaction.cleanup.interval.ms": "200",
+    "max.incremental.fetch.session.cache.slots": "100000",
+}
+_OURS: Final = {"log.flush.policy": "os", "socket.busy.poll.us": "0"}
+_KAFKAS: Final = {
+    # With one thread at each stage, requests on different connections are served in the order of their arrival.
+    "num.network.threads": "1",
+    "num.io.threads": "1",
+    "group.coordinator.threads": "1",
+    "group.coordinator.append.linger.ms": "0",
+    "controller.quorum.append.linger.ms": "0",
+    "log.index.size.max.bytes": "65536",
+    "log.segment.delete.delay.ms": "1000",
+    "log.cleaner.backoff.ms": "15000",
+}
+
+
+class Node:
+    """A raftkafka process. `program` is its command line up to the subcommand."""
+
+    def __init__(self, directory: Path, program: Sequence[str]) -> None:
+        self._place = Cluster(directory, 1, _BOTH | _OURS).place(1)
+        self.address = self._place.address
+        with self._place.log.open("wb") as log:
+            self._process = subprocess.Popen([*program, "broker", str(self._place.properties)], stdout=log, stderr=log)
+
+    def trouble(self) -> str | None:
+        """No history may end the node, or make it log an error."""
+        text = self._place.log.read_text(encoding="utf-8", errors="replace")
+        if self._process.poll() is not None:
+            return f"the node has exited with code {self._process.returncode}:\n{text[-3_000:]}"
+        starts = [text.rfind("\n", 0, text.index(word)) + 1 for word in ("Traceback", " ERROR ") if word in text]
+        return f"the node has logged an error:\n{text[min(starts) :][:3_000]}" if starts else None
+
+    def close(self) -> None:
+        self._process.kill()
+        self._process.wait()
+
+
+@contextlib.contextmanager
+def apache_kafka(directory: Path) -> Iterator[str]:
+    """The address of a new broker."""
+    kafka = ApacheKafka(directory, more=_BOTH | _KAFKAS)
+    with kafka.running():
+        yield kafka.bootstrap
+
+
+@contextlib.asynccontextmanager
+async def connected(address: str, *, is_kafka: bool) -> AsyncIterator[Broker]:
+    """A broker whose coordinators have loaded their topics."""
+    broker = Broker(address, is_kafka=is_kafka)
+
+    async def is_ready() -> bool:
+        with contextlib.suppress(NoResponseError):
+            for key_type in (0, 1):
+                await broker.ask("FindCoordinator", 3, key="ready", key_type=key_type)
+            offsets = await broker.ask("OffsetFetch", 7, group_id="ready", topics=[])
+            producer = await broker.ask("InitProducerId", 1, transactional_id="ready", transaction_timeout_ms=60_000)
+            return not offsets.error_code and not producer.error_code
+        return False
+
+    try:
+        await eventually(is_ready, f"the coordinators of {address} are ready")
+        yield broker
+    finally:
+        await broker.close()

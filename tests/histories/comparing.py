@@ -1,0 +1,36 @@
+"""Finds the first difference between two brokers' answers that is not on the list of known differences."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+
+from tests.histories.client import Answer
+from tests.histories.difference import Difference
+from tests.histories.known import KNOWN
+from tests.histories.step import Step
+
+
+def _differences(history: list[Step], ours: list[Answer], kafkas: list[Answer]) -> Iterator[Difference]:
+    for at, (one, other) in enumerate(zip(ours, kafkas, strict=True)):
+        keys = [key for key in other | one if one.get(key) != other.get(key)]
+        # An error explains the other differences of its step.
+        for key in sorted(keys, key=lambda key: (key != "failure", not key.endswith("error"))):
+            yield Difference(
+                history=history[: at + 1], key=key, our_answers=ours[: at + 1], kafkas_answers=kafkas[: at + 1]
+            )
+
+
+def first_difference(
+    history: list[Step], ours: list[Answer], kafkas: list[Answer], tally: Counter[str] | None = None
+) -> Difference | None:
+    """`tally` counts the known differences."""
+    for difference in _differences(history, ours, kafkas):
+        known = next((each for each in KNOWN if each.matches and each.matches(difference)), None)
+        if known is None:
+            return difference
+        if tally is not None:
+            tally[known.area] += 1
+        if known.diverges:
+            break
+    return None

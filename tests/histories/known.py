@@ -1,0 +1,106 @@
+"""The differences from Apache Kafka that stay, each with its reason. `docs/kafka-differences.md` is made from this list.
+
+Prefer a change to the product over a new entry. An entry that histories can reach has a matcher, which accepts as
+little as possible.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Final
+
+from tests.histories.difference import Difference
+
+
+@dataclass(frozen=True)
+class Known:
+    area: str
+    behavior: str
+    reason: str
+    matches: Callable[[Difference], bool] | None = None
+    diverges: bool = False
+    """The brokers have different states afterwards, so the rest of the history is not compared."""
+
+
+def _negative_offset(found: Difference) -> bool:
+    is_commit = found.step.api in ("OffsetCommit", "TxnOffsetCommit")
+    return is_commit and found.step.offset < 0 and found.ours == "INVALID_REQUEST"
+
+
+KNOWN: Final = (
+    Known(
+        "delegation tokens, share groups, telemetry, Kerberos",
+        "These are not supported.",
+        "They are not implemented.",
+    ),
+    Known("SASL PLAIN", "This mechanism requires TLS.", "PLAIN sends the password as it is."),
+    Known(
+        "tiered storage, compression levels",
+        "These are not supported. See [topic configs](configuration.md#topic-configs).",
+        "They are not implemented.",
+    ),
+    Known(
+        "ConsumerGroupHeartbeat (KIP-848)",
+        "The API returns UNSUPPORTED_VERSION. Nodes still list this API in ApiVersions.",
+        "The protocol is not implemented. Because the API is listed, a librdkafka consumer reports the error instead of "
+        "waiting silently.",
+    ),
+    Known(
+        "feature levels",
+        "`metadata.version` uses raftkafka's [own levels](compatibility.md#rolling-upgrades). When `metadata.version` is "
+        "4 or higher, the cluster reports `transaction.version=2`. Clients can still use the older transaction protocol.",
+        "The levels describe raftkafka's formats, which are not Kafka's.",
+    ),
+    Known(
+        "ListTransactions",
+        "Only versions 0 and 1 are supported, so the broker cannot filter ids by pattern.",
+        "The `kafka-transactions.sh` that [comes with raftkafka](scripts.md) applies `--transactional-id-pattern` on the "
+        "client instead.",
+    ),
+    Known(
+        "back-to-back transactions",
+        "If a producer starts a transaction while its previous transaction is still completing, the broker holds the "
+        "request for up to a second. If the wait times out, the request fails with CONCURRENT_TRANSACTIONS.",
+        "The wait is usually shorter than a client's backoff before a retry.",
+    ),
+    Known(
+        "AlterReplicaLogDirs",
+        "Moving a replica to another directory fails with UNSUPPORTED_VERSION.",
+        "The move is not implemented.",
+    ),
+    Known(
+        "empty cleanup policy",
+        "A topic's `cleanup.policy` may be empty when `metadata.version` is 4 or higher. The broker's "
+        "`log.cleanup.policy` cannot be empty.",
+        "Nodes of lower levels do not accept an empty policy.",
+    ),
+    Known(
+        "OffsetCommit",
+        "A negative offset fails with INVALID_REQUEST.",
+        "No record has a negative offset, and -1 in an OffsetFetch response means that nothing is committed.",
+        _negative_offset,
+        diverges=True,
+    ),
+    Known(
+        "request size",
+        "A request may name at most 20,000 items, such as topics, partitions and groups. Records do not count.",
+        "One event loop serves a node, so a larger request would delay all others.",
+    ),
+    Known("CreateTopics with `validateOnly`", "The response has no topic id.", "No topic is created."),
+    Known(
+        "IncrementalAlterConfigs",
+        "An unknown operation fails with INVALID_REQUEST instead of UNKNOWN_SERVER_ERROR.",
+        "The fault is in the request.",
+    ),
+    Known(
+        "UpdateFeatures",
+        "An unknown feature fails with INVALID_REQUEST instead of INVALID_UPDATE_VERSION.",
+        "The name is wrong, not the level.",
+    ),
+    Known(
+        "error messages",
+        "Some responses explain an error where Kafka sends only the code.",
+        "Clients show the text to their users.",
+    ),
+)

@@ -1,0 +1,134 @@
+"""Connections to one broker. kafka-python encodes the requests and decodes the responses."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Awaitable, Callable
+from typing import Any, Final
+
+from tests.kafka_messages import MESSAGES, REQUESTS, built
+
+PATIENCE_S: Final = 20.0
+"""How long a broker may take to respond or to settle. Only a hang should reach it."""
+
+
+class NoResponseError(Exception):
+    """The broker has closed the connection, or does not respond."""
+
+
+class Link(asyncio.Protocol):
+    """A connection with at most one request in flight."""
+
+    def __init__(self) -> None:
+        self._received = b""
+        self._frame: asyncio.Future[bytes | None] | None = None
+        self.is_open = True
+
+    def connection_made(self, transport: Any) -> None:
+        self._transport = transport
+
+    def data_received(self, data: bytes) -> None:
+        self._received += data
+        if len(self._received) >= 4 + int.from_bytes(self._received[:4]):
+            frame, self._received = self._received[4:], b""
+            self._deliver(frame)
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self.is_open = False
+        self._deliver(None)
+
+    def _deliver(self, frame: bytes | None) -> None:
+        if self._frame is not None and not self._frame.done():
+            self._frame.set_result(frame)
+
+    def send(self, api: str, version: int, **values: Any) -> None:
+        """Values that the version lacks are left out."""
+        message = built(MESSAGES[f"{api}Request"], version, **values)
+        message.with_header(correlation_id=1, client_id="histories")
+        self._sent = api, version
+        self._frame = asyncio.get_running_loop().create_future()
+        if self.is_open:
+            self._transport.write(message.encode(header=True, framed=True))
+        else:
+            self._deliver(None)
+
+    @property
+    def is_waiting(self) -> bool:
+        return self._frame is not None and (not self._frame.done() or self._frame.cancelled())
+
+    async def receive(self) -> Any:
+        api, version = self._sent
+        try:
+            async with asyncio.timeout(PATIENCE_S):
+                frame = await self._frame
+        except TimeoutError:
+            raise NoResponseError(f"no response to {api}") from None
+        if frame is None:
+            raise NoResponseError(f"connection closed after {api}")
+        return MESSAGES[f"{api}Response"].decode(frame, version=version, header=True)
+
+    def close(self) -> None:
+        self._transport.abort()
+
+
+class Broker:
+    """A broker's address, and a pool of connections that it has accepted."""
+
+    def __init__(self, address: str, *, is_kafka: bool) -> None:
+        self.address = address
+        self.is_kafka = is_kafka
+        self._idle: list[Link] = []
+
+    async def borrow(self) -> Link:
+        while self._idle:
+            if (link := self._idle.pop()).is_open:
+                return link
+        host, port = self.address.rsplit(":", 1)
+        try:
+            _, link = await asyncio.get_running_loop().create_connection(Link, host, int(port))
+        except OSError:
+            raise NoResponseError("connection refused") from None
+        # After one round trip the broker reads from this connection, so a request on it is not overtaken.
+        link.send("ApiVersions", 0)
+        await link.receive()
+        return link
+
+    def give_back(self, link: Link) -> None:
+        if link.is_waiting:
+            link.close()
+        else:
+            self._idle.append(link)
+
+    async def ask(self, api: str, version: int, **values: Any) -> Any:
+        link = await self.borrow()
+        try:
+            link.send(api, version, **values)
+            return await link.receive()
+        finally:
+            self.give_back(link)
+
+    async def versions(self) -> dict[str, range]:
+        """The versions that the broker offers and kafka-python can encode, by the name of the API."""
+        offered = {}
+        for each in (await self.ask("ApiVersions", 0)).api_keys:
+            if request := REQUESTS.get(each.api_key):
+                highest = min(each.max_version, request.max_version)
+                offered[request.__name__.removesuffix("Request")] = range(each.min_version, highest + 1)
+        return offered
+
+    async def close(self) -> None:
+        while self._idle:
+            self._idle.pop().close()
+        await asyncio.sleep(0)  # a transport closes its socket in the next iteration
+
+
+async def settled(look: Callable[[], Awaitable[Any]], is_final: Callable[[Any], bool]) -> Any:
+    """The first final value of `look`. If none comes, the last value, which then shows as a difference."""
+    found, pause_s = await look(), 0.002
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(PATIENCE_S):
+            while not is_final(found):
+                await asyncio.sleep(pause_s)
+                found, pause_s = await look(), min(pause_s * 2, 0.2)
+    return found

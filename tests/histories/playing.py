@@ -1,0 +1,39 @@
+"""Plays a history against one broker."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+
+from tests.histories.client import Answer, Client
+from tests.histories.link import Broker, NoResponseError
+from tests.histories.step import Step
+from tests.histories.steps.topics import TIMEOUT_MS
+
+
+async def play(history: list[Step], broker: Broker) -> list[Answer]:
+    """An answer for each step."""
+    client = Client(broker)
+    answers = []
+    for step in history:
+        try:
+            answers.append(await step.play(client))
+        except NoResponseError as failure:
+            answers.append({"failure": str(failure)})
+    with contextlib.suppress(NoResponseError):  # the answers or the check of the node's process report it
+        await _tidy(client)
+    return json.loads(json.dumps(answers))
+
+
+async def _tidy(client: Client) -> None:
+    """Thousands of histories share a broker, which would become slow with all their topics and members."""
+    for name, group in client.groups.items():
+        if group.present:
+            members = [{"member_id": each, "group_instance_id": None} for each in group.present]
+            await client.ask("LeaveGroup", 3, group_id=client.name(name), members=members)
+        for _, link in group.waiting.values():
+            link.close()
+    for session in client.sessions.values():
+        await client.ask("Fetch", 7, replica_id=-1, session_id=session.id, session_epoch=-1, topics=[])
+    if names := [client.name(topic) for topic in client.topic_ids]:
+        await client.ask("DeleteTopics", 5, topic_names=names, timeout_ms=TIMEOUT_MS)

@@ -1,0 +1,168 @@
+"""Steps of the classic group protocol, and steps that administer groups."""
+
+from __future__ import annotations
+
+import struct
+from typing import Any, Final
+
+from raftkafka.model.errors import ErrorCode
+from tests.histories.client import Answer, Client, error
+from tests.histories.dice import Dice
+from tests.histories.step import Step, step
+from tests.histories.steps.membership import MemberStep, WaitingStep, described, group_at_rest
+
+_NEVER_MS: Final = 300_000
+"""No session and no rebalance times out during a history."""
+
+
+@step
+class JoinGroup(WaitingStep):
+    weight = 2
+    waits_in = "PreparingRebalance"
+    is_new: bool = False
+    """The member has restarted and has no id."""
+    protocols: str = "range"
+    """All members prefer the protocols in the same order, because Kafka breaks a tie by chance."""
+    protocol_type: str = "consumer"
+    topic: str = "t"
+    session_timeout_ms: int = _NEVER_MS
+
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return cls.draw_member(dice) | {
+            "is_new": dice.odd(0.1, False, True),
+            "protocols": dice.odd(0.15, "range", "range sticky", "range sticky", "sticky", ""),
+            "protocol_type": dice.odd(0.03, "consumer", "connect", ""),
+            "topic": dice.odd(0.15, "t", "u"),
+            "session_timeout_ms": dice.odd(0.02, _NEVER_MS, 1),
+        }
+
+    async def play(self, client: Client) -> Answer:
+        values = self.membership(client)
+        del values["generation_id"]
+        if self.is_new or len(client.groups[self.group].members[self.member].ids) == 1:
+            values["member_id"] = ""
+        topic = client.name(self.topic).encode()
+        subscription = struct.pack(f">hih{len(topic)}si", 0, 1, len(topic), topic, -1)
+        return await self.start(
+            client,
+            session_timeout_ms=self.session_timeout_ms,
+            rebalance_timeout_ms=_NEVER_MS,
+            protocol_type=self.protocol_type,
+            protocols=[{"name": name, "metadata": subscription} for name in self.protocols.split()],
+            **values,
+        )
+
+    def learn(self, client: Client, response: Any) -> None:
+        group = client.groups[self.group]
+        member = group.members[self.member]
+        if response.error_code in (0, ErrorCode.MEMBER_ID_REQUIRED) and response.member_id not in member.ids:
+            member.ids.append(response.member_id)
+            client.learn(response.member_id, self.group + self.member)
+        if not response.error_code:
+            member.generation, group.leader = response.generation_id, response.leader
+
+    def read(self, client: Client, response: Any) -> Answer:
+        if response.error_code:
+            return {"error": error(response.error_code)}
+        return {
+            "error": error(response.error_code),
+            "generation": response.generation_id,
+            "protocol": response.protocol_name,
+            "type": response.protocol_type,
+            "member": client.label(response.member_id),
+            "leader": client.label(response.leader),
+            "skips_assignment": response.skip_assignment,
+            "members": sorted(
+                [f"{client.label(each.member_id)} {each.group_instance_id}" for each in response.members]
+            ),
+        }
+
+
+@step
+class SyncGroup(WaitingStep):
+    waits_in = "CompletingRebalance"
+    protocol: str | None = None
+    assigns: bool = True
+
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        protocol = dice.odd(0.05, dice.choice((None, "range")), "sticky")
+        return cls.draw_member(dice) | {"protocol": protocol, "assigns": dice.odd(0.1, True, False)}
+
+    async def play(self, client: Client) -> Answer:
+        values = self.membership(client)
+        shares = [
+            {"member_id": each, "assignment": f"{client.label(each)}@{values['generation_id']}".encode()}
+            for each in client.groups[self.group].present
+            if self.assigns
+        ]
+        kind = self.protocol and "consumer"
+        return await self.start(client, protocol_type=kind, protocol_name=self.protocol, assignments=shares, **values)
+
+    def read(self, client: Client, response: Any) -> Answer:
+        if response.error_code:
+            return {"error": error(response.error_code)}
+        assignment = bytes(response.assignment).decode()
+        return {"error": error(response.error_code), "assignment": assignment, "protocol": response.protocol_name}
+
+
+@step
+class Heartbeat(MemberStep):
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return cls.draw_member(dice)
+
+    async def play(self, client: Client) -> Answer:
+        return {"error": error((await self.ask(client, **self.membership(client))).error_code)}
+
+
+@step
+class LeaveGroup(MemberStep):
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        values = cls.draw_member(dice)
+        return values | {"member": dice.odd(0.2, values["member"], None)}
+
+    async def play(self, client: Client) -> Answer:
+        values, group = self.membership(client), client.groups[self.group]
+        leaving = {name: values[name] for name in ("member_id", "group_instance_id")}
+        may_lead = (
+            group.leader not in group.present
+            or group.leader == leaving["member_id"]
+            or (self.instance is not None and self.instance == group.present[group.leader])
+        )
+        if may_lead and len(group.present) > 2:
+            return {"skipped": "Kafka would choose the next leader by chance"}
+        found = await self.ask(client, group_id=values["group_id"], member_id=values["member_id"], members=[leaving])
+        errors = [error(each.error_code) for each in found.members or ()]
+        return {"error": error(found.error_code), "member_errors": errors} | await group_at_rest(client, self.group)
+
+
+@step
+class DescribeGroups(Step):
+    area = "groups"
+    weight = 0.3
+    group: str = "g"
+
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return {"group": dice.group()}
+
+    async def play(self, client: Client) -> Answer:
+        return described(client, (await self.ask(client, groups=[client.name(self.group)])).groups[0])
+
+
+@step
+class DeleteGroups(Step):
+    area = "groups"
+    weight = 0.4
+    group: str = "g"
+
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return {"group": dice.group()}
+
+    async def play(self, client: Client) -> Answer:
+        found = await self.ask(client, groups_names=[client.name(self.group)])
+        return {"error": error(found.results[0].error_code)} | await group_at_rest(client, self.group)

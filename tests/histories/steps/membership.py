@@ -1,0 +1,108 @@
+"""What the steps of group members share: a member's identity, and waiting until the group is at rest.
+
+JoinGroup and SyncGroup may get their response many steps later. Such a response is part of the answer of the step that
+released it.
+"""
+
+from __future__ import annotations
+
+from typing import Any, ClassVar
+
+from tests.histories.client import Answer, Client, about, error, latest
+from tests.histories.dice import Dice
+from tests.histories.step import Step, step
+
+
+@step
+class MemberStep(Step):
+    area = "groups"
+    group: str = "g"
+    member: str | None = "m"
+    """None is a client that is not a member."""
+    instance: str | None = None
+    member_age: int = 0
+    generation_shift: int = 0
+
+    @staticmethod
+    def draw_member(dice: Dice) -> dict[str, Any]:
+        member = dice.member()
+        stale = {"member_age": dice.age(), "generation_shift": dice.odd(0.08, 0, -1, 1)}
+        return {"group": dice.group(), "member": member, "instance": dice.instance(member), **stale}
+
+    def membership(self, client: Client) -> dict[str, Any]:
+        members, member_id, generation = client.groups[self.group].members, "", -1
+        if self.member is not None:
+            member_id = latest(members[self.member].ids, self.member_age)
+            generation = members[self.member].generation + self.generation_shift
+        return {
+            "group_id": client.name(self.group),
+            "member_id": member_id,
+            "group_instance_id": self.instance,
+            "generation_id": generation,
+        }
+
+
+@step
+class WaitingStep(MemberStep):
+    waits_in: ClassVar[str]
+    """The only state of the group in which the request may stay without a response."""
+
+    def learn(self, client: Client, response: Any) -> None:
+        """Remember ids. This runs for all released responses before any is read, because they name each other."""
+
+    def read(self, client: Client, response: Any) -> Answer:
+        raise NotImplementedError
+
+    async def start(self, client: Client, **values: Any) -> Answer:
+        group = client.groups[self.group]
+        # A client closes the connection of a request before it repeats it. Kafka never responds to the first.
+        repeated = self.api, values["member_id"] or object()
+        if repeated in group.waiting:
+            group.waiting.pop(repeated)[1].close()
+        link = await client.broker.borrow()
+        link.send(self.api, self.version, **values)
+        group.waiting[repeated] = self, link
+        # A broker that reads two connections at once may serve either first, but not a request that is sent later.
+        await _round_trip(client, self.group)
+        return await group_at_rest(client, self.group)
+
+
+async def _round_trip(client: Client, group: str) -> None:
+    """A request without effect. Kafka responds to it once the group's earlier changes are stored."""
+    await client.ask("Heartbeat", 0, group_id=client.name(group), generation_id=0, member_id="none")
+
+
+async def group_at_rest(client: Client, name: str) -> Answer:
+    """The responses that were released, and the state of the group."""
+    group = client.groups[name]
+    await _round_trip(client, name)
+    found = (await client.ask("DescribeGroups", 5, groups=[client.name(name)])).groups[0]
+    released = []
+    for key, (sent, link) in list(group.waiting.items()):
+        if found.group_state != sent.waits_in or not link.is_waiting:
+            del group.waiting[key]
+            try:
+                released.append((sent, await link.receive()))
+            finally:
+                client.broker.give_back(link)
+    for sent, response in released:
+        sent.learn(client, response)
+    answer = {}
+    for number, (sent, response) in enumerate(released):
+        answer |= about(f"{number}:{sent.member}:{sent.api}", sent.read(client, response))
+    group.present = {each.member_id: each.group_instance_id for each in found.members}
+    return answer | {"waiting": len(group.waiting)} | about("group", described(client, found))
+
+
+def described(client: Client, found: Any) -> Answer:
+    members = [
+        f"{client.label(each.member_id)} {each.group_instance_id} {bytes(each.member_assignment).decode()}".strip()
+        for each in found.members
+    ]
+    return {
+        "error": error(found.error_code),
+        "state": found.group_state,
+        "type": found.protocol_type,
+        "protocol": found.protocol_data,
+        "members": sorted(members),
+    }

@@ -1,0 +1,159 @@
+"""Steps that create, grow, trim, describe and delete topics."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from raftkafka.model.errors import ErrorCode
+from tests.histories.client import Answer, Client, about, by_topic, error
+from tests.histories.dice import Dice
+from tests.histories.link import settled
+from tests.histories.step import Step, step
+
+TIMEOUT_MS: Final = 30_000
+_CONFIGS: Final = (
+    "cleanup.policy=compact",
+    "message.timestamp.type=LogAppendTime",
+    "compression.type=gzip",
+    "compression.type=uncompressed",
+)
+
+
+async def _described(client: Client, topic: str) -> Any:
+    names = [{"name": client.name(topic)}]
+    return (await client.ask("Metadata", 12, topics=names, allow_auto_topic_creation=False)).topics[0]
+
+
+async def _lookup_errors(client: Client, topic: str, partitions: int) -> set[int]:
+    rows = [{"partition_index": index, "current_leader_epoch": -1, "timestamp": -1} for index in range(partitions)]
+    found = await client.ask("ListOffsets", 5, replica_id=-1, topics=[{"name": client.name(topic), "partitions": rows}])
+    return {each.error_code for each in found.topics[0].partitions}
+
+
+async def _until_served(client: Client, topic: str, partitions: int) -> None:
+    """Kafka responds when the controller has decided. The broker opens the logs later."""
+    await settled(lambda: _lookup_errors(client, topic, partitions), lambda codes: codes == {0})
+    found = await settled(lambda: _described(client, topic), lambda each: len(each.partitions) == partitions)
+    if found.topic_id not in client.topic_ids.setdefault(topic, []):
+        client.topic_ids[topic].append(found.topic_id)
+        client.learn(found.topic_id, topic)
+
+
+async def _until_gone(client: Client, topic: str) -> None:
+    """The broker closes the logs, and then the groups forget their offsets."""
+
+    async def has_offsets(group: str) -> bool:
+        rows = [{"name": client.name(topic), "partition_indexes": [0, 1, 2]}]
+        found = await client.ask("OffsetFetch", 7, group_id=client.name(group), topics=rows, require_stable=True)
+        return any(each.committed_offset >= 0 or each.error_code for row in found.topics for each in row.partitions)
+
+    await settled(lambda: _lookup_errors(client, topic, 3), {ErrorCode.UNKNOWN_TOPIC_OR_PARTITION}.issuperset)
+    for group in client.groups:
+        await settled(lambda group=group: has_offsets(group), lambda found: not found)
+
+
+@step
+class CreateTopics(Step):
+    area = "topics"
+    topic: str = "t"
+    partitions: int = 2
+    config: str | None = None
+
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return {"topic": dice.topic(), "partitions": dice.odd(0.1, 2, 1), "config": dice.odd(0.2, None, *_CONFIGS)}
+
+    async def play(self, client: Client) -> Answer:
+        configs = [dict(zip(("name", "value"), self.config.split("="), strict=True))] if self.config else []
+        new = {"name": client.name(self.topic), "num_partitions": self.partitions, "replication_factor": 1}
+        rows = [{**new, "assignments": [], "configs": configs}]
+        code = (await self.ask(client, topics=rows, timeout_ms=TIMEOUT_MS, validate_only=False)).topics[0].error_code
+        if not code:
+            await _until_served(client, self.topic, self.partitions)
+        return {"error": error(code)}
+
+
+@step
+class CreatePartitions(Step):
+    area = "topics"
+    weight = 0.5
+    topic: str = "t"
+    partitions: int = 3
+
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return {"topic": dice.topic(), "partitions": dice.choice((2, 3))}
+
+    async def play(self, client: Client) -> Answer:
+        rows = [{"name": client.name(self.topic), "count": self.partitions, "assignments": None}]
+        code = (await self.ask(client, topics=rows, timeout_ms=TIMEOUT_MS, validate_only=False)).results[0].error_code
+        if not code:
+            await _until_served(client, self.topic, self.partitions)
+        return {"error": error(code)}
+
+
+@step
+class DeleteTopics(Step):
+    area = "topics"
+    weight = 0.3
+    topic: str = "t"
+    id_age: int | None = None
+    """None names the topic. A number gives its id instead, in the versions that can."""
+
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return {"topic": dice.topic(), "id_age": dice.choice((None, dice.age()))}
+
+    async def play(self, client: Client) -> Answer:
+        name = client.name(self.topic)
+        row = {"name": name}
+        if self.id_age is not None:
+            row = {"name": None, "topic_id": client.topic_id(self.topic, self.id_age)}
+        code = (await self.ask(client, topics=[row], topic_names=[name], timeout_ms=TIMEOUT_MS)).responses[0].error_code
+        if not code:
+            await _until_gone(client, self.topic)
+        return {"error": error(code)}
+
+
+@step
+class DeleteRecords(Step):
+    area = "topics"
+    place: str = "t/0"
+    offset: int = -1
+
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return {"place": dice.place(), "offset": dice.randrange(-1, 6)}
+
+    async def play(self, client: Client) -> Answer:
+        [(topic, [index])] = by_topic([self.place]).items()
+        rows = [{"name": client.name(topic), "partitions": [{"partition_index": index, "offset": self.offset}]}]
+        found = (await self.ask(client, topics=rows, timeout_ms=TIMEOUT_MS)).topics[0].partitions[0]
+        return {"error": error(found.error_code), "start": found.low_watermark}
+
+
+@step
+class Metadata(Step):
+    area = "topics"
+    topic: str = "t"
+    id_age: int | None = None
+    name_beside_id: str | None = None
+    """The Java client sends an empty name with an id, other clients send none."""
+
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        age, name = dice.choice((None, dice.age())), dice.choice((None, ""))
+        return {"topic": dice.topic(), "id_age": age, "name_beside_id": name}
+
+    async def play(self, client: Client) -> Answer:
+        row = {"name": client.name(self.topic)}
+        if self.id_age is not None and self.version >= 12:
+            row = {"name": self.name_beside_id, "topic_id": client.topic_id(self.topic, self.id_age)}
+        answer = {}
+        for found in (await self.ask(client, topics=[row], allow_auto_topic_creation=False)).topics:
+            answer |= {"error": error(found.error_code), "name": found.name and client.symbol(found.name)}
+            answer["id"] = client.label(found.topic_id)
+            for each in found.partitions:
+                state = {"error": error(each.error_code), "leader": each.leader_id, "isr": each.isr_nodes}
+                answer |= about(f"{self.topic}/{each.partition_index}", state)
+        return answer
