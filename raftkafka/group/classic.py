@@ -196,20 +196,29 @@ class ClassicMembership:
         return _E.NONE, self._drained()
 
     def may_commit(
-        self, member_id: MemberId, group_instance_id: str | None, generation: GenerationId, *, now: Now
+        self,
+        member_id: MemberId,
+        group_instance_id: str | None,
+        generation: GenerationId,
+        *,
+        now: Now,
+        in_transaction: bool = False,
     ) -> ErrorCode:
-        """Whether this commit is allowed. A commit also renews the member's session."""
+        """Whether this commit is allowed. A commit outside of a transaction also renews the member's session."""
         if self.state is _S.DEAD:
             return _E.COORDINATOR_NOT_AVAILABLE
         if generation < 0 and self.state is _S.EMPTY:
             return _E.NONE  # an administrator, or a consumer with manual assignment
         if generation < 0 and member_id == NO_MEMBER and group_instance_id is None:
-            return _E.UNKNOWN_MEMBER_ID
+            # A transactional producer older than KIP-447 sends no member id.
+            return _E.NONE if in_transaction else _E.UNKNOWN_MEMBER_ID
         error = self.why_not(member_id, group_instance_id)
         if error is not _E.NONE:
             return error
         if generation != self.generation:
             return _E.ILLEGAL_GENERATION
+        if in_transaction:
+            return _E.NONE  # also during a rebalance: the next owner's OffsetFetch waits for the transaction's end
         if self.state is _S.COMPLETING_REBALANCE:
             # The new generation owns no partitions yet, and a commit for the old assignment could land after the new
             # owner reads the offset.

@@ -27,6 +27,7 @@ from raftkafka.model.api.groups import DescribedGroup, DescribedMember, ListedGr
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import GroupId, PartitionIndex
+from raftkafka.model.kafka_types import STRING_MAX_BYTES
 
 _E = ErrorCode
 
@@ -62,17 +63,9 @@ class Group:
     def decide_commit(
         self, request: OffsetCommit, *, metadata_max_bytes: int, now: Now, in_transaction: bool = False
     ) -> CommitDecision:
-        error = _E.NONE
-        # A transactional producer older than KIP-447 sends no member id.
-        if (
-            not in_transaction
-            or request.generation_id >= 0
-            or request.member_id
-            or request.group_instance_id is not None
-        ):
-            error = self.membership.may_commit(
-                request.member_id, request.group_instance_id, request.generation_id, now=now
-            )
+        error = self.membership.may_commit(
+            request.member_id, request.group_instance_id, request.generation_id, now=now, in_transaction=in_transaction
+        )
         records: list[OffsetRecord] = []
         topics: list[OffsetCommitTopicResponse] = []
         for topic in request.topics:
@@ -80,7 +73,7 @@ class Group:
             for each in topic.partitions:
                 metadata = each.committed_metadata or ""
                 refusal = error
-                if refusal is _E.NONE and len(metadata.encode()) > metadata_max_bytes:
+                if refusal is _E.NONE and _is_too_long(metadata, metadata_max_bytes):
                     refusal = _E.OFFSET_METADATA_TOO_LARGE
                 answers.append(OffsetCommitPartitionResponse(partition=each.partition, error_code=refusal))
                 if refusal is not _E.NONE:
@@ -223,6 +216,13 @@ class Group:
             ),
             history=tuple(membership.history) if include_history else (),
         )
+
+
+def _is_too_long(metadata: str, limit: int) -> bool:
+    """Despite its name, Kafka's `offset.metadata.max.bytes` counts Java's characters, which are UTF-16 code units."""
+    return bool(metadata) and (
+        len(metadata.encode("utf-16-le")) // 2 > limit or len(metadata.encode()) > STRING_MAX_BYTES
+    )
 
 
 def _fetched(partition: PartitionIndex, value: CommittedOffset | None) -> OffsetFetchPartitionResponse:

@@ -172,7 +172,7 @@ class GroupShard:
         if loaded.unreadable:
             _log.error("%s: skipped %d records that are not group records", self.log.partition, loaded.unreadable)
         took_ms = (self._loop.time() - began) * 1000
-        _log.info(
+        _log.debug(
             "%s: coordinator of %d groups with %d offsets, read in %.0f ms",
             self.log.partition,
             len(self._groups),

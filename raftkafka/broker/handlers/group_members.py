@@ -20,12 +20,12 @@ from raftkafka.model.api.group_members import (
 )
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.topics import why_illegal
+from raftkafka.model.kafka_types import STRING_MAX_BYTES
 
 JOIN_EXPECTS_ID_FROM: Final = 4
 """The first version of Kafka's JoinGroup whose clients know MEMBER_ID_REQUIRED (KIP-394)."""
-STRING_MAX_BYTES: Final = 32_767
-"""The longest string that a group record can hold."""
+MEMBER_SUFFIX_BYTES: Final = 37
+"""A static member's id is its instance id, a dash and a UUID."""
 
 
 class MembershipHandler:
@@ -89,10 +89,9 @@ def check_group_id(group_id: str, *, may_be_empty: bool = False) -> None:
 
 
 def _check_names(request: JoinGroup) -> None:
-    """Instance ids follow the rules of topic names (KIP-345); the rest has to fit into a record."""
-    instance = request.group_instance_id
-    if instance is not None and why_illegal(instance) is not None:
-        raise ApiError(ErrorCode.INVALID_REQUEST, f"illegal group.instance.id: {why_illegal(instance)}")
+    """Any name is legal that fits into a record."""
+    if len((request.group_instance_id or "").encode()) > STRING_MAX_BYTES - MEMBER_SUFFIX_BYTES:
+        raise ApiError(ErrorCode.INVALID_REQUEST, "group.instance.id is too long")
     names = (request.protocol_type, *(each.name for each in request.protocols))
     if any(len(name.encode()) > STRING_MAX_BYTES for name in names):
         raise ApiError(ErrorCode.INVALID_REQUEST, "the name of a protocol is too long")

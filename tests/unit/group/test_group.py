@@ -80,11 +80,37 @@ def test_a_commit_is_shown_once_it_is_applied(group):
     assert record.value.commit_timestamp_ms == NOW.wall_ms
 
 
-def test_metadata_have_a_limit_in_bytes(group):
-    refused = group.decide_commit(commit(metadata="ü" * 5), metadata_max_bytes=9, now=NOW)
-    assert refused.records == ()
-    assert refused.topics[0].partitions[0].error_code is E.OFFSET_METADATA_TOO_LARGE
-    assert group.decide_commit(commit(metadata="ü" * 5), metadata_max_bytes=10, now=NOW).records
+@pytest.mark.parametrize(
+    ("metadata", "limit", "fits"),
+    [("ü" * 5, 5, True), ("ü" * 5, 4, False), ("😀", 2, True), ("😀", 1, False), ("ü" * 20_000, 32_767, False)],
+    ids=range(5),
+)
+def test_metadata_is_limited_in_characters_and_has_to_fit_into_a_record(group, metadata, limit, fits):
+    decision = group.decide_commit(commit(metadata=metadata), metadata_max_bytes=limit, now=NOW)
+    assert bool(decision.records) is fits
+    assert decision.topics[0].partitions[0].error_code is (E.NONE if fits else E.OFFSET_METADATA_TOO_LARGE)
+
+
+def test_only_a_transaction_commits_while_the_assignment_is_awaited(group):
+    with_members(group)
+    again = JoinGroup(
+        group_id="g",
+        session_timeout_ms=10_000,
+        member_id="m",
+        protocol_type="consumer",
+        protocols=protocols("range", topics=("v",)),
+    )
+    group.membership.join(again, 1, client=Client(client_id="", client_host=""), new_member_id="", now=NOW)
+    assert group.membership.state.value == "CompletingRebalance"
+
+    def code(generation, *, in_transaction):
+        request = commit(generation_id=generation, member_id="m")
+        decision = group.decide_commit(request, metadata_max_bytes=9, now=NOW, in_transaction=in_transaction)
+        return decision.topics[0].partitions[0].error_code
+
+    assert code(4, in_transaction=False) is E.REBALANCE_IN_PROGRESS
+    assert code(4, in_transaction=True) is E.NONE
+    assert code(3, in_transaction=True) is E.ILLEGAL_GENERATION
 
 
 def test_members_commit_and_others_do_not(group):
