@@ -321,6 +321,7 @@ class Partition:
             ApiError: as `append`, TRANSACTION_COORDINATOR_FENCED, INVALID_PRODUCER_EPOCH.
         """
         self._check_append(epoch, needs_isr=True)
+        self.log.producers.forget_below(self.high_watermark)
         return self._append(
             lambda: self.log.append_marker(
                 marker,
@@ -465,6 +466,7 @@ class Partition:
         reachable = min(leader_watermark, self.log.log_end_offset)
         if reachable > self._high_watermark:
             self._high_watermark = Offset(reachable)
+            self.log.producers.forget_below(reachable)
             self.waiting_fetches.watermark_moved()
 
     def truncated(self) -> None:

@@ -16,6 +16,11 @@ WRITES: Final = frozenset(
         19,  # CreateTopics
         20,  # DeleteTopics
         21,  # DeleteRecords
+        22,  # InitProducerId
+        24,  # AddPartitionsToTxn
+        25,  # AddOffsetsToTxn
+        26,  # EndTxn
+        28,  # TxnOffsetCommit
         30,  # CreateAcls
         31,  # DeleteAcls
         33,  # AlterConfigs

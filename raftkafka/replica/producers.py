@@ -4,7 +4,8 @@ Layer 1, pure. The rules are Kafka's (ProducerStateManager, ProducerAppendInfo, 
 - The table holds the epoch and the last five batches of each producer id.
 - A retry of one of these batches gets the original offset and is not appended.
 - An older epoch is refused. A new epoch begins with sequence 0, and sequences within an epoch have no gaps.
-- An unknown or expired producer id may begin with any sequence, as in Kafka since 2.5.
+- An unknown or expired producer id may begin with any sequence, as in Kafka since 2.5, unless the leader knows that an
+  earlier batch of its transaction is still to come.
 - A producer's first transactional batch opens a transaction, and a marker ends it.
 
 Invariants (I8, T12): the table derives only from the batch headers below `end`, in log order, so leaders, followers and
@@ -115,7 +116,7 @@ def sequence_after(sequence: int, records: int) -> int:
 class ProducerTable:
     """The producers of one log, by id. All batches below the offset `end` have been applied."""
 
-    __slots__ = ("_decided", "_heard_from", "_may_open", "_open", "_undo", "_undo_from", "end", "entries")
+    __slots__ = ("_decided", "_first", "_heard_from", "_may_open", "_open", "_undo", "_undo_from", "end", "entries")
 
     def __init__(self, end: int, entries: Iterable[tuple[int, ProducerEntry]] = ()) -> None:
         """`entries` in the order of their last batches, as of `end`."""
@@ -132,6 +133,8 @@ class ProducerTable:
         self._find_open()
         self._may_open: dict[int, int] = {}
         """Maps producer ids to the epoch in which the coordinator confirmed a new transaction. Only leaders have this."""
+        self._first: dict[int, tuple[int, int]] = {}
+        """The epoch and lowest sequence that unknown transactional producers have sent. Only leaders have this."""
         self._heard_from = 0
         """A producer with a batch at or after this offset has written since the last call of `expire`."""
 
@@ -168,11 +171,6 @@ class ProducerTable:
             known = ahead.get(producer_id)
             if known is None and entry is not None:
                 known = (entry.epoch, entry.last_sequence)
-                if entry.open_from >= 0 and epoch == entry.epoch and not header.is_transactional:
-                    raise ApiError(
-                        ErrorCode.INVALID_TXN_STATE,
-                        f"producer {producer_id} has an open transaction, the batch is outside of it",
-                    )
             if known is not None:
                 if epoch == known[0]:
                     if sequence != (known[1] + 1) & SEQUENCE_MAX:
@@ -188,11 +186,24 @@ class ProducerTable:
                     )
                 elif sequence != 0:
                     raise _out_of_order(header, "where a new epoch begins with 0")
-            if header.is_transactional and producer_id not in ahead:
-                self.check_transaction(producer_id, epoch)
+            if producer_id not in ahead:
+                self._check_first_of_request(header, entry)
             new += 1
             ahead[producer_id] = (epoch, sequence_after(sequence, header.last_offset_delta))
         return _duplicate(repeated, new) if repeated else None
+
+    def _check_first_of_request(self, header: BatchHeader, entry: ProducerEntry | None) -> None:
+        producer_id = header.producer_id
+        if header.is_transactional:
+            self.check_transaction(producer_id, header.producer_epoch)
+            epoch, lowest = self._first.get(producer_id, (-1, 0))
+            if entry is None and epoch == header.producer_epoch and header.base_sequence > lowest:
+                raise _out_of_order(header, f"before sequence {lowest}")
+        elif entry is not None and entry.open_from >= 0:
+            raise ApiError(
+                ErrorCode.INVALID_TXN_STATE,
+                f"producer {producer_id} has an open transaction, the batch is outside of it",
+            )
 
     # Applying the log's batches
 
@@ -214,6 +225,7 @@ class ProducerTable:
         coordinator_epoch, open_from, marked_ms = (-1, -1, -1) if before is None else before[2:]
         if transactional and open_from < 0:
             open_from = self._open[producer_id] = base_offset
+            self._first.pop(producer_id, None)
         if before is None or before.epoch != epoch:
             entries[producer_id] = ProducerEntry(epoch, (written,), coordinator_epoch, open_from, marked_ms)
             if len(entries) > PRODUCERS_MAX:
@@ -266,6 +278,21 @@ class ProducerTable:
         """Whether records of the producer, in any epoch, wait for a marker."""
         return producer_id in self._open
 
+    def expect(self, producer_id: int, epoch: int, sequence: int) -> None:
+        """If the producer is unknown here, its transaction must not begin after `sequence`.
+
+        The first batch may fail verification with a retriable error. If the second then opened the transaction, the
+        retry of the first would be out of order for ever.
+        """
+        if producer_id in self.entries:
+            return
+        before = self._first.pop(producer_id, (-1, 0))
+        self._first[producer_id] = (
+            (epoch, min(sequence, before[1])) if before[0] == epoch else max(before, (epoch, sequence))
+        )
+        if len(self._first) > PRODUCERS_MAX:
+            del self._first[next(iter(self._first))]
+
     def allow(self, producer_id: int, epoch: int) -> None:
         """The next batch of the producer may open a transaction here, unless a marker comes before it."""
         self._may_open[producer_id] = epoch
@@ -293,9 +320,14 @@ class ProducerTable:
         decided = self._decided
         if not self._open and not decided:
             return high_watermark
+        self.forget_below(high_watermark)
+        return min(high_watermark, next(iter(self._open.values()), high_watermark), *[first for first, _ in decided])
+
+    def forget_below(self, high_watermark: int) -> None:
+        """Forget the transactions whose markers the high watermark has passed."""
+        decided = self._decided
         while decided and decided[0][1] < high_watermark:
             decided.popleft()
-        return min(high_watermark, next(iter(self._open.values()), high_watermark), *[first for first, _ in decided])
 
     def check_marker(self, producer_id: int, epoch: int, coordinator_epoch: int, *, raises_epoch: bool = False) -> None:
         """Check that the coordinator may end the producer's transaction.

@@ -17,7 +17,7 @@ from raftkafka.model.api.producers import (
 )
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import LeaderEpoch, Offset, ProducerId, TimestampMs
+from raftkafka.model.ids import NO_PRODUCER_ID, LeaderEpoch, Offset, ProducerId, TimestampMs
 
 
 class ProducersHandler:
@@ -29,6 +29,8 @@ class ProducersHandler:
     async def init_producer_id(self, _: RequestContext, request: InitProducerId) -> InitProducerIdResponse:
         """Any broker answers an idempotent producer, with a new id each time; a transactional one asks its coordinator."""
         try:
+            if (request.producer_id == NO_PRODUCER_ID) != (request.producer_epoch == -1):
+                raise ApiError(ErrorCode.INVALID_REQUEST, "give both the producer id and its epoch, or neither")
             if request.transactional_id is not None:
                 return await self._begin(request.transactional_id, request)
             return InitProducerIdResponse(producer_id=await self._ids.take(), producer_epoch=0)

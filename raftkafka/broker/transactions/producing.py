@@ -24,6 +24,11 @@ from raftkafka.model.ids import TopicIdPartition
 from raftkafka.record.header import read_header
 
 _NONE: Final = ErrorCode.NONE
+_WHY: Final = {
+    ErrorCode.NOT_ENOUGH_REPLICAS: "the transaction's coordinator is unavailable or still completes the previous transaction",
+    ErrorCode.CONCURRENT_TRANSACTIONS: "the producer's previous transaction is not complete yet",
+    ErrorCode.TRANSACTION_ABORTABLE: "the producer has no open transaction with this partition",
+}
 Appends = Callable[[RequestContext, Produce], Outcome]
 
 
@@ -66,6 +71,8 @@ class TransactionalProduce:
                 continue
             producer = header.producer_id, header.producer_epoch
             if not partition.log.producers.is_open(*producer):
+                # A client that lets the leader add partitions has a new epoch in each transaction, which begins with 0.
+                partition.log.producers.expect(*producer, 0 if request.adds_partitions else header.base_sequence)
                 found.setdefault(producer, {})[at] = partition
         return found
 
@@ -79,7 +86,10 @@ class TransactionalProduce:
                     next(passed)
                     if at not in refused
                     else ProducePartitionResponse(
-                        topic_id=each.topic_id, partition=each.partition, error_code=refused[at]
+                        topic_id=each.topic_id,
+                        partition=each.partition,
+                        error_code=refused[at],
+                        error_message=_WHY.get(refused[at]),
                     )
                     for at, each in enumerate(request.partitions)
                 ]

@@ -22,6 +22,8 @@ from raftkafka.ports.peer import Peers, PeerUnavailableError
 ATTEMPTS_MAX: Final = 3
 PURPOSE: Final = "transactions"
 _NONE: Final = ErrorCode.NONE
+_BUSY: Final = ErrorCode.CONCURRENT_TRANSACTIONS
+"""Only clients that let the leader add partitions retry a produce request after this error."""
 
 
 class Verifier:
@@ -53,7 +55,7 @@ class Verifier:
             before = [each.log.producers.entries.get(producer_id) for each in closed]
             code = await self._ask(closed, transactional_id, producer, adds=adds) if closed else _NONE
             if code is not _NONE:
-                return _TOLD.get(code, code)
+                return code if adds and code is _BUSY else _TOLD.get(code, code)
             if all(
                 each.log.producers.entries.get(producer_id) is was for each, was in zip(closed, before, strict=True)
             ):
@@ -61,7 +63,7 @@ class Verifier:
                     each.log.producers.allow(producer_id, epoch)
                 return _NONE
             # A marker arrived meanwhile, so the response may refer to the transaction that just ended.
-        return ErrorCode.NOT_ENOUGH_REPLICAS
+        return _BUSY if adds else _TOLD[_BUSY]
 
     @staticmethod
     def dismiss(partitions: Sequence[Partition], producer_id: int) -> None:

@@ -1,0 +1,192 @@
+"""Transactions within one broker: what is acknowledged takes effect, under every mix of protocol versions."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+from dataclasses import replace
+
+import pytest
+
+from raftkafka.broker.transactions.producing import TransactionalProduce
+from raftkafka.model.api.produce import Produce, ProducePartition
+from raftkafka.model.api.transactions import (
+    AddPartitionsToTxn,
+    EndTxn,
+    MarkedPartition,
+    TxnMarker,
+    WriteTxnMarkers,
+)
+from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.topics import TRANSACTIONS_TOPIC
+from raftkafka.record.build import encode_values
+from raftkafka.record.header import TRANSACTIONAL, set_attributes
+from raftkafka.transaction.records import TransactionRecord
+from raftkafka.transaction.transaction import TransactionState
+
+E, S = ErrorCode, TransactionState
+
+
+class Shop:
+    """A producer that sends single requests to the broker of `world`."""
+
+    def __init__(self, world, orders, name="shop"):
+        self.world, self.orders, self.name = world, orders, name
+        self.appends = TransactionalProduce(world.produce, replicas=world.replicas, verifier=world.verifier)
+
+    @property
+    def shard(self):
+        return self.world.transactions.shard_of(self.name)
+
+    @property
+    def ids(self):
+        return {"transactional_id": self.name, "producer_id": self.producer_id, "producer_epoch": self.epoch}
+
+    async def init(self):
+        _, made = await self.shard.begin(self.name, timeout_ms=60_000, asked=(-1, -1))
+        self.producer_id, self.epoch = made.producer_id, made.producer_epoch
+        return self
+
+    async def add(self):
+        return await self.shard.add(AddPartitionsToTxn(**self.ids, topics=()), frozenset({("orders", 0)}))
+
+    async def write(self, sequence=0, *, adds=True):
+        batch = encode_values(
+            [b"one"], timestamp_ms=1, producer_id=self.producer_id, producer_epoch=self.epoch, base_sequence=sequence
+        )
+        set_attributes(batch, 0, TRANSACTIONAL)
+        key = self.orders.topic_partition
+        row = ProducePartition(topic_id=key.topic_id, partition=key.partition, records=memoryview(batch))
+        request = Produce(acks=1, timeout_ms=1, partitions=(row,), transactional_id=self.name, adds_partitions=adds)
+        answer = self.appends(RequestContext(listener="PLAINTEXT", client_address="test"), request)
+        return (await answer if inspect.isawaitable(answer) else answer).partitions[0].error_code
+
+    async def end(self, *, commits=True, version=2):
+        code, ended = await self.shard.end(EndTxn(**self.ids, committed=commits, transaction_version=version))
+        self.epoch = self.epoch if code else ended.producer_epoch
+        return code
+
+    async def reaches(self, state):
+        await self.world.until(lambda: self.shard.get(self.name).state is state, timeout_s=100)
+
+    async def mark(self, **fields):
+        key = self.orders.topic_partition
+        place = MarkedPartition(topic_id=key.topic_id, partition=key.partition, leader_epoch=self.orders.leader_epoch)
+        given = {"producer_id": self.producer_id, "producer_epoch": self.epoch, "coordinator_epoch": 0, **fields}
+        marker = TxnMarker(committed=True, partitions=(place,), **given)
+        answer = await self.world.transactions.writer.write(WriteTxnMarkers(markers=(marker,)))
+        return answer.markers[0].error_codes[0]
+
+    @property
+    def is_stable(self):
+        return self.orders.last_stable_offset == self.orders.log.log_end_offset
+
+
+@pytest.fixture
+async def shop(os_world):
+    os_world.start_brokers(1, 2)
+    os_world.run()
+    await os_world.leading(TRANSACTIONS_TOPIC)
+    orders = await os_world.leading("orders")
+    await os_world.until(lambda: all(each.is_loaded for each in os_world.transactions))
+    yield await Shop(os_world, orders).init()
+    os_world.transactions.stop()
+
+
+@pytest.mark.parametrize("adds", [True, False])
+@pytest.mark.parametrize("version", [0, 2])
+@pytest.mark.parametrize("commits", [True, False])
+async def test_every_mix_of_versions_writes_the_marker(shop, adds, version, commits):
+    assert adds or await shop.add() is E.NONE
+    assert await shop.write(adds=adds) is E.NONE
+    assert await shop.end(commits=commits, version=version) is E.NONE
+    await shop.reaches(S.COMPLETE_COMMIT if commits else S.COMPLETE_ABORT)
+    assert (shop.orders.last_stable_offset, len(shop.orders.log.aborted)) == (2, not commits)
+
+
+async def test_a_decision_of_release_0_2_0_is_finished(shop):
+    """That release stored the transaction's version although the epoch had not risen."""
+    await shop.write()
+    shard = shop.shard
+    decided = replace(shard.get("shop"), state=S.PREPARE_COMMIT, client_version=2)
+    shard.log.append([TransactionRecord(transactional_id="shop", value=decided)], lambda _: None)
+    shop.world.transactions.stop()
+    shop.world.transactions.role_changed(shard.log.partition)
+    await shop.world.until(lambda: shop.is_stable)
+    assert not len(shop.orders.log.aborted)
+
+
+async def test_a_refused_marker_keeps_the_transaction_from_completing(shop, caplog):
+    assert await shop.mark(coordinator_epoch=99) is E.NONE
+    await shop.write()
+    assert await shop.end() is E.NONE
+    await asyncio.sleep(2)
+    assert shop.shard.get("shop").state is S.PREPARE_COMMIT
+    assert caplog.text.count("orders-0 refuses the marker with TRANSACTION_COORDINATOR_FENCED") == 1
+    assert await shop.write() is E.CONCURRENT_TRANSACTIONS
+    assert await shop.write(adds=False) is E.NOT_ENOUGH_REPLICAS, "older clients retry only this error"
+    assert await shop.mark(coordinator_epoch=99) is E.NONE
+    await shop.reaches(S.COMPLETE_COMMIT)
+
+
+async def test_a_repeated_marker_does_not_end_the_next_transaction(shop, monkeypatch):
+    await shop.write()
+    await shop.end(version=0)
+    await shop.reaches(S.COMPLETE_COMMIT)
+    await shop.write(1)
+    ended = []
+    monkeypatch.setattr(shop.world.transactions.writer, "_on_marked", lambda *given, **_: ended.append(given))
+    assert await shop.mark(number=1, coordinator_epoch=shop.shard.log.epoch) is E.NONE
+    assert (shop.is_stable, ended) == (False, [])
+
+
+async def test_a_marker_is_written_again_in_a_later_leader_epoch(shop):
+    """Another leader may have truncated it in between."""
+    world, orders = shop.world, shop.orders
+    assert await shop.mark(number=7) is E.NONE
+    before = orders.leader_epoch
+    world.restart(1)
+    await world.until(lambda: orders.is_leader and orders.leader_epoch > before)
+    assert await shop.mark(number=7) is E.NONE
+    assert orders.log.log_end_offset == 2
+
+
+@pytest.mark.parametrize("adds", [True, False])
+async def test_the_second_batch_does_not_open_the_transaction(shop, adds):
+    if not adds:
+        assert await shop.write(0, adds=False) is E.TRANSACTION_ABORTABLE
+        await shop.add()
+    assert [await shop.write(each, adds=adds) for each in (1, 0, 1)] == [E.OUT_OF_ORDER_SEQUENCE_NUMBER, E.NONE, E.NONE]
+
+
+async def test_a_producer_aborts_after_the_timeout_and_goes_on(shop):
+    await shop.write()
+    await asyncio.sleep(60)
+    await shop.reaches(S.COMPLETE_ABORT)
+    assert await shop.write(1) is E.INVALID_PRODUCER_EPOCH
+    assert await shop.end() is E.INVALID_TXN_STATE
+    assert [await shop.end(commits=False), await shop.write(), await shop.end()] == [E.NONE] * 3
+
+
+async def test_a_timeout_does_not_abort_what_was_committed_meanwhile(shop, monkeypatch):
+    other = await Shop(shop.world, shop.orders, "other").init()
+    await shop.write()
+    await other.write()
+    deadlines = shop.shard._deadlines
+    monkeypatch.setattr(deadlines, "due", lambda: ["shop", "other"])
+    assert await other.end() is E.NONE
+    await asyncio.sleep(60)
+    await shop.reaches(S.COMPLETE_ABORT)
+    assert shop.shard.get("other").state is S.COMPLETE_COMMIT
+
+
+async def test_replicas_forget_ended_transactions(shop):
+    decided = shop.orders.log.producers._decided
+    for _ in range(5):
+        await shop.write()
+        await shop.end()
+    await shop.reaches(S.COMPLETE_COMMIT)
+    assert len(decided) == 1, "on the leader"
+    shop.orders.set_follower_watermark(shop.orders.log.log_end_offset)
+    assert not decided, "on a follower"
