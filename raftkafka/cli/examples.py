@@ -45,6 +45,7 @@ EXAMPLES: Final[Mapping[str, Sequence[str]]] = {
         "rk transaction abort billing-1",
         "rk transaction abort --partition orders-0 --start-offset 4711",
     ),
+    "rk transaction commit": ("rk transaction commit --partition orders-0 --start-offset 4711",),
     "rk transaction describe": ("rk transaction describe", "rk transaction describe billing-1"),
     "rk transaction find-hanging": ("rk transaction find-hanging", "rk transaction find-hanging --topic orders"),
     "rk transaction list": ("rk transaction list", "rk transaction list --state Ongoing --open-for PT5M"),

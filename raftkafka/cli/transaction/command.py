@@ -1,4 +1,4 @@
-"""`rk transaction`: list, describe, abort, find-hanging. Layer 5."""
+"""`rk transaction`: list, describe, abort, commit, find-hanging. Layer 5."""
 
 from __future__ import annotations
 
@@ -18,11 +18,14 @@ if TYPE_CHECKING:
 OPEN_STATES: Final = ("Ongoing", "PrepareCommit", "PrepareAbort")
 STATES: Final = ("Empty", *OPEN_STATES, "CompleteCommit", "CompleteAbort")
 _HANGING_AFTER: Final = "PT15M"
+_force_option: Final = click.option(
+    "--force", is_flag=True, help="End a hanging transaction even if its coordinator recorded the other outcome."
+)
 
 
 @click.group(no_args_is_help=True)
 def transaction() -> None:
-    """Inspect transactions and abort those that block consumers."""
+    """Inspect transactions and end those that block consumers."""
 
 
 @transaction.command("list")
@@ -101,6 +104,7 @@ def describe(ids: Sequence[str], bootstrap_server: str, timeout_ms: int, json: b
     "--partition", metavar="TOPIC-PARTITION", help="The partition of a hanging transaction, such as orders-0."
 )
 @click.option("--start-offset", metavar="N", type=click.IntRange(min=0), help="Its first offset in that partition.")
+@_force_option
 @bootstrap_option
 @timeout_option
 @json_option
@@ -108,6 +112,7 @@ def abort(
     name: str | None,
     partition: str | None,
     start_offset: int | None,
+    force: bool,
     bootstrap_server: str,
     timeout_ms: int,
     json: bool,
@@ -129,7 +134,7 @@ def abort(
     async def abort_in(place: TopicPartition, start_offset: int) -> None:
         async with admin_of(bootstrap_server, timeout_ms) as admin:
             await admin.describe_topics([place.topic])  # fails immediately if the topic is missing
-            await transaction_ending.abort_hanging(admin, place, start_offset)
+            await transaction_ending.abort_hanging(admin, place, start_offset, force=force)
 
     if name is not None:
         if partition is not None or start_offset is not None:
@@ -150,6 +155,43 @@ def abort(
         line(f"Aborted the transaction from offset {start_offset} of {place}.")
 
 
+@transaction.command()
+@click.option("--partition", metavar="TOPIC-PARTITION", required=True, help="The partition, such as orders-0.")
+@click.option(
+    "--start-offset",
+    metavar="N",
+    type=click.IntRange(min=0),
+    required=True,
+    help="The transaction's first offset there.",
+)
+@_force_option
+@bootstrap_option
+@timeout_option
+@json_option
+def commit(partition: str, start_offset: int, force: bool, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
+    """Commit a hanging transaction in one partition.
+
+    Use this if the producer's commit was acknowledged but did not reach the partition: see rk transaction find-hanging.
+    """
+    from raftkafka.cli.session import run
+    from raftkafka.cli.transaction import report
+    from raftkafka.client.admin.transaction_ending import commit_hanging
+    from raftkafka.client.types import TopicPartition
+
+    place = TopicPartition(*topic_partition(partition, "--partition"))
+
+    async def ask() -> None:
+        async with admin_of(bootstrap_server, timeout_ms) as admin:
+            await admin.describe_topics([place.topic])  # fails immediately if the topic is missing
+            await commit_hanging(admin, place, start_offset, force=force)
+
+    run(ask())
+    if json:
+        as_json({"committed": [report.place(place)]})
+    else:
+        line(f"Committed the transaction from offset {start_offset} of {place}.")
+
+
 @transaction.command("find-hanging")
 @click.option("--topic", "topics", metavar="TOPIC", multiple=True, help="Default: all topics. May be repeated.")
 @click.option(
@@ -165,7 +207,8 @@ def abort(
 def find_hanging(topics: Sequence[str], open_for: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Find open transactions that no coordinator knows.
 
-    They hold back consumers with isolation.level=read_committed, and compaction, until they are aborted.
+    They hold back consumers with isolation.level=read_committed, and compaction, until they are ended. OUTCOME shows how
+    the coordinator ended the producer's last transaction, if it still knows.
     """
     from raftkafka.cli.group.scope import duration_ms
     from raftkafka.cli.session import run
@@ -187,5 +230,4 @@ def find_hanging(topics: Sequence[str], open_for: str, bootstrap_server: str, ti
         return
     table(report.HANGING_HEAD, [report.hanging_row(each) for each in found])
     if found:
-        first = found[0]
-        say(f"to end one: rk transaction abort --partition {first.topic_partition} --start-offset {first.start_offset}")
+        say(f"to end one: {found[0].ending_command}")

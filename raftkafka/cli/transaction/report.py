@@ -19,7 +19,7 @@ HEAD: Final = (
     "TIMES-OUT",
     "PARTITIONS",
 )
-HANGING_HEAD: Final = ("TOPIC", "PARTITION", "START-OFFSET", "PRODUCER-ID", "EPOCH", "LAST-WRITE")
+HANGING_HEAD: Final = ("TOPIC", "PARTITION", "START-OFFSET", "PRODUCER-ID", "EPOCH", "LAST-WRITE", "OUTCOME")
 
 
 def row(name: str, found: TransactionDescription) -> tuple[object, ...]:
@@ -61,6 +61,7 @@ def hanging_row(found: OpenTransaction) -> tuple[object, ...]:
         producer.producer_id,
         producer.producer_epoch,
         at(producer.last_timestamp),
+        found.outcome or "-",
     )
 
 
@@ -73,4 +74,5 @@ def hanging_document(found: OpenTransaction) -> dict[str, Any]:
         "producer_epoch": producer.producer_epoch,
         "coordinator_epoch": producer.coordinator_epoch,
         "last_write": producer.last_timestamp,
+        "outcome": found.outcome,
     }

@@ -1,7 +1,7 @@
 """Finds open transactions in partitions and matches them with their coordinators' state. Layer 3.
 
 An open transaction holds back the last stable offset. A transaction that no coordinator knows is hanging: it stays open
-until an operator aborts it.
+until an operator ends it.
 """
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ from raftkafka.model.topics import TRANSACTIONS_TOPIC
 
 PARTITIONS_MAX: Final = 500
 """Per request."""
+_OUTCOMES: Final = {"CompleteCommit": "commit", "CompleteAbort": "abort"}
 
 
 @frozen
@@ -40,6 +41,20 @@ class OpenTransaction:
     def is_hanging(self) -> bool:
         """No coordinator will write a marker to the partition."""
         return self.description is None or self.topic_partition not in self.description.topic_partitions
+
+    @property
+    def outcome(self) -> str | None:
+        """How the coordinator ended the last transaction of this producer epoch: "commit", "abort", or None if unknown."""
+        described = self.description
+        if described is None or described.producer_epoch != self.producer.producer_epoch:
+            return None
+        return _OUTCOMES.get(described.state)
+
+    @property
+    def ending_command(self) -> str:
+        """The command that ends the transaction if it hangs."""
+        place = f"--partition {self.topic_partition} --start-offset {self.start_offset}"
+        return f"rk transaction {self.outcome or 'abort'} {place}"
 
     @property
     def abort_spec(self) -> AbortTransactionSpec:
@@ -178,7 +193,7 @@ def why_held(found: OpenTransaction) -> Iterator[str]:
             f"{wait} a transaction of producer {producer.producer_id} is open there, and its last record was written at {at(producer.last_timestamp)}. "
             "No coordinator knows it, so it never times out."
         )
-        yield f"To end it: rk transaction abort --partition {found.topic_partition} --start-offset {start}"
+        yield f"To end it: {found.ending_command}"
         return
     name, started_ms = found.transactional_id, described.transaction_start_time_ms
     whose = f"{wait} the transaction of {name} (producer {producer.producer_id})"

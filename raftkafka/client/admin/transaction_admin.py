@@ -1,4 +1,4 @@
-"""Transaction administration: list, describe, abort. Layer 3.
+"""Transaction administration: list, describe, end. Layer 3.
 
 The implementation is imported on first use: most `rk` commands need only topics.
 """
@@ -89,7 +89,14 @@ class TransactionAdministration:
             ApiError: INVALID_PRODUCER_EPOCH, TRANSACTION_COORDINATOR_FENCED, ..., or REQUEST_TIMED_OUT where the answer is lost and the outcome is
                 not known.
         """
-        await self._transactions.abort(spec)
+        await self._transactions.end(spec, commits=False)
+
+    async def commit_transaction(self, spec: AbortTransactionSpec) -> None:
+        """Like `abort_transaction`, but `read_committed` consumers get the records. Kafka's Admin has no such method.
+
+        Use it only if the producer's commit was acknowledged. The errors are those of `abort_transaction`.
+        """
+        await self._transactions.end(spec, commits=True)
 
     async def fence_producers(self, transactional_ids: Iterable[str]) -> dict[str, FencedProducer]:
         """Abort the open transactions of these ids, and refuse all later requests of their producers. An id that does not exist is created.

@@ -1,4 +1,4 @@
-"""Aborts open transactions after checking their state. Layer 3."""
+"""Ends open transactions after checking their state. Layer 3."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from typing import Final
 
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.admin.open_transactions import open_transactions
+from raftkafka.client.admin.transaction_types import AbortTransactionSpec
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.errors import ApiError, ErrorCode
 
@@ -29,12 +30,29 @@ async def abort(admin: Admin, transactional_id: str) -> tuple[TopicPartition, ..
     return found.topic_partitions
 
 
-async def abort_hanging(admin: Admin, place: TopicPartition, start_offset: int) -> None:
+async def abort_hanging(admin: Admin, place: TopicPartition, start_offset: int, *, force: bool = False) -> None:
     """Abort the transaction that is open in a partition from this offset on.
 
     Raises:
-        ApiError: INVALID_TXN_STATE: there is none, or its coordinator knows it and may still commit it.
+        ApiError: INVALID_TXN_STATE: there is none, or its coordinator knows it and may still commit it. Without
+            `force`, also if its coordinator has committed it.
     """
+    await admin.abort_transaction(await _hanging(admin, place, start_offset, unless=None if force else "commit"))
+
+
+async def commit_hanging(admin: Admin, place: TopicPartition, start_offset: int, *, force: bool = False) -> None:
+    """Commit the transaction that is open in a partition from this offset on.
+
+    Raises:
+        ApiError: INVALID_TXN_STATE: there is none, or its coordinator knows it and may still abort it. Without
+            `force`, also if its coordinator has aborted it.
+    """
+    await admin.commit_transaction(await _hanging(admin, place, start_offset, unless=None if force else "abort"))
+
+
+async def _hanging(
+    admin: Admin, place: TopicPartition, start_offset: int, *, unless: str | None
+) -> AbortTransactionSpec:
     found = [each for each in await open_transactions(admin, [place]) if each.start_offset == start_offset]
     if not found:
         raise ApiError(ErrorCode.INVALID_TXN_STATE, f"no transaction is open from offset {start_offset} of {place}")
@@ -44,4 +62,10 @@ async def abort_hanging(admin: Admin, place: TopicPartition, start_offset: int) 
             ErrorCode.INVALID_TXN_STATE,
             f"the transaction is not hanging, it belongs to {name!r}: use rk transaction abort {name}",
         )
-    await admin.abort_transaction(found[0].abort_spec)
+    if unless is not None and found[0].outcome == unless:
+        raise ApiError(
+            ErrorCode.INVALID_TXN_STATE,
+            f"the last transaction of this producer ended with {'an' if unless == 'abort' else 'a'} {unless}: "
+            f"use {found[0].ending_command}, or add --force",
+        )
+    return found[0].abort_spec

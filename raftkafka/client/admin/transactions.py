@@ -171,14 +171,14 @@ class Transactions:
         )
         return {place: answer.active_producers for place, answer in found.items()}
 
-    async def abort(self, spec: AbortTransactionSpec) -> None:
-        """Never retried: a second marker could abort the producer's next transaction."""
+    async def end(self, spec: AbortTransactionSpec, *, commits: bool) -> None:
+        """Never retried: a second marker could end the producer's next transaction."""
 
         def request(rows: Sequence[Row[int]]) -> Request:
             marker = TxnMarker(
                 producer_id=ProducerId(spec.producer_id),
                 producer_epoch=spec.producer_epoch,
-                committed=False,
+                committed=commits,
                 coordinator_epoch=LeaderEpoch(max(0, spec.coordinator_epoch)),
                 partitions=tuple(
                     [MarkedPartition(topic_id=row[0], partition=row[1], leader_epoch=row[2]) for row in rows]
