@@ -83,6 +83,9 @@ class Timer(asyncio.TimerHandle):
         self._when = when
         self._scheduled = True
 
+    def when(self) -> float:
+        raise AttributeError("on uvloop, the handle of a timer that is already due has no when()")
+
 
 class Arrival(Timer):
     """An external event: a paused process handles it before its timers when it resumes."""

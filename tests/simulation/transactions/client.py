@@ -309,12 +309,14 @@ class Client:
         if not self._has_asked:
             self._note(number, Outcome.ABORTED, sent, asked_at, offset=offset)
             return
+        # After a restore, Flink ends a transaction through a client that has not read `transaction.version` yet.
+        version = 0 if not self.kind.kafka and self.random.random() < 0.2 else self.kind.version
         request = EndTxn(
             transactional_id=self.name,
             producer_id=self.producer[0],  # type: ignore[arg-type]
             producer_epoch=self.producer[1],
             committed=commits,
-            transaction_version=self.kind.version,
+            transaction_version=version,
         )
         answers: list[tuple[int, int]] = []
         lost = False
@@ -346,8 +348,8 @@ class Client:
             self.history.repeated.append(
                 Repeated(self.world.loop.now, self.label, f"EndTxn {number}", answers[0], answers[-1])
             )
-        if self.kind.version >= 2:
+        if version >= 2:
             self._take(answers[-1], by_init=False)
-        elif not commits:
+        elif not commits or version != self.kind.version:
             # A batch may have been refused or lost, so its sequence number may or may not be used up.
             await self.init(patience_s=PATIENCE_S)
