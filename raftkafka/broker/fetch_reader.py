@@ -46,6 +46,11 @@ class FetchReader:
         """
         wanted = row.asked
         partition = self.replicas.get(row.key)
+        if row.deleted_topic is not None:
+            # Kafka's session remembers the name, and reports whether another topic has taken it.
+            topic = self.store.image.topic_by_name(row.deleted_topic)
+            is_taken = topic is not None and topic.partition(wanted.partition) is not None
+            raise ApiError(ErrorCode.INCONSISTENT_TOPIC_ID if is_taken else ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
         if partition is None:
             known = self.store.image.partition(row.key) is not None
             raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER if known else ErrorCode.UNKNOWN_TOPIC_ID)

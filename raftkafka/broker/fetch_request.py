@@ -21,8 +21,9 @@ from raftkafka.model.ids import NO_NODE, NO_OFFSET, Offset
 from raftkafka.replica.fetch_session import NO_SESSION
 from raftkafka.storage.reading import ReadResult
 
-MIN_BYTES_MAX: Final = 1 << 20
-"""Caps `min_bytes`, which bounds the cost of rereading a delayed fetch at every wake-up."""
+REREAD_FREE_BYTES: Final = 1 << 20
+REREAD_BYTES_PER_S: Final = 50 << 20
+"""A delayed fetch reads its records again at every wake-up. Above REREAD_FREE_BYTES it does so at this rate at most."""
 
 RESPONSE_MAX_BYTES: Final = 55 << 20
 """Kafka's broker-side `fetch.max.bytes`: the maximum response size, regardless of the request."""
@@ -37,8 +38,11 @@ class FetchRequest:
         "_cold_rows",
         "_committed",
         "_delayed",
+        "_ends_segment",
+        "_found_bytes",
         "_full",
         "_future",
+        "_paused",
         "_reader",
         "_replica",
         "_request",
@@ -46,6 +50,7 @@ class FetchRequest:
         "_throttle",
         "_turns",
         "_whole",
+        "_woken",
         "offsets",
         "size_bytes",
     )
@@ -64,7 +69,11 @@ class FetchRequest:
         self._answers: dict[FetchRow, FetchPartitionResponse] = {}
         self._cold: list[tuple[FetchRow, Partition, int]] = []
         self._cold_rows: set[FetchRow] = set()
-        self._full = False
+        self._full = self._ends_segment = False
+        self._found_bytes = 0
+        """What counts toward `min_bytes`, as in Kafka: the readable bytes, up to the limit of each partition."""
+        self._paused: asyncio.TimerHandle | None = None
+        self._woken = False
         self._future: asyncio.Future[FetchResponse] | None = None
         self._delayed: DelayedFetch | None = None
         self.offsets = self.size_bytes = 0
@@ -79,12 +88,12 @@ class FetchRequest:
         follower.
         """
         session, request = self._session, self._request
-        budget = min(request.max_bytes, RESPONSE_MAX_BYTES)
+        limit = budget = min(request.max_bytes, RESPONSE_MAX_BYTES)
         self._throttle = self._reader.throttle()
         answers = self._answers = {}
         self._cold = []
-        self._full = False
-        total = self.offsets = self.size_bytes = 0
+        self._full = self._ends_segment = False
+        total = self._found_bytes = self.offsets = self.size_bytes = 0
         urgent = False
         for row in list(session.due):
             response, count = self._one(row, budget, first=total == 0)
@@ -102,7 +111,9 @@ class FetchRequest:
                 or response.preferred_read_replica != NO_NODE
                 or (session.hurries and not self._whole and not count)
             )
-        return urgent or self._full or bool(self._cold) or total >= min(request.min_bytes, MIN_BYTES_MAX)
+        if urgent or self._cold or self._ends_segment or (self._full and self._replica):
+            return True
+        return self._found_bytes >= request.min_bytes or 0 < limit <= self._found_bytes
 
     def _one(self, row: FetchRow, budget: int, *, first: bool) -> tuple[FetchPartitionResponse | None, int]:
         """The response for one partition (None if nothing changed) and its size in bytes."""
@@ -139,6 +150,12 @@ class FetchRequest:
             self._cold.append((row, partition, max_bytes))
             return respond(partition, wanted, b""), max_bytes
         self._count(read, end)
+        if read.next_offset < end:
+            self._found_bytes += max(max_bytes, len(read.records))
+            # A read ends with its segment, so waiting would not add to it.
+            self._ends_segment = self._ends_segment or read.ends_segment
+        else:
+            self._found_bytes += len(read.records)
         if not len(read.records) and read.next_offset < end:
             # The next batch exceeds the remaining budget. The row stays due and comes first in the next response, where
             # it gets one batch of any size.
@@ -149,7 +166,6 @@ class FetchRequest:
     def _count(self, read: ReadResult, end: Offset) -> None:
         self.offsets += read.next_offset - read.first_offset
         self.size_bytes += len(read.records)
-        # The response is full, so waiting would not add to it.
         self._full = self._full or read.next_offset < end
 
     def _end_of(self, partition: Partition) -> Offset:
@@ -267,6 +283,7 @@ class FetchRequest:
             turns=self._turns,
             size=session.due.__len__,
         )
+        self._pause()
         # Closing the connection cancels the future, which ends the wait.
         self._future.add_done_callback(self._abandoned)
         return self._future
@@ -275,8 +292,12 @@ class FetchRequest:
         assert self._future is not None
         if self._future.done():
             return True
+        if self._paused is not None and not final:
+            self._woken = True
+            return False
         try:
             if not self.attempt() and not final:
+                self._pause()
                 return False
             answer = self.answer()
         except BaseException as error:
@@ -288,6 +309,16 @@ class FetchRequest:
         else:
             answer.add_done_callback(self._hand_over)
         return True
+
+    def _pause(self) -> None:
+        if self.size_bytes > REREAD_FREE_BYTES:
+            self._woken = False
+            self._paused = asyncio.get_running_loop().call_later(self.size_bytes / REREAD_BYTES_PER_S, self._resume)
+
+    def _resume(self) -> None:
+        self._paused = None
+        if self._woken and self._delayed is not None:
+            self._delayed.wake()
 
     def _hand_over(self, done: asyncio.Future[FetchResponse]) -> None:
         assert self._future is not None

@@ -11,11 +11,14 @@ fit in one response come first in the next.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
+from enum import Enum, auto
 from random import Random
 from typing import Final
 
 from raftkafka.broker.partition import Partition
 from raftkafka.broker.purgatory import DelayedFetch
+from raftkafka.metadata.image import Image
 from raftkafka.model.api.fetch import Fetch, FetchPartition
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import (
@@ -29,6 +32,7 @@ from raftkafka.model.ids import (
     TopicId,
     TopicIdPartition,
 )
+from raftkafka.model.topics import absent_id
 from raftkafka.replica.fetch_session import FINAL_EPOCH, INITIAL_EPOCH, NO_SESSION, next_epoch
 
 EVICTION_S: Final = 120.0
@@ -38,15 +42,35 @@ PARTITIONS_MAX: Final = 500_000
 """Maximum partitions across all sessions, about 150 bytes each. Beyond it, clients fetch without a session."""
 
 
+class Topics(Enum):
+    """How the client of a session refers to topics."""
+
+    NATIVE_IDS = auto()
+    KAFKA_IDS = auto()
+    KAFKA_NAMES = auto()
+
+
 class FetchRow:
     """One partition of a session. `sent_*` hold the values last sent to the client."""
 
-    __slots__ = ("_session", "asked", "hears", "key", "noted_epoch", "partition", "sent_log_start", "sent_watermark")
+    __slots__ = (
+        "_session",
+        "asked",
+        "deleted_topic",
+        "hears",
+        "key",
+        "noted_epoch",
+        "partition",
+        "sent_log_start",
+        "sent_watermark",
+    )
 
     def __init__(self, session: FetchSession, key: TopicIdPartition, asked: FetchPartition) -> None:
         self._session = session
         self.key = key
         self.asked = asked
+        self.deleted_topic: str | None = None
+        """The name of the topic, if it was deleted during a session with `Topics.KAFKA_IDS`."""
         self.partition: Partition | None = None
         """The partition that this row last read."""
         self.hears = False
@@ -81,7 +105,7 @@ class FetchRow:
 
 class FetchSession:
     """`due` holds the rows to examine for the next response. With `hurries`, a new high watermark alone triggers a
-    response.
+    response. If the client names its topics, a row follows its name from one topic to the next.
     """
 
     __slots__ = (
@@ -96,9 +120,11 @@ class FetchSession:
         "replica_id",
         "rows",
         "session_id",
+        "topics",
     )
 
-    def __init__(self, *, session_id: int, replica_id: NodeId, now: float, hurries: bool) -> None:
+    def __init__(self, *, session_id: int, replica_id: NodeId, now: float, hurries: bool, topics: Topics) -> None:
+        self.topics = topics
         self.session_id = session_id
         self.replica_id = replica_id
         self.is_follower = replica_id != NO_NODE
@@ -131,6 +157,15 @@ class FetchSession:
             row.hear_no_more()
             self.due.pop(row, None)
 
+    def rebind(self, new_ids: dict[TopicId, TopicId]) -> None:
+        """Move the rows of these topics to their new ids. They keep their fetch offsets, as in Kafka."""
+        moved = [row for row in self.rows.values() if row.key.topic_id in new_ids]
+        for row in moved:
+            self.forget(row.key)
+        self.ask([replace(row.asked, topic_id=new_ids[row.key.topic_id]) for row in moved])
+        if moved and self.delayed is not None:
+            self.delayed.wake()
+
     def end(self) -> None:
         """Close the session. A delayed fetch completes with the available records."""
         if self.delayed is not None:
@@ -155,21 +190,40 @@ class FetchSessions:
     def __len__(self) -> int:
         return len(self._sessions)
 
-    def open(self, request: Fetch, now: float) -> FetchSession:
+    def topics_changed(self, before: Image, after: Image, topic_ids: Iterable[TopicId]) -> None:
+        """These topics were created or deleted between the two images."""
+        names = {topic.name for each in topic_ids if (topic := before.topics.get(each) or after.topics.get(each))}
+        new_ids = {
+            before.topic_ids.get(name) or absent_id(name): after.topic_ids.get(name) or absent_id(name)
+            for name in names
+        }
+        for session in self._sessions.values():
+            if session.topics is Topics.KAFKA_IDS:
+                for row in session.rows.values():
+                    if row.key.topic_id in new_ids:
+                        row.deleted_topic = before.topics[row.key.topic_id].name
+            elif session.topics is Topics.KAFKA_NAMES:
+                count = len(session.rows)
+                session.rebind(new_ids)
+                self.partitions += len(session.rows) - count
+
+    def open(self, request: Fetch, now: float, *, topics: Topics = Topics.NATIVE_IDS) -> FetchSession:
         """Find and update the request's session. A sessionless request gets a temporary one without an id.
 
         Raises:
-            ApiError: FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH.
+            ApiError: FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH, FETCH_SESSION_TOPIC_ID_ERROR.
         """
         if request.session_epoch in (FINAL_EPOCH, INITIAL_EPOCH):
             if request.session_id != NO_SESSION:
                 self._close_own(request)
-            return self._begin(request, now)
+            return self._begin(request, now, topics=topics)
         session = self._sessions.get(request.session_id)
         if session is None or session.replica_id != request.replica_id:
             raise ApiError(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
         if session.epoch != request.session_epoch:
             raise ApiError(ErrorCode.INVALID_FETCH_SESSION_EPOCH)
+        if session.topics is not topics:
+            raise ApiError(ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR)
         if session.delayed is not None:
             session.delayed.answer_now()
         before = len(session.rows)
@@ -185,7 +239,7 @@ class FetchSessions:
         self._sessions[session.session_id] = self._sessions.pop(session.session_id)
         return session
 
-    def _begin(self, request: Fetch, now: float) -> FetchSession:
+    def _begin(self, request: Fetch, now: float, *, topics: Topics) -> FetchSession:
         count = len(request.partitions)
         if request.session_epoch == INITIAL_EPOCH and request.replica_id != NO_NODE:
             self._make_followers_room(count)
@@ -199,6 +253,7 @@ class FetchSessions:
             replica_id=request.replica_id,
             now=now,
             hurries=self._hurries,
+            topics=topics,
         )
         session.ask(request.partitions)
         if kept:
@@ -243,6 +298,12 @@ class FetchSessions:
                 return
             self.evictions += 1
             self._close(session)
+
+    def close_if_empty(self, session: FetchSession) -> None:
+        """End a session that has lost its last partition. The response then names no session."""
+        if not session.rows:
+            self._close(session)
+            session.session_id = NO_SESSION
 
     def _close_own(self, request: Fetch) -> None:
         session = self._sessions.get(request.session_id)

@@ -9,6 +9,8 @@ import re
 import sys
 from typing import Final
 
+from raftkafka.model.ids import TopicId
+
 NAME_MAX_CHARS: Final = 249
 _LEGAL: Final = re.compile(r"[A-Za-z0-9._-]{1,249}")
 
@@ -42,3 +44,18 @@ def why_illegal(name: str) -> str | None:
 def collision_key(name: str) -> str:
     """Names that differ only in `.` and `_` would share a metric name; Kafka refuses the second one."""
     return (name.lower() if IGNORES_CASE else name).replace(".", "_")
+
+
+_ABSENT: Final = bytes(17)
+"""Longer than a real id, so no request can carry one."""
+
+
+def absent_id(name: str) -> TopicId:
+    """Stands for a topic that does not exist, in the fetch session of a client that names its topics."""
+    # A name that is too long stays illegal, but cannot take much memory.
+    return TopicId(_ABSENT + name[: NAME_MAX_CHARS + 1].encode())
+
+
+def absent_name(topic_id: TopicId) -> str | None:
+    """The name that `absent_id` was given; None for a real id."""
+    return topic_id[len(_ABSENT) :].decode() if len(topic_id) >= len(_ABSENT) else None

@@ -32,6 +32,8 @@ class ReadResult:
     records: bytes | memoryview
     first_offset: Offset
     next_offset: Offset
+    ends_segment: bool = False
+    """Whether the last batch is the last of its segment. One read never spans two segments."""
 
 
 class _Bytes(NamedTuple):
@@ -184,7 +186,10 @@ class LogReader:
             self._remember(run.next_offset, segment, position + run.stop)
             records = chunk if start == 0 and run.stop == len(chunk) else memoryview(chunk)[start : run.stop]
             return ReadResult(
-                records=records, first_offset=Offset(wanted.base_offset), next_offset=Offset(run.next_offset)
+                records=records,
+                first_offset=Offset(wanted.base_offset),
+                next_offset=Offset(run.next_offset),
+                ends_segment=position + run.stop >= segment.size,
             )
 
     def _damaged(self, segment: Segment, position: int) -> CorruptionError:

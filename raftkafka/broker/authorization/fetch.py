@@ -17,6 +17,7 @@ from raftkafka.model.api import Response
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import AclOperation
+from raftkafka.model.topics import absent_name
 
 _NO_SESSION: Final = -1
 _rows: Final = topic_rows(AclOperation.READ, FetchPartitionResponse)
@@ -26,17 +27,23 @@ def _owner(access: Access) -> Owner:
     return access.context.principal, access.context.client_host, access.authorizer.generation
 
 
+def _may_keep(access: Access, request: Fetch) -> bool:
+    """An unknown id is not kept: it may belong to a topic that this node learns of later."""
+    return all(
+        (access.store.topic_name(each.topic_id) or absent_name(each.topic_id)) is not None
+        and access.why_not_topic(AclOperation.READ, each.topic_id) is ErrorCode.NONE
+        for each in request.partitions
+    )
+
+
 def check_fetch(access: Access, request: Fetch, proceed: Proceed) -> Outcome:
     owners = access.authorizer.fetch_sessions
     if request.session_epoch > 0:
         known = owners.get(request.session_id) == _owner(access)
-        allowed = all(
-            access.why_not_topic(AclOperation.READ, each.topic_id) is ErrorCode.NONE for each in request.partitions
-        )
-        if known and allowed:
+        if known and _may_keep(access, request):
             return proceed(request)
         return FetchResponse(error_code=ErrorCode.FETCH_SESSION_ID_NOT_FOUND, partitions=())
-    if any(access.why_not_topic(AclOperation.READ, each.topic_id) is not ErrorCode.NONE for each in request.partitions):
+    if not _may_keep(access, request):
         # Report the refusals without waiting for records.
         return _rows(access, replace(request, session_epoch=_NO_SESSION, max_wait_ms=0), proceed)
 

@@ -19,6 +19,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import TopicId
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
+from raftkafka.model.topics import absent_name
 
 ERRORS: Final[dict[int, ErrorCode]] = {
     AclResourceType.TOPIC: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
@@ -50,8 +51,8 @@ class Access:
         return ERRORS[resource_type]
 
     def why_not_topic(self, operation: int, topic_id: TopicId) -> ErrorCode:
-        """An unknown topic passes, and the handler reports it."""
-        name = self.store.topic_name(topic_id)
+        """An unknown id passes, and the handler reports it."""
+        name = self.store.topic_name(topic_id) or absent_name(topic_id)
         return _NONE if name is None else self.why_not(operation, AclResourceType.TOPIC, name)
 
     def demand(self, operation: int, resource_type: int = AclResourceType.CLUSTER, name: str = CLUSTER_NAME) -> None:

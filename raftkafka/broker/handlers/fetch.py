@@ -11,11 +11,13 @@ from typing import Final
 
 from raftkafka.broker.fetch_reader import FetchReader, diverging
 from raftkafka.broker.fetch_request import FetchRequest
-from raftkafka.broker.fetch_sessions import FetchRow, FetchSession, FetchSessions
+from raftkafka.broker.fetch_sessions import FetchRow, FetchSession, FetchSessions, Topics
 from raftkafka.broker.partition import Partition
 from raftkafka.broker.purgatory import Turns
 from raftkafka.broker.replica_selector import RackAwareReplicaSelector
 from raftkafka.broker.services import Routes, Services
+from raftkafka.metadata.changes import Changes
+from raftkafka.metadata.image import Image
 from raftkafka.model.api.fetch import Fetch, FetchResponse
 from raftkafka.model.consumer_pace import ConsumerPace, is_librdkafka
 from raftkafka.model.context import RequestContext
@@ -27,6 +29,11 @@ from raftkafka.replica.leader import LeaderState
 LOOK_AT_ALL_S: Final = 0.25
 """How often a session's unlisted partitions are checked for follower lag and a moved log start."""
 
+BY_ID_FROM: Final = 13
+"""The first version of Kafka's Fetch that has topic ids instead of names."""
+_NATIVE_IDS, _KAFKA_IDS, _KAFKA_NAMES = Topics.NATIVE_IDS, Topics.KAFKA_IDS, Topics.KAFKA_NAMES
+"""Looking up an enum member costs ten times as much as reading a global."""
+
 
 class FetchHandler:
     def __init__(self, *, reader: FetchReader, sessions: FetchSessions, paces: bool = True) -> None:
@@ -35,6 +42,8 @@ class FetchHandler:
         self._sessions = sessions
         self._now = asyncio.get_running_loop().time
         self._turns = Turns()
+        self._image = reader.store.image
+        reader.store.subscribe(self._on_change)
 
     def __call__(self, context: RequestContext, request: Fetch) -> FetchResponse | asyncio.Future[FetchResponse]:
         if request.replica_id != NO_NODE:
@@ -43,17 +52,20 @@ class FetchHandler:
                 return FetchResponse(error_code=refused, partitions=())
         now = self._now()
         try:
-            session = self._sessions.open(request, now)
+            session = self._sessions.open(request, now, topics=_topics_in(context.kafka_version))
         except ApiError as error:
             return FetchResponse(error_code=error.code, partitions=())
         whole = request.session_epoch <= 0
+        if request.forgotten and not whole and context.kafka_version >= 0:
+            self._sessions.close_if_empty(session)
         if request.replica_id != NO_NODE:
             self._note_progress(session, request)
         if not whole and now - session.looked_at >= LOOK_AT_ALL_S:
             session.looked_at = now
             self._look_at_all(session, request)
         read = FetchRequest(self.reader, request, session, whole=whole, turns=self._turns)
-        if not read.attempt() and request.max_wait_ms > 0:
+        # Kafka answers a fetch without partitions at once.
+        if not read.attempt() and request.max_wait_ms > 0 and (session.rows or context.kafka_version < 0):
             context.pace = None
             return read.wait()
         answer = read.answer()
@@ -63,6 +75,11 @@ class FetchHandler:
             else:
                 answer.add_done_callback(lambda _: self._pace(context, read, now))
         return answer
+
+    def _on_change(self, image: Image, changes: Changes) -> None:
+        before, self._image = self._image, image
+        if changes.topics_created or changes.topics_deleted:
+            self._sessions.topics_changed(before, image, [*changes.topics_created, *changes.topics_deleted])
 
     def _pace(self, context: RequestContext, read: FetchRequest, asked_at: float) -> None:
         """Delay the connection's next request if the consumer's queue would otherwise fill up."""
@@ -129,6 +146,10 @@ class FetchHandler:
                 # The follower may have learned of its replica before this node did. Its fetch offset was then not
                 # recorded, and it will not resend it until records arrive.
                 self._note(row, partition, leader, request)
+
+
+def _topics_in(kafka_version: int) -> Topics:
+    return _KAFKA_IDS if kafka_version >= BY_ID_FROM else _KAFKA_NAMES if kafka_version >= 0 else _NATIVE_IDS
 
 
 def routes(services: Services) -> Routes:

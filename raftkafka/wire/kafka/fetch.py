@@ -20,6 +20,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_EPOCH, NO_NODE, NO_OFFSET, LeaderEpoch, NodeId, Offset, PartitionIndex, TopicId
 from raftkafka.model.kafka_types import unsigned_varint
 from raftkafka.model.rights import AclOperation
+from raftkafka.model.topics import absent_id, absent_name
 from raftkafka.wire.kafka.api import TopicNames
 from raftkafka.wire.kafka.cursor import Cursor
 from raftkafka.wire.kafka.produce import Addresses, Asked, endpoints
@@ -59,7 +60,7 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], F
     topics: list[Asked] = []
     partitions: list[FetchPartition] = []
     for _ in range(given.count()):
-        key, topic_id, missing = given.topic(names, AclOperation.READ, by_id=version >= BY_ID)
+        key, topic_id = _topic(given, version, names)
         indexes = []
         for _ in range(given.count()):
             index = given.int32()
@@ -71,19 +72,18 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], F
             partition_max_bytes = given.int32()
             given.tags()
             indexes.append(index)
-            if topic_id is not None:
-                partitions.append(
-                    FetchPartition(
-                        topic_id=topic_id,
-                        partition=PartitionIndex(index),
-                        current_leader_epoch=LeaderEpoch(epoch),
-                        fetch_offset=Offset(offset),
-                        log_start_offset=Offset(log_start),
-                        max_bytes=max(0, partition_max_bytes),
-                    )
+            partitions.append(
+                FetchPartition(
+                    topic_id=topic_id,
+                    partition=PartitionIndex(index),
+                    current_leader_epoch=LeaderEpoch(epoch),
+                    fetch_offset=Offset(offset),
+                    log_start_offset=Offset(log_start),
+                    max_bytes=max(0, partition_max_bytes),
                 )
+            )
         given.tags()
-        topics.append(Asked(key, topic_id, indexes, missing=missing or _UNKNOWN))
+        topics.append(Asked(key, topic_id, indexes))
     forgotten = _forgotten(given, version, names) if version >= 7 else ()
     rack_id = (given.string() or "") if version >= 11 else ""
     given.tags()
@@ -101,14 +101,23 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], F
     )
 
 
+def _topic(given: Cursor, version: int, names: TopicNames) -> tuple[bytes, TopicId]:
+    """The raw name or id, and the id. A topic that does not exist has one as well: it stays in the session, and may appear."""
+    key, topic_id, _ = given.topic(names, AclOperation.READ, by_id=version >= BY_ID)
+    if topic_id is None and version >= BY_ID:
+        topic_id = TopicId(key)
+    elif topic_id is None:
+        name = Cursor(memoryview(key), 0, flexible=version >= FLEXIBLE, elements_max=0).string()
+        topic_id = absent_id(name or "")
+    return key, topic_id
+
+
 def _forgotten(given: Cursor, version: int, names: TopicNames) -> tuple[ForgottenPartition, ...]:
-    forgotten = []
+    forgotten: list[ForgottenPartition] = []
     for _ in range(given.count()):
-        _, topic_id, _ = given.topic(names, AclOperation.READ, by_id=version >= BY_ID)
-        for _ in range(given.count()):
-            index = given.int32()
-            if topic_id is not None:
-                forgotten.append(ForgottenPartition(topic_id=topic_id, partition=PartitionIndex(index)))
+        _, topic_id = _topic(given, version, names)
+        indexes = [PartitionIndex(given.int32()) for _ in range(given.count())]
+        forgotten += [ForgottenPartition(topic_id=topic_id, partition=each) for each in indexes]
         given.tags()
     return tuple(forgotten)
 
@@ -130,7 +139,7 @@ def write(
     head = _HEAD.pack(response.throttle_time_ms, response.error_code, response.session_id)
     pieces = [head if version >= 7 else head[:4]]
     out: list[Buffer] = []
-    groups = _whole(topics, response, version) if whole else _news(topics, response, version, names)
+    groups = _whole(topics, response, version, names) if whole else _news(topics, response, version, names)
     if response.error_code is not _NONE:
         groups = []
     pieces.append(_count(len(groups), flexible))
@@ -214,14 +223,24 @@ def write_one(
 _Group = tuple[ErrorCode, bytes, list[tuple[int, FetchPartitionResponse | None]]]
 
 
-def _whole(topics: list[Asked], response: FetchResponse, version: int) -> list[_Group]:
+def _whole(topics: list[Asked], response: FetchResponse, version: int, names: TopicNames) -> list[_Group]:
     found: dict[tuple[TopicId | None, int], FetchPartitionResponse] = {
         (each.topic_id, each.partition): each for each in response.partitions
     }
     return [
-        (topic.missing, topic.key, [(index, found.get((topic.topic_id, index))) for index in topic.partitions])
+        (
+            _missing(topic.topic_id, version, names),
+            topic.key,
+            [(index, found.get((topic.topic_id, index))) for index in topic.partitions],
+        )
         for topic in topics
     ]
+
+
+def _missing(topic_id: TopicId | None, version: int, names: TopicNames) -> ErrorCode:
+    """The error for a partition of this topic that does not exist."""
+    is_unknown_id = version >= BY_ID and topic_id is not None and names.topic_name(topic_id) is None
+    return ErrorCode.UNKNOWN_TOPIC_ID if is_unknown_id else _UNKNOWN
 
 
 def _news(topics: list[Asked], response: FetchResponse, version: int, names: TopicNames) -> list[_Group]:
@@ -234,10 +253,10 @@ def _news(topics: list[Asked], response: FetchResponse, version: int, names: Top
     for topic_id, partitions in groups.items():
         key = keys.get(topic_id)
         if key is None:
-            name = names.topic_name(topic_id)
+            name = names.topic_name(topic_id) or absent_name(topic_id)
             key = bytes(topic_id) if version >= BY_ID else None if name is None else _string(name, version)
         if key is not None:
-            named.append((_UNKNOWN, key, partitions))
+            named.append((_missing(topic_id, version, names), key, partitions))
     return named
 
 
@@ -250,14 +269,13 @@ def _partition(
     index: int, one: FetchPartitionResponse | None, missing: ErrorCode, version: int, *, committed: bool
 ) -> bytes:
     preferred = -1
-    if one is None:
+    if one is None or one.error_code is ErrorCode.UNKNOWN_TOPIC_ID:
         told = _PARTITION.pack(index, missing, -1, -1, -1)
         committed = True
     elif one.error_code is _NONE:
         told = _PARTITION.pack(index, 0, one.high_watermark, one.last_stable_offset, one.log_start_offset)
         preferred = one.preferred_read_replica
     else:
-        committed = committed or one.error_code is ErrorCode.UNKNOWN_TOPIC_ID
         told = _PARTITION.pack(index, _known(one.error_code, version), one.high_watermark, one.last_stable_offset, -1)
     if version < 5:
         told = told[:-8]
@@ -278,8 +296,6 @@ def _leader(one: FetchPartitionResponse) -> bytes:
 
 
 def _known(code: ErrorCode, version: int) -> ErrorCode:
-    if code is ErrorCode.UNKNOWN_TOPIC_ID:
-        return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     if code is ErrorCode.KAFKA_STORAGE_ERROR and version <= 5:
         return ErrorCode.NOT_LEADER_OR_FOLLOWER
     return code

@@ -11,7 +11,7 @@ from raftkafka.wire.session import Incoming
 class KafkaIncoming(Incoming):
     """`asked` is the request in Kafka's form, which is needed to encode the response."""
 
-    __slots__ = ("asked", "kafka_version")
+    __slots__ = ("asked", "kafka_version", "names_unknown")
 
     def __init__(  # noqa: PLR0917 - positional, because it is made for every request
         self, correlation_id: int, api_key: int, version: int, client_id: str, request: Request, asked: Any
@@ -24,6 +24,7 @@ class KafkaIncoming(Incoming):
         self.error = None
         self.api = None
         self.asked = asked
+        self.names_unknown = False
         parts = getattr(request, "partitions", None) or getattr(request, "topics", None)
         self.parts = len(parts) if parts else 1
 

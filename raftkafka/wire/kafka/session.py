@@ -31,6 +31,7 @@ from raftkafka.wire.kafka.api import TopicNames, request_reader, response_writer
 from raftkafka.wire.kafka.apis import API_VERSIONS, API_VERSIONS_HIGH, APIS, FETCH, PRODUCE, VERSIONS
 from raftkafka.wire.kafka.cursor import Cursor
 from raftkafka.wire.kafka.incoming import KafkaIncoming, MergedProduce
+from raftkafka.wire.kafka.noted_names import NotedNames
 from raftkafka.wire.kafka.repeated_fetch import RepeatedFetch
 from raftkafka.wire.kafka.repeated_produce import RepeatedProduce
 from raftkafka.wire.native.codec import Buffer
@@ -126,15 +127,15 @@ class KafkaSession:
                 f"a Kafka client asks for version {version} of API {key}: {known[0]} to {known[1]} are served"
             )
         request: Request
+        names = NotedNames(self._names)
         if key in _BY_HAND:
             by_hand = produce if key == PRODUCE else fetch
             flexible = version >= by_hand.FLEXIBLE
             cursor = Cursor(frame, at, flexible=flexible, elements_max=self.rows_max)
             cursor.tags()
-            asked, request = by_hand.read(cursor, version, self._names)
-            if isinstance(request, Fetch) and len(request.partitions) < sum(len(each.partitions) for each in asked):
-                request = _without_unknown(request, version)
+            asked, request = by_hand.read(cursor, version, names)
             incoming = KafkaIncoming(correlation_id, key, version, client_id, request, asked)
+            incoming.names_unknown = names.missed
             if isinstance(request, Produce):
                 self._produces.remember(frame, incoming, request)
             elif isinstance(request, Fetch):
@@ -143,8 +144,9 @@ class KafkaSession:
         api = APIS[key]
         given = self._reader(frame, at, version, flexible=api.is_flexible(version))
         asked = request_reader(api, version)(given)
-        request = api.asks(asked, self._names, version)
-        return KafkaIncoming(correlation_id, key, version, client_id, request, asked)
+        incoming = KafkaIncoming(correlation_id, key, version, client_id, api.asks(asked, names, version), asked)
+        incoming.names_unknown = names.missed
+        return incoming
 
     def _api_versions(
         self, frame: memoryview, at: int, version: int, correlation_id: int, client_id: str
@@ -250,23 +252,6 @@ class KafkaSession:
             response_writer(api, version)(out, told)
             body = [out.done()]
         return _frame(incoming.correlation_id, b"\0" if flexible else b"", body)
-
-
-def _without_unknown(request: Fetch, version: int) -> Fetch:
-    """Sessions identify topics by id, so a full request with an unknown topic is served without a session."""
-    if request.session_epoch > 0 or version >= fetch.BY_ID:
-        return request
-    return Fetch(
-        replica_id=request.replica_id,
-        max_wait_ms=0 if not request.partitions else request.max_wait_ms,
-        min_bytes=request.min_bytes,
-        max_bytes=request.max_bytes,
-        isolation_level=request.isolation_level,
-        session_id=request.session_id,
-        session_epoch=fetch.NO_SESSION_EPOCH,
-        partitions=request.partitions,
-        rack_id=request.rack_id,
-    )
 
 
 def _frame(correlation_id: int, tags: bytes, body: list[Buffer]) -> list[Buffer]:

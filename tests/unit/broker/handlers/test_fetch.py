@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 
 from raftkafka.broker.purgatory import WAIT_MAX_S
+from raftkafka.model.api.fetch import Fetch, FetchPartition
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import CorruptionError, ErrorCode, InvariantViolationError, StorageError
 from raftkafka.model.ids import LeaderEpoch, NodeId, PartitionIndex, TopicId, TopicIdPartition
@@ -94,7 +95,9 @@ async def test_min_bytes_holds_the_answer_back_until_the_time_is_up(world, order
 async def test_min_bytes_above_max_bytes_means_max_bytes(world, orders):
     for _ in range(3):
         await world.send(orders)
-    answer = world.ask(orders, 0, max_wait_ms=60_000, min_bytes=1 << 30, max_bytes=100)
+    row = FetchPartition(topic_id=orders.topic_partition.topic_id, partition=0, fetch_offset=0)
+    request = Fetch(partitions=(row,), max_wait_ms=60_000, min_bytes=1 << 30, max_bytes=100)
+    answer = world.fetch(RequestContext(listener="PLAINTEXT", client_address="test"), request)
     assert not asyncio.isfuture(answer)
     assert len(only(answer).records) > 0
 

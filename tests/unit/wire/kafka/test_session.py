@@ -151,7 +151,9 @@ def test_fetch(version):
     assert [(each.partition, each.fetch_offset, each.max_bytes) for each in request.partitions] == [
         (0, 10, 1 << 20),
         (1, 11, 1 << 20),
+        (0, 10, 1 << 20),  # a missing topic stays in the fetch session
     ]
+    assert incoming.names_unknown
     found = FetchPartitionResponse(
         topic_id=ORDERS, partition=0, high_watermark=12, last_stable_offset=12, log_start_offset=2, records=SENT
     )
