@@ -410,8 +410,8 @@ class LeaderFetcher:
         self._session.forget(key)
         refusals = self._refusals[key] = self._refusals.get(key, 0) + 1
         pause_s = self._settings.fetch_backoff_ms / 1000
-        if code in (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.UNKNOWN_LEADER_EPOCH):
-            # A new leader learns of its election within one Raft round, so retry soon to speed up failover. Then back
+        if code in (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.UNKNOWN_LEADER_EPOCH, ErrorCode.UNKNOWN_TOPIC_ID):
+            # A new leader learns of its partition within one Raft round, so retry soon: writes wait for this. Then back
             # off: frequent retries slow down a leader that is opening many logs.
             pause_s = min(pause_s, NEW_LEADER_PAUSE_S * 2 ** min(refusals - 1, 10))
         self._pausing[key] = asyncio.get_running_loop().time() + pause_s

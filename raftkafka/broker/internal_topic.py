@@ -16,7 +16,7 @@ from raftkafka.group.partition_of import partition_of
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, NewTopic
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import TopicIdPartition
+from raftkafka.model.ids import NodeId, TopicIdPartition
 
 _log = logging.getLogger("raftkafka.groups")
 
@@ -47,6 +47,17 @@ class InternalTopic:
             return None
         return TopicIdPartition(topic.topic_id, partition_of(key, len(topic.partitions)))
 
+    def count_led_by(self, node_id: NodeId) -> int:
+        """How many partitions the image assigns to this leader. Each needs a loaded shard for a complete listing."""
+        topic = self._store.image.topic_by_name(self._topic.name)
+        return 0 if topic is None else sum(each.leader == node_id for each in topic.partitions)
+
+    async def create(self) -> None:
+        """Try to create the topic with its own settings. A failure is logged, and the topic stays missing."""
+        if self._creating is None:
+            self._creating = background.start(self._create(), name=f"creation of {self._topic.name}")
+        await asyncio.shield(self._creating)
+
     async def require(self, key: str) -> PartitionState:
         """The partition of `key` as the image has it; the topic is created first where there is none.
 
@@ -55,9 +66,7 @@ class InternalTopic:
         """
         place = self.partition_of(key)
         if place is None:
-            if self._creating is None:
-                self._creating = background.start(self._create(), name=f"creation of {self._topic.name}")
-            await asyncio.shield(self._creating)
+            await self.create()
             place = self.partition_of(key)
         state = None if place is None else self._store.image.partition(place)
         if state is None:

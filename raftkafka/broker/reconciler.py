@@ -11,7 +11,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from asyncio.tasks import sleep
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from itertools import islice
 from typing import Protocol
 
@@ -89,6 +89,7 @@ class Reconciler:
         self._dirty: dict[TopicIdPartition, None] = {}
         """Partitions whose log is to be opened or deleted, in order."""
         self._work = asyncio.Event()
+        self._progress = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
         self._strays_wanted = False
         self._told = 0
@@ -151,6 +152,17 @@ class Reconciler:
         """True once this start's registration has been applied here."""
         return self._may_lead
 
+    def is_pending(self, key: TopicIdPartition) -> bool:
+        """Whether the role or the log of this partition does not match the image yet."""
+        return key in self._dirty or key in self._changed
+
+    async def wait_for(self, keys: Iterable[TopicIdPartition]) -> None:
+        """Wait until each of these partitions matches the image, or has failed to open."""
+        for key in keys:
+            while self.is_pending(key):
+                self._progress.clear()
+                await self._progress.wait()
+
     async def stop(self) -> None:
         self._changed.clear()
         if self._task is not None:
@@ -165,7 +177,7 @@ class Reconciler:
             self._configure(image, changes)
         keys = sorted(changes.partitions)
         if keys:
-            _log.info("%d partitions changed", len(keys))
+            _log.debug("%d partitions changed", len(keys))
         if len(keys) > ROLES_PER_TURN or changes.topics_deleted:
             keys.sort(key=lambda each: self._rank(image, each))
         self._changed.update(dict.fromkeys(keys))
@@ -192,6 +204,7 @@ class Reconciler:
                     self._dirty[key] = None
         finally:
             self._turn = asyncio.get_running_loop().call_soon(self._take_roles) if self._changed else None
+            self._progress.set()
             if self._dirty:
                 self._work.set()
 
@@ -278,6 +291,7 @@ class Reconciler:
                 keys = self._next_to_do()
                 # Logs that are opened at the same time share the device's commits, which take most of the time.
                 await asyncio.gather(*map(self._reconcile, keys))
+                self._progress.set()
                 done += len(keys)
                 # Opening and deleting often do not yield; a thousand in one iteration would stall Raft into an
                 # election.

@@ -105,6 +105,7 @@ class Registration:
         self._last_contact: float | None = None
         self._shutting_down = False
         self._may_stop = asyncio.Event()
+        self._leased = asyncio.Event()
         self.broker_epoch: BrokerEpoch = NO_BROKER_EPOCH
         self.fenced = True
         self.last_error = "not registered yet"
@@ -118,6 +119,10 @@ class Registration:
         return (
             not self.fenced and self._last_contact is not None and self._now() - self._last_contact <= self._session_s
         )
+
+    async def first_lease(self) -> None:
+        """Wait until the controller has unfenced this broker for the first time."""
+        await self._leased.wait()
 
     def _on_change(self, image: Image, changes: Changes) -> None:
         """If the image shows this broker as fenced, drop the lease and ask to be unfenced at once."""
@@ -241,6 +246,8 @@ class Registration:
         if answer.is_fenced != self.fenced:
             self.fenced = answer.is_fenced
             _log.info("this broker is %s", "fenced" if self.fenced else "unfenced and may lead")
+        if not self.fenced:
+            self._leased.set()
         if answer.should_shut_down and self._shutting_down:
             self._may_stop.set()
         return True

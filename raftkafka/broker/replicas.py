@@ -5,7 +5,8 @@ Layer 3.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from typing import Any
 
 from raftkafka.broker.partition import Partition
 from raftkafka.model.api.broker_lifecycle import OfflineReplica
@@ -45,6 +46,15 @@ class ReplicaTable:
 
     def get(self, key: TopicIdPartition) -> Partition | None:
         return self._partitions.get(key)
+
+    def leads_all(self, rows: Iterable[Any]) -> bool:
+        """Whether this node leads the partition of each row of a request."""
+        partitions = self._partitions
+        for row in rows:
+            partition = partitions.get((row.topic_id, row.partition))
+            if partition is None or partition.leader is None:
+                return False
+        return True
 
     def require(self, topic_id: TopicId, index: PartitionIndex) -> Partition:
         """The partition, if this node has a replica of it.

@@ -49,6 +49,8 @@ class Services:
     has_lease: Callable[[], bool]
     is_current: Callable[[], bool]
     """Whether the partitions of this node match the current metadata."""
+    has_started: Callable[[], bool]
+    """Whether the current metadata lists this node, and the node may lead."""
     clock: Clock
     random: Random
 

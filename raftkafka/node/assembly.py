@@ -15,6 +15,7 @@ from raftkafka.adapters.peers import NodePeers
 from raftkafka.adapters.prometheus import PrometheusProbe
 from raftkafka.adapters.raft.consensus import RaftConsensus
 from raftkafka.adapters.tracing import Tracing
+from raftkafka.broker.catch_up import CatchUp
 from raftkafka.broker.controller import Controller
 from raftkafka.broker.fetcher import Fetchers
 from raftkafka.broker.groups.coordinator import GroupCoordinator
@@ -25,6 +26,7 @@ from raftkafka.broker.log_dirs import LogDirs
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partition import Partition
 from raftkafka.broker.producer_ids import ProducerIds
+from raftkafka.broker.readiness import Readiness
 from raftkafka.broker.reconciler import Reconciler
 from raftkafka.broker.registration import Registration
 from raftkafka.broker.replicas import ReplicaTable
@@ -76,6 +78,7 @@ class Parts:
     isr: IsrProposer
     fetchers: Fetchers
     reconciler: Reconciler
+    readiness: Readiness
     groups: GroupCoordinator
     transactions: TransactionCoordinator
     servers: tuple[BrokerServer, ...]
@@ -192,6 +195,15 @@ def assemble(
         live=live,
         role_changed=role_changed,
     )
+    readiness = Readiness(
+        node_id=settings.node_id,
+        store=store,
+        replicas=replicas,
+        reconciler=replication.reconciler,
+        catch_up=CatchUp(consensus=raft.consensus, store=store, channel=raft.channel),
+        groups=groups.topic,
+        transactions=transactions.topic,
+    )
     services = Services(
         settings=settings,
         store=store,
@@ -214,11 +226,18 @@ def assemble(
         broker_epoch=lambda: registration.broker_epoch,
         has_lease=registration.has_lease,
         is_current=lambda: replication.reconciler.is_current,
+        has_started=lambda: readiness.has_started,
         clock=clock,
         random=given.new_random(),
     )
     servers = build_listeners(
-        given, services, cluster_id=cluster_id, tracing=tracing, security=security, interceptor=interceptor
+        given,
+        services,
+        gate=readiness.hold,
+        cluster_id=cluster_id,
+        tracing=tracing,
+        security=security,
+        interceptor=interceptor,
     )
     zookeeper = build_zookeeper_port(given, raft=raft, has_lease=registration.has_lease, security=security)
     probe.watch(
@@ -248,6 +267,7 @@ def assemble(
         isr=replication.isr,
         fetchers=replication.fetchers,
         reconciler=replication.reconciler,
+        readiness=readiness,
         groups=groups,
         transactions=transactions,
         servers=servers,

@@ -17,6 +17,7 @@ from typing import Any, Final
 
 from raftkafka.adapters.clock import SystemClock
 from raftkafka.adapters.disk import OsDisk
+from raftkafka.broker import background
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.broker_lifecycle import ListenerEndpoint
 from raftkafka.model.errors import RaftKafkaError
@@ -101,6 +102,8 @@ class Node:
             return False, waiting_for
         if self.parts.registration.fenced:
             return False, f"not registered yet: {self.parts.registration.last_error}"
+        if not self.parts.readiness.has_started:
+            return False, "its metadata is not current yet"
         return True, "ready"
 
     # Lifecycle
@@ -154,8 +157,8 @@ class Node:
         """Stop cleanly: leaderships move first, everything is synced, and the logs are marked as cleanly closed."""
         if self._parts is None:
             return
-        parts, background = self._parts, list(self._background)
-        for task in background:
+        parts = self._parts
+        for task in list(self._background):
             task.cancel()
         if len(parts.store.image.brokers) > 1:
             await parts.registration.leave(timeout_s=CONTROLLED_SHUTDOWN_S)
@@ -192,6 +195,7 @@ class Node:
             service, port = parts.zookeeper
             await port.stop()
             await service.stop()
+        await parts.readiness.stop()
         await parts.registration.stop()
         parts.groups.stop()
         parts.transactions.stop()
@@ -228,7 +232,10 @@ class Node:
         self._spawn(self._tell_when_current(broker_epoch))
 
     async def _tell_when_current(self, broker_epoch: BrokerEpoch) -> None:
-        """The image is current once it has this registration. Partitions that it lacks then have been deleted."""
+        """The image is current once it has this registration. Partitions that it lacks then have been deleted.
+
+        Clients are served once the image also lists this broker as unfenced.
+        """
         parts, own = self.parts, self.settings.node_id
 
         def applied(image: Image) -> bool:
@@ -239,8 +246,17 @@ class Node:
             _log.info("waiting for this broker's registration to be applied")
         parts.reconciler.image_is_current()
 
+        def listed(image: Image) -> bool:
+            broker = image.brokers.get(own)
+            return broker is not None and not broker.fenced
+
+        await parts.registration.first_lease()
+        while not await parts.store.wait_for(listed, timeout_s=60):
+            _log.info("waiting for this broker to be listed in its own metadata")
+        parts.readiness.started()
+
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
-        task = asyncio.get_running_loop().create_task(work)
+        task = background.start(work, name="the start of the node")
         self._background.add(task)
         task.add_done_callback(self._background.discard)
 
@@ -250,8 +266,8 @@ def _advertised(settings: Settings, ports: list[int]) -> tuple[ListenerEndpoint,
     given = {listener.name: listener for listener in settings.advertised_listeners}
     endpoints: list[ListenerEndpoint] = []
     for listener, port in zip(settings.listeners, ports, strict=True):
-        shown = given.get(listener.name) or Listener(name=listener.name, host=_reachable(listener.host), port=0)
-        endpoints.append(ListenerEndpoint(name=shown.name, host=shown.host, port=shown.port or port))
+        shown = given.get(listener.name) or Listener(name=listener.name, host=listener.host, port=0)
+        endpoints.append(ListenerEndpoint(name=shown.name, host=_reachable(shown.host), port=shown.port or port))
     return tuple(endpoints)
 
 

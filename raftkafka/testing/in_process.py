@@ -74,9 +74,8 @@ class InProcessNodes:
                     if node_id in self._failures:
                         raise ClusterError(f"node {node_id} ended: {self._failures[node_id]}")
                     ready, reason = node.ready()
-                    # A node refuses Metadata requests until its image is current.
                     if ready:
-                        reason = "" if node.parts.reconciler.is_current else "its metadata is not current"
+                        reason = ""
                     elif node.parts.consensus.waiting_for is None:
                         node.parts.registration.report_soon()  # skips the pauses between its attempts
                     await sleep(_POLL_S if reason else 0)

@@ -33,7 +33,7 @@ from raftkafka.model.api.member_software import DescribeMemberSoftware, Describe
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import TRANSACTIONS
-from raftkafka.model.ids import GroupId
+from raftkafka.model.ids import GroupId, NodeId
 
 KEYS_PER_TURN: Final = 500
 
@@ -42,7 +42,10 @@ ANSWER_MAX_BYTES: Final = 8 << 20
 
 
 class GroupsHandler:
-    def __init__(self, *, coordinator: GroupCoordinator, transactions: InternalTopic, store: MetadataStore) -> None:
+    def __init__(
+        self, *, node_id: NodeId, coordinator: GroupCoordinator, transactions: InternalTopic, store: MetadataStore
+    ) -> None:
+        self._node_id = node_id
         self._coordinator = coordinator
         self._transactions = transactions
         self._store = store
@@ -80,7 +83,9 @@ class GroupsHandler:
         states = {each.lower() for each in request.states_filter}
         types = {each.lower() for each in request.types_filter}
         listed = [group.listed() for shard in self._coordinator if shard.log.is_led for group in shard]
-        loading = any(not shard.is_loaded for shard in self._coordinator)
+        shards = list(self._coordinator)
+        unopened = len(shards) < self._coordinator.topic.count_led_by(self._node_id)
+        loading = unopened or any(not shard.is_loaded for shard in shards)
         return ListGroupsResponse(
             error_code=ErrorCode.COORDINATOR_LOAD_IN_PROGRESS if loading else ErrorCode.NONE,
             groups=tuple(
@@ -159,7 +164,12 @@ def _size_of(group: DescribedGroup) -> int:
 
 
 def routes(services: Services) -> Routes:
-    handler = GroupsHandler(coordinator=services.groups, transactions=services.transactions.topic, store=services.store)
+    handler = GroupsHandler(
+        node_id=services.settings.node_id,
+        coordinator=services.groups,
+        transactions=services.transactions.topic,
+        store=services.store,
+    )
     return {
         FindCoordinator: handler.find_coordinator,
         ListGroups: handler.list_groups,

@@ -5,7 +5,7 @@ Layer 3.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 
 from raftkafka.broker.controller_channel import ControllerChannel
 from raftkafka.broker.handlers.forwarding import FORWARD_PURPOSE
@@ -34,15 +34,21 @@ from raftkafka.model.api.history import (
 from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, NewTopic
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.features import TRANSACTIONS
 from raftkafka.model.ids import NO_NODE, NodeId
-from raftkafka.model.topics import INTERNAL_TOPICS, why_illegal
+from raftkafka.model.topics import INTERNAL_TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, why_illegal
 from raftkafka.ports.consensus import Consensus, VoterState
 
 APPLY_WAIT_S = 1.0
 """How long an answer waits for this node to apply what the controller has committed."""
 
+_UNDECIDED = frozenset({ErrorCode.NOT_CONTROLLER, ErrorCode.REQUEST_TIMED_OUT, ErrorCode.THROTTLING_QUOTA_EXCEEDED})
+"""Errors of the controller that clients do not expect in Metadata, and that say nothing about the topic."""
+
 
 class MetadataHandler:
+    """`create_internal` has a function for each internal topic, which creates it with the settings of its coordinator."""
+
     def __init__(
         self,
         *,
@@ -50,14 +56,16 @@ class MetadataHandler:
         consensus: Consensus,
         channel: ControllerChannel,
         auto_create_topics: bool,
-        is_current: Callable[[], bool],
+        create_internal: Mapping[str, Callable[[], Awaitable[None]]],
+        has_started: Callable[[], bool],
         timeout_s: float,
     ) -> None:
         self._store = store
         self._consensus = consensus
         self._channel = channel
         self._auto_create_topics = auto_create_topics
-        self._is_current = is_current
+        self._create_internal = create_internal
+        self._has_started = has_started
         self._timeout_s = timeout_s
         self._descriptions = TopicDescriptions()
         store.subscribe(self._on_change)
@@ -66,14 +74,13 @@ class MetadataHandler:
         self._check_joined()
         refused: dict[str, ErrorCode] = {}
         if request.topics is not None and request.allow_auto_topic_creation and self._auto_create_topics:
-            missing = [
-                n
-                for n in dict.fromkeys(request.topics)
-                # Coordinators create the internal topics on demand.
-                if n not in self._store.image.topic_ids and n not in INTERNAL_TOPICS and not why_illegal(n)
-            ]
-            if missing:
-                refused = await self._create(missing)
+            known = self._store.image.topic_ids
+            missing = [name for name in dict.fromkeys(request.topics) if name not in known and not why_illegal(name)]
+            if ordinary := [name for name in missing if name not in INTERNAL_TOPICS]:
+                refused = await self._create(ordinary)
+            for name in missing:
+                if name in self._create_internal and self._may_exist(name):
+                    await self._create_internal[name]()
         image = self._store.image
         names: Iterable[str] = sorted(image.topic_ids) if request.topics is None else dict.fromkeys(request.topics)
         return MetadataResponse(
@@ -83,8 +90,12 @@ class MetadataHandler:
             topics=await self._topics(image, names, refused),
         )
 
+    def _may_exist(self, internal: str) -> bool:
+        """Nodes of a release without transactions would treat their topic as an ordinary one."""
+        return internal != TRANSACTIONS_TOPIC or self._store.feature_level >= TRANSACTIONS
+
     async def _create(self, names: list[str]) -> dict[str, ErrorCode]:
-        """Create missing topics with the broker's defaults. Returns the errors by topic name."""
+        """Create missing topics with the broker's defaults. Returns the error to report for each that stays missing."""
         request = CreateTopics(topics=tuple(NewTopic(name=name) for name in names))
         try:
             answer = await self._channel.ask(request, timeout_s=self._timeout_s, purpose=FORWARD_PURPOSE)
@@ -92,12 +103,17 @@ class MetadataHandler:
             return dict.fromkeys(names, ErrorCode.LEADER_NOT_AVAILABLE)
         assert isinstance(answer, CreateTopicsResponse)
         made = (ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS)
-        refused = {topic.name: topic.error_code for topic in answer.topics if topic.error_code not in made}
+        refused = {
+            topic.name: ErrorCode.LEADER_NOT_AVAILABLE if topic.error_code in _UNDECIDED else topic.error_code
+            for topic in answer.topics
+            if topic.error_code not in made
+        }
         wanted = [name for name in names if name not in refused]
         await self._store.wait_for(
             lambda image: all(name in image.topic_ids for name in wanted), timeout_s=APPLY_WAIT_S
         )
-        return refused
+        # A topic that exists but has not reached this node yet is not unknown.
+        return dict.fromkeys(wanted, ErrorCode.LEADER_NOT_AVAILABLE) | refused
 
     async def _topics(
         self, image: Image, names: Iterable[str], refused: dict[str, ErrorCode]
@@ -115,12 +131,12 @@ class MetadataHandler:
             self._descriptions.forget(topic_id)
 
     def _check_joined(self) -> None:
-        """Reject requests until this node has applied its own registration: its image may be stale or empty.
+        """Reject requests until this node's image lists it as a broker: the image may be stale or empty.
 
         Raises:
             ApiError: BROKER_NOT_AVAILABLE, ask another node.
         """
-        if not self._is_current():
+        if not self._has_started():
             raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, "this node has not joined its cluster yet")
 
     def _controller_id(self) -> NodeId:
@@ -244,7 +260,11 @@ def routes(services: Services) -> Routes:
         consensus=services.consensus,
         channel=services.channel,
         auto_create_topics=services.settings.auto_create_topics_enable,
-        is_current=services.is_current,
+        create_internal={
+            OFFSETS_TOPIC: services.groups.topic.create,
+            TRANSACTIONS_TOPIC: services.transactions.topic.create,
+        },
+        has_started=services.has_started,
         timeout_s=services.timeout_s,
     )
     return {

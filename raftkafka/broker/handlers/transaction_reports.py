@@ -15,7 +15,7 @@ from raftkafka.model.api.transactions import (
 )
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import PartitionIndex
+from raftkafka.model.ids import NodeId, PartitionIndex
 from raftkafka.ports.clock import Clock
 from raftkafka.transaction.transaction import Transaction, TransactionState
 
@@ -23,13 +23,15 @@ _STATES = {each.told: each for each in TransactionState}
 
 
 class TransactionReports:
-    def __init__(self, *, transactions: TransactionCoordinator, clock: Clock) -> None:
+    def __init__(self, *, node_id: NodeId, transactions: TransactionCoordinator, clock: Clock) -> None:
         self._transactions = transactions
+        self._node_id = node_id
         self._clock = clock
 
     def list_transactions(self, _: RequestContext, request: ListTransactions) -> ListTransactionsResponse:
         shards = list(self._transactions)
-        if any(not shard.is_loaded for shard in shards):
+        unopened = len(shards) < self._transactions.topic.count_led_by(self._node_id)
+        if unopened or any(not shard.is_loaded for shard in shards):
             return ListTransactionsResponse(error_code=ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
         unknown = tuple([each for each in request.state_filters if each not in _STATES])
         states = {_STATES[each] for each in request.state_filters if each in _STATES}
@@ -89,5 +91,7 @@ class TransactionReports:
 
 
 def routes(services: Services) -> Routes:
-    handler = TransactionReports(transactions=services.transactions, clock=services.clock)
+    handler = TransactionReports(
+        node_id=services.settings.node_id, transactions=services.transactions, clock=services.clock
+    )
     return {ListTransactions: handler.list_transactions, DescribeTransactions: handler.describe}

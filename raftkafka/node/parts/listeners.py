@@ -14,6 +14,7 @@ from raftkafka.broker.dispatch import Dispatch
 from raftkafka.broker.handlers import all_routes
 from raftkafka.broker.services import Services
 from raftkafka.listeners.arrivals import Arrivals
+from raftkafka.listeners.hold import Gate
 from raftkafka.listeners.server import BrokerServer
 from raftkafka.listeners.surroundings import Dispatch as AnyDispatch
 from raftkafka.metadata.ip_rates import EVERY_ADDRESS
@@ -32,6 +33,7 @@ def build_listeners(
     given: Given,
     services: Services,
     *,
+    gate: Gate,
     cluster_id: Callable[[], str],
     tracing: Tracing | None,
     security: Security,
@@ -95,6 +97,7 @@ def build_listeners(
                 on_closed=None if interceptor is None else interceptor.closed,
                 # Injected faults and spans apply to each request as the client sent it.
                 merges_produce=interceptor is None and tracing is None,
+                gate=gate,
                 **more,
             )
             for listener in settings.listeners

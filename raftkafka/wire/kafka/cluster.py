@@ -4,7 +4,7 @@ DescribeQuorum (55), UpdateFeatures (57), DescribeCluster (60). Layer 2.
 
 from __future__ import annotations
 
-from dataclasses import replace
+from collections.abc import Sequence
 from typing import Any, Final
 
 from raftkafka.model.api.cluster import (
@@ -23,7 +23,7 @@ from raftkafka.model.api.features import FeatureUpdate, UpdateFeatures, UpdateFe
 from raftkafka.model.api.producers import InitProducerId, InitProducerIdResponse
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslAuthenticateResponse, SaslHandshake, SaslHandshakeResponse
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.ids import NO_NODE, NO_TOPIC_ID
+from raftkafka.model.ids import NO_NODE, NO_TOPIC_ID, NodeId
 from raftkafka.model.rights import AclResourceType
 from raftkafka.wire.kafka.api import Api, TopicNames, With
 from raftkafka.wire.kafka.groups import NOT_ASKED
@@ -56,15 +56,20 @@ def _metadata(asked: dict[str, Any], names: TopicNames, version: int) -> Metadat
     topics = asked["topics"]
     if topics is None or (version == 0 and not topics):
         return Metadata()
-    wanted = []
-    for topic in topics:
-        if topic["name"] is None:
-            topic["name"] = names.topic_name(topic["topic_id"])
-        if topic["name"] is not None:
-            wanted.append(topic["name"])
-    # Topics that are requested by id are never created.
-    by_id = any(topic["topic_id"] != NO_TOPIC_ID for topic in topics)
-    return Metadata(topics=tuple(wanted), allow_auto_topic_creation=asked["allow_auto_topic_creation"] and not by_id)
+    # As in Kafka, ids take precedence over every name of the request. Java's client sends an empty name with each id.
+    ids = dict.fromkeys([topic["topic_id"] for topic in topics if topic["topic_id"] != NO_TOPIC_ID])
+    if ids:
+        topics = asked["topics"] = [{"topic_id": each, "name": names.topic_name(each)} for each in ids]
+    return Metadata(
+        topics=tuple([topic["name"] for topic in topics if topic["name"] is not None]),
+        allow_auto_topic_creation=asked["allow_auto_topic_creation"] and not ids,
+    )
+
+
+def _listed_controller(controller_id: NodeId, brokers: Sequence[BrokerEndpoint | DescribedBroker]) -> NodeId:
+    """Some clients consider the cluster broken if the controller is not among the brokers. Any broker forwards to it."""
+    listed = {each.node_id for each in brokers}
+    return controller_id if controller_id in listed or not listed else min(listed)
 
 
 def _seen(asked: dict[str, Any], response: MetadataResponse, names: TopicNames, version: int) -> Any:
@@ -76,10 +81,6 @@ def _seen(asked: dict[str, Any], response: MetadataResponse, names: TopicNames, 
         for topic in asked["topics"] or ()
         if topic["name"] is None
     ]
-    listed = {each.node_id for each in response.brokers}
-    if response.controller_id not in listed and listed:
-        # Some clients consider the cluster broken if the controller is not among the brokers.
-        response = replace(response, controller_id=min(listed))
     by_id = {topic["name"]: topic["topic_id"] for topic in asked["topics"] or () if topic["topic_id"] != NO_TOPIC_ID}
     refused = ErrorCode.TOPIC_AUTHORIZATION_FAILED
     topics: tuple[Any, ...] = tuple(
@@ -96,6 +97,7 @@ def _seen(asked: dict[str, Any], response: MetadataResponse, names: TopicNames, 
     topics += tuple(unknown)
     return With(
         response,
+        controller_id=_listed_controller(response.controller_id, response.brokers),
         topics=topics,
         authorized_operations=_on_cluster(asked, names),
     )
@@ -224,10 +226,11 @@ def _cluster(asked: dict[str, Any], response: DescribeClusterResponse, names: To
             "error_message": f"a broker's listener has no endpoints of type {asked['endpoint_type']}",
             "controller_id": NO_NODE,
         }
-    every = asked["include_fenced_brokers"]
+    unfenced = tuple([each for each in response.brokers if not each.fenced])
     return With(
         response,
-        brokers=tuple([each for each in response.brokers if every or not each.fenced]),
+        controller_id=_listed_controller(response.controller_id, unfenced),
+        brokers=response.brokers if asked["include_fenced_brokers"] else unfenced,
         authorized_operations=_on_cluster(asked, names),
     )
 

@@ -44,6 +44,7 @@ async def dispatch(world) -> Dispatch:
         broker_epoch=lambda: world.epoch(1),
         has_lease=lambda: True,
         is_current=lambda: True,
+        has_started=lambda: True,
         clock=world.clock,
         random=Random(3),
     )

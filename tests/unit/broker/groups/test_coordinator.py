@@ -59,7 +59,12 @@ class Broker:
         self.world = world
         self.offsets = CommittedOffsetsHandler(coordinator=world.groups, store=world.store, verifier=world.verifier)
         self.members = MembershipHandler(coordinator=world.groups)
-        self.groups = GroupsHandler(coordinator=world.groups, transactions=world.transactions.topic, store=world.store)
+        self.groups = GroupsHandler(
+            node_id=world.settings.node_id,
+            coordinator=world.groups,
+            transactions=world.transactions.topic,
+            store=world.store,
+        )
 
     async def start(self, *replicas: int) -> None:
         """Create topics `t` and `u`, and one partition for all groups, led by this broker."""
@@ -600,7 +605,12 @@ async def test_too_few_brokers_for_the_topic_is_no_coordinator(make_world):
     world.run()
     world.consensus.elect(1)
     await world.until(lambda: world.controller.active)
-    handler = GroupsHandler(coordinator=world.groups, transactions=world.transactions.topic, store=world.store)
+    handler = GroupsHandler(
+        node_id=world.settings.node_id,
+        coordinator=world.groups,
+        transactions=world.transactions.topic,
+        store=world.store,
+    )
     (found,) = (await handler.find_coordinator(CONTEXT, FindCoordinator(coordinator_keys=("g",)))).coordinators
     assert found.error_code is E.COORDINATOR_NOT_AVAILABLE
     assert "larger than available brokers: 1" in found.error_message
