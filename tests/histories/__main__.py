@@ -16,9 +16,7 @@ import uvloop
 
 from tests.conformance.apache_kafka import MISSING
 from tests.histories.brokers import THIS_CHECKOUT, Node, apache_kafka, connected
-from tests.histories.comparing import first_difference
-from tests.histories.difference import Difference
-from tests.histories.judging import AT_ONCE, Judge
+from tests.histories.judging import AT_ONCE, Judge, replayed
 from tests.histories.link import Broker
 from tests.histories.playing import play
 from tests.histories.shrinking import shrunk
@@ -67,11 +65,7 @@ async def _search(ours: Broker, kafka: Broker, arguments: argparse.Namespace) ->
 
 
 async def _replay(ours: Broker, paths: list[Path]) -> bool:
-    async def replayed(path: Path) -> Difference | None:
-        history, kafkas = load(path)
-        return first_difference(history, await play(history, ours), kafkas)
-
-    differences = await asyncio.gather(*map(replayed, paths))
+    differences = await asyncio.gather(*[replayed(path, ours) for path in paths])
     for path, difference in zip(paths, differences, strict=True):
         print(f"{path}: " + (f"{difference.kind}\n{difference}" if difference else "no difference"))
     return not any(differences)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections import Counter, defaultdict
 from collections.abc import Iterable
+from pathlib import Path
 from typing import Final
 
 from tests.histories.comparing import first_difference
@@ -13,8 +14,15 @@ from tests.histories.generator import history_of
 from tests.histories.link import Broker
 from tests.histories.playing import play
 from tests.histories.step import Step
+from tests.histories.storing import load
 
 AT_ONCE: Final = 16
+
+
+async def replayed(path: Path, broker: Broker) -> Difference | None:
+    """Compare a broker with the answers that are stored in a file."""
+    history, kafkas = load(path)
+    return first_difference(history, await play(history, broker), kafkas)
 
 
 class Judge:

@@ -28,6 +28,29 @@ def _negative_offset(found: Difference) -> bool:
     return is_commit and found.step.offset < 0 and found.ours == "INVALID_REQUEST"
 
 
+def _init_is_held(found: Difference) -> bool:
+    return found.step.api == "InitProducerId" and found.field == "is_retried" and found.ours is False
+
+
+def _commit_to_no_group(found: Difference) -> bool:
+    codes = found.ours, found.kafkas
+    return found.step.api == "OffsetCommit" and codes == ("ILLEGAL_GENERATION", "GROUP_ID_NOT_FOUND")
+
+
+def _time_of_duplicate(found: Difference) -> bool:
+    """Kafka's time is a number only if it is the time of a record, not of the broker's clock."""
+    return found.field == "append_time" and found.ours == "none" and isinstance(found.kafkas, int)
+
+
+def _join_with_late_instance_id(found: Difference) -> bool:
+    return (
+        found.step.api == "JoinGroup"
+        and found.step.instance is not None
+        and found.kafkas == "UNKNOWN_SERVER_ERROR"
+        and found.ours in ("UNKNOWN_MEMBER_ID", "FENCED_INSTANCE_ID")
+    )
+
+
 KNOWN: Final = (
     Known(
         "delegation tokens, share groups, telemetry, Kerberos",
@@ -65,6 +88,32 @@ KNOWN: Final = (
         "The wait is usually shorter than a client's backoff before a retry.",
     ),
     Known(
+        "InitProducerId during a transaction",
+        "The broker holds the request while it aborts the open transaction. Kafka responds with CONCURRENT_TRANSACTIONS.",
+        "The producer gets the same id and epoch without a retry.",
+        _init_is_held,
+    ),
+    Known(
+        "repeated batches",
+        "The response to a batch that is already stored has no append time, unless the topic uses `LogAppendTime`. Kafka "
+        "sends the largest timestamp of the batch.",
+        "A client would report that value as the timestamp of every record in the batch.",
+        _time_of_duplicate,
+    ),
+    Known(
+        "JoinGroup",
+        "A client that got its member id without an instance id, and then joins with one, gets UNKNOWN_MEMBER_ID or "
+        "FENCED_INSTANCE_ID instead of UNKNOWN_SERVER_ERROR.",
+        "The fault is in the request.",
+        _join_with_late_instance_id,
+    ),
+    Known(
+        "OffsetCommit to an unknown group",
+        "A member's commit fails with ILLEGAL_GENERATION in every version. Kafka sends GROUP_ID_NOT_FOUND from version 9 on.",
+        "ILLEGAL_GENERATION makes a consumer join again, while GROUP_ID_NOT_FOUND ends it.",
+        _commit_to_no_group,
+    ),
+    Known(
         "AlterReplicaLogDirs",
         "Moving a replica to another directory fails with UNSUPPORTED_VERSION.",
         "The move is not implemented.",
@@ -76,8 +125,8 @@ KNOWN: Final = (
         "Nodes of lower levels do not accept an empty policy.",
     ),
     Known(
-        "OffsetCommit",
-        "A negative offset fails with INVALID_REQUEST.",
+        "negative offsets",
+        "A commit of a negative offset fails with INVALID_REQUEST.",
         "No record has a negative offset, and -1 in an OffsetFetch response means that nothing is committed.",
         _negative_offset,
         diverges=True,

@@ -36,7 +36,7 @@ def transaction(dice: Dice) -> Iterator[Step]:
 
 def timed_out_transaction(dice: Dice) -> Iterator[Step]:
     producer, place = dice.transactional_id(), dice.place()
-    yield InitProducerId.drawn(dice, producer=producer, timeout_ms=BRIEF_MS, resumes=False, retries=True)
+    yield InitProducerId.drawn(dice, producer=producer, timeout_ms=BRIEF_MS, resumes=False)
     if dice.chance(0.5):
         yield AddPartitionsToTxn.drawn(dice, producer=producer, places=[place])
     else:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Final
 
 from raftkafka.model.errors import ErrorCode
-from tests.histories.client import Answer, Client, about, by_topic, error
+from tests.histories.client import Answer, Client, by_topic, error
 from tests.histories.dice import IDEMPOTENT_PRODUCERS, Dice
 from tests.histories.link import settled
 from tests.histories.step import Step, step
@@ -76,23 +76,19 @@ class InitProducerId(ProducerStep):
     resumes: bool = False
     """Whether the request has the producer's id and epoch (KIP-360)."""
     timeout_ms: int = LONG_MS
-    retries: bool = True
-    """Whether it is sent again after CONCURRENT_TRANSACTIONS, which tells that an open transaction is being aborted."""
 
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
         timeout_ms = dice.odd(0.03, LONG_MS, 0, LONG_MS * 2)
-        more = {"resumes": dice.chance(0.4), "timeout_ms": timeout_ms, "retries": dice.chance(0.8)}
+        more = {"resumes": dice.chance(0.4), "timeout_ms": timeout_ms}
         return cls.draw_producer(dice) | more
 
     async def play(self, client: Client) -> Answer:
         values = self.identity(client) | ({} if self.resumes else {"producer_id": -1, "producer_epoch": -1})
         found = await self.ask(client, transaction_timeout_ms=self.timeout_ms, **values)
-        answer = {}
-        if found.error_code == ErrorCode.CONCURRENT_TRANSACTIONS and self.retries:
-            answer = about(
-                "first", {"error": error(found.error_code)} | await transaction_at_rest(client, self.producer)
-            )
+        answer = {"is_retried": found.error_code == ErrorCode.CONCURRENT_TRANSACTIONS}
+        if answer["is_retried"]:  # the broker aborts the open transaction first
+            await transaction_at_rest(client, self.producer)
             found = await self.ask(client, transaction_timeout_ms=self.timeout_ms, **values)
         answer["error"] = error(found.error_code)
         if not found.error_code:

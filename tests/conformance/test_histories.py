@@ -1,0 +1,40 @@
+"""A node and Apache Kafka answer the histories of fixed seeds alike, and the stored answers are still Kafka's."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+
+from tests.conformance.apache_kafka import MISSING
+from tests.histories.brokers import THIS_CHECKOUT, Node, apache_kafka, connected
+from tests.histories.judging import Judge, replayed
+from tests.histories.storing import STORED
+
+pytestmark = [pytest.mark.skipif(MISSING is not None, reason=MISSING or ""), pytest.mark.timeout(600)]
+
+
+@pytest.fixture(scope="module")
+def apache(tmp_path_factory):
+    with apache_kafka(tmp_path_factory.mktemp("apache") / "kafka") as address:
+        yield address
+
+
+async def test_random_histories_show_only_known_differences(apache, tmp_path):
+    node = Node(tmp_path / "node", THIS_CHECKOUT)
+    try:
+        async with connected(node.address, is_kafka=False) as ours, connected(apache, is_kafka=True) as kafka:
+            judge = Judge(ours, kafka)
+            await judge.search(range(1, 61))
+        assert node.trouble() is None
+    finally:
+        node.close()
+    seeds = {kind: sorted(each) for kind, each in judge.found.items()}
+    assert not seeds, "to shrink one, run: python -m tests.histories --count 1 --first SEED"
+
+
+async def test_the_stored_answers_are_kafkas(apache):
+    paths = sorted(STORED.glob("*.jsonl"))
+    async with connected(apache, is_kafka=True) as kafka:
+        differences = await asyncio.gather(*[replayed(path, kafka) for path in paths])
+    assert not {path.name: each.kind for path, each in zip(paths, differences, strict=True) if each}
