@@ -36,6 +36,7 @@ from raftkafka.model.api.configs import (
     ListConfigResources,
     ResourceType,
 )
+from raftkafka.model.api.delegation_tokens import DescribeDelegationToken
 from raftkafka.model.api.delete_records import DeleteRecords, DeleteRecordsPartitionResponse
 from raftkafka.model.api.elections import ElectLeaders
 from raftkafka.model.api.features import UpdateFeatures
@@ -170,6 +171,7 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     DeleteAcls: on_cluster(_O.ALTER),
     DescribeUserScramCredentials: on_cluster(_O.DESCRIBE, refused_users),
     AlterUserScramCredentials: on_cluster(_O.ALTER),
+    DescribeDelegationToken: unrestricted,  # refused to every client
     # Before a client has logged in
     ApiVersions: unrestricted,
     SaslHandshake: unrestricted,

@@ -1,6 +1,6 @@
 """The APIs that are served to Kafka clients, by their keys. Layer 2.
 
-Not announced: share groups, telemetry. The new consumer protocol is announced and refused.
+Not announced: share groups, telemetry. The new consumer protocol and delegation tokens are announced and refused.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from raftkafka.wire.kafka import (
     committed_offsets,
     configs,
     consumer_groups,
+    delegation_tokens,
     fetch,
     groups,
     log_dir_moves,
@@ -62,6 +63,10 @@ APIS: Final[Mapping[int, Api]] = {
     35: configs.DESCRIBE_LOG_DIRS,
     36: cluster.SASL_AUTHENTICATE,
     37: topics.CREATE_PARTITIONS,
+    38: delegation_tokens.CREATE_DELEGATION_TOKEN,
+    39: delegation_tokens.CHANGE_EXPIRY,
+    40: delegation_tokens.CHANGE_EXPIRY,
+    41: delegation_tokens.DESCRIBE_DELEGATION_TOKEN,
     42: groups.DELETE_GROUPS,
     43: topics.ELECT_LEADERS,
     44: configs.INCREMENTAL_ALTER_CONFIGS,
