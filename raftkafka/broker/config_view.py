@@ -9,8 +9,9 @@ from collections.abc import Iterator, Mapping
 from enum import Enum
 from typing import Final
 
+from raftkafka.broker.implied_configs import implied_configs
 from raftkafka.metadata.image import ALL_BROKERS, Image, Topic
-from raftkafka.metadata.topic_configs import TOPIC_CONFIGS, TopicConfig
+from raftkafka.metadata.topic_configs import TOPIC_CONFIGS, WITHOUT_EFFECT, TopicConfig
 from raftkafka.model.api.configs import ConfigSource, ConfigSynonym, ConfigType, DescribedConfig, ResourceType
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.dynamic import DYNAMIC
@@ -19,6 +20,14 @@ from raftkafka.model.settings.values import Settings, Voter
 
 _DEFAULTS: Final = Settings()
 _SECRET: Final = ("password", "secret", "jaas", "keystore.key", "credential")
+_OF_TOPICS: Final = {**TOPIC_CONFIGS, **{name: each for name, each in WITHOUT_EFFECT.items() if each.default}}
+_KAFKAS_DEFAULTS: Final = {
+    "log.retention.hours": "168",
+    "log.retention.minutes": None,
+    "log.roll.hours": "168",
+    "log.roll.jitter.hours": "0",
+}
+"""As in Kafka, a key in a coarser unit keeps its default when a key that takes precedence is set."""
 
 
 @frozen
@@ -33,9 +42,9 @@ class ConfigView:
 
     def of_topic_with(self, configs: Mapping[str, str]) -> Iterator[DescribedConfig]:
         """The configs of a topic with these overrides."""
-        for name, config in TOPIC_CONFIGS.items():
+        for name, config in _OF_TOPICS.items():
             behind = self._behind(config.broker_keys) if config.broker_keys else _default(name, config)
-            own = configs.get(name)
+            own = configs.get(name) if name in TOPIC_CONFIGS else None
             if own is not None:
                 behind = [ConfigSynonym(name=name, value=own, source=ConfigSource.DYNAMIC_TOPIC_CONFIG), *behind]
             value = behind[0].value
@@ -65,19 +74,24 @@ class ConfigView:
             yield _broker_config(first.name, value, behind, _kind(first))
             for other in same[1:]:
                 if other in given:
-                    static = [each for each in behind if each.name == other]
-                    yield _broker_config(other, given[other], static, _kind(first))
+                    yield _alone(other, given[other], ConfigSource.STATIC_BROKER_CONFIG, _kind(first))
+                elif other in _KAFKAS_DEFAULTS:
+                    yield _alone(other, _KAFKAS_DEFAULTS[other], ConfigSource.DEFAULT_CONFIG, _kind(first))
+                else:
+                    yield _broker_config(other, value, behind, _kind(first))
+        kinds: dict[str, ConfigType] = {}
+        for name, kind, implied in implied_configs(self.settings):
+            kinds[name] = kind
+            if name not in given:
+                yield _alone(name, _text(implied), ConfigSource.DEFAULT_CONFIG, kind)
         for name, text in given.items():
             if name not in BY_NAME:
-                static = [ConfigSynonym(name=name, value=text, source=ConfigSource.STATIC_BROKER_CONFIG)]
-                yield _broker_config(name, text, static, ConfigType.STRING)
+                yield _alone(name, text, ConfigSource.STATIC_BROKER_CONFIG, kinds.get(name, ConfigType.STRING))
 
     def of_all_brokers(self) -> Iterator[DescribedConfig]:
         """Only the cluster-wide defaults that were set explicitly, as in Kafka."""
         for name, value in self.image.broker_configs.get(ALL_BROKERS, {}).items():
-            source = ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG
-            synonyms = [ConfigSynonym(name=name, value=value, source=source)]
-            yield _broker_config(name, value, synonyms, _kind(BY_NAME[name]))
+            yield _alone(name, value, ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG, _kind(BY_NAME[name]))
 
     def _behind(self, names: tuple[str, ...]) -> list[ConfigSynonym]:
         """The values of these broker keys in order of precedence, ending with the default."""
@@ -90,7 +104,7 @@ class ConfigView:
             found += [ConfigSynonym(name=name, value=configs[name], source=source) for name in names if name in configs]
         given = dict(self.settings.given)
         static = [name for name in names if name in given]
-        value, default = _field(self.settings, BY_NAME[names[0]]), _field(_DEFAULTS, BY_NAME[names[0]])
+        value, default = _field(self.settings, BY_NAME[names[0]]), _default_of(self.settings, BY_NAME[names[0]])
         for name in static:
             found.append(ConfigSynonym(name=name, value=given[name], source=ConfigSource.STATIC_BROKER_CONFIG))
         if not static and value != default:
@@ -103,6 +117,8 @@ class ConfigView:
 def documentation(resource_type: int, name: str) -> str | None:
     """The description of a config; None for an unknown one."""
     if resource_type == ResourceType.TOPIC:
+        if name in WITHOUT_EFFECT:
+            return "accepted for compatibility; has no effect"
         config = TOPIC_CONFIGS[name]
         return config.meaning or BY_NAME[config.broker_keys[0]].meaning
     return BY_NAME[name].meaning if name in BY_NAME else None
@@ -110,6 +126,11 @@ def documentation(resource_type: int, name: str) -> str | None:
 
 def _default(name: str, config: TopicConfig) -> list[ConfigSynonym]:
     return [ConfigSynonym(name=name, value=config.default, source=ConfigSource.DEFAULT_CONFIG)]
+
+
+def _alone(name: str, value: str | None, source: ConfigSource, kind: ConfigType) -> DescribedConfig:
+    """A broker config that is its own only synonym."""
+    return _broker_config(name, value, [ConfigSynonym(name=name, value=value, source=source)], kind)
 
 
 def _broker_config(name: str, value: str | None, behind: list[ConfigSynonym], kind: ConfigType) -> DescribedConfig:
@@ -128,9 +149,25 @@ def _broker_config(name: str, value: str | None, behind: list[ConfigSynonym], ki
 def _field(settings: Settings, key: Key) -> object:
     """The value of a setting in the unit of `key`. Settings hold minutes and hours as milliseconds."""
     value: object = getattr(getattr(settings, key.section) if key.section else settings, key.field)
+    if value is None:
+        return _derived(settings).get(key.name)
     if isinstance(value, int) and value > 0 and key.name.endswith((".minutes", ".hours")):
         return value // (HOUR_MS if key.name.endswith(".hours") else MINUTE_MS)
     return value
+
+
+def _default_of(settings: Settings, key: Key) -> object:
+    return _derived(settings).get(key.name, _field(_DEFAULTS, key))
+
+
+def _derived(settings: Settings) -> dict[str, int]:
+    """The defaults that depend on other settings."""
+    voters = len(settings.voters)
+    return {
+        "offsets.topic.replication.factor": _DEFAULTS.groups.replication_factor(voters),
+        "transaction.state.log.replication.factor": _DEFAULTS.transactions.replication_factor(voters),
+        "transaction.state.log.min.isr": min(2, settings.transactions.replication_factor(voters)),
+    }
 
 
 def _text(value: object) -> str | None:

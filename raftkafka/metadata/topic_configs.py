@@ -193,7 +193,9 @@ TOPIC_CONFIGS: Final[Mapping[str, TopicConfig]] = {
 
 
 def _only(value: str, why: str, *, kind: ConfigType = ConfigType.BOOLEAN) -> TopicConfig:
-    return TopicConfig(kind=kind, check=lambda given: None if given == value else f"{why}, only {value} is possible")
+    return TopicConfig(
+        kind=kind, check=lambda given: None if given == value else f"{why}, only {value} is possible", default=value
+    )
 
 
 def _version(value: str) -> str | None:
@@ -201,19 +203,22 @@ def _version(value: str) -> str | None:
 
 
 WITHOUT_EFFECT: Final[Mapping[str, TopicConfig]] = {
-    "compression.gzip.level": TopicConfig(kind=ConfigType.INT, check=_integer(-1, 9)),
-    "compression.lz4.level": TopicConfig(kind=ConfigType.INT, check=_integer(1, 17)),
-    "compression.zstd.level": TopicConfig(kind=ConfigType.INT, check=_integer(-131_072, 22)),
+    "compression.gzip.level": TopicConfig(kind=ConfigType.INT, check=_integer(-1, 9), default="1"),
+    "compression.lz4.level": TopicConfig(kind=ConfigType.INT, check=_integer(1, 17), default="9"),
+    "compression.zstd.level": TopicConfig(kind=ConfigType.INT, check=_integer(-131_072, 22), default="3"),
     "errors.deadletterqueue.group.enable": _only("false", "there are no share groups"),
-    "local.retention.bytes": _long(-2),
-    "local.retention.ms": _long(-2),
+    "local.retention.bytes": _long(-2, default=-2),
+    "local.retention.ms": _long(-2, default=-2),
     "max.decompressed.message.bytes": _only("2147483639", "the limit is fixed", kind=ConfigType.INT),
     "message.downconversion.enable": _choice(*_BOOLEAN),
     "message.format.version": TopicConfig(kind=ConfigType.STRING, check=_version),
-    "remote.copy.lag.bytes": _long(-1),
+    "remote.copy.lag.bytes": _long(-1, default=-1),
     "remote.copy.lag.ms": _long(-1),
-    "remote.log.copy.disable": _choice(*_BOOLEAN),
-    "remote.log.delete.on.disable": _choice(*_BOOLEAN),
+    "remote.log.copy.disable": _choice(*_BOOLEAN, default="false"),
+    "remote.log.delete.on.disable": _choice(*_BOOLEAN, default="false"),
     "remote.storage.enable": _only("false", "there is no tiered storage"),
 }
-"""Kafka configs that are accepted but not stored, unless their value requires an unsupported feature."""
+"""Kafka configs that are accepted but not stored, unless their value requires an unsupported feature.
+
+DescribeConfigs shows those with a `default`, which are the ones that Kafka 4.4 has.
+"""

@@ -94,6 +94,15 @@ _TOPICS_AND_ERRORS: Final = """
 Topics accept Kafka's configs, except `remote.storage.enable=true`. Some are accepted but ignored: `remote.storage.enable=false`,
 `message.downconversion.enable`, `message.format.version`, and compression levels such as `compression.zstd.level`.
 
+## What DescribeConfigs shows
+
+A broker describes its settings and the keys in its file. It also describes Kafka's keys whose
+value follows from how the node works, such as `log.cleaner.enable=true`, `num.io.threads=1` and `process.roles`. Keys of
+features that do not exist here, such as share groups, are left out.
+
+`log.retention.ms` and `log.roll.ms` always show the value in force. As in Kafka, `log.retention.hours` and `log.roll.hours`
+show 168 unless the file sets them.
+
 ## Startup errors
 
 `rk broker` reports all errors in the file at once, with line numbers. With `--check`, it exits with 1 on any error.

@@ -74,7 +74,7 @@ def keys_of_brokers() -> Iterator[tuple[str, str]]:
         if is_known(name):
             yield name, "accepted"
     described = {each.name: each for each in ConfigView(settings=Settings(), image=Image.empty()).of_broker()}
-    first = {(BY_NAME[name].section, BY_NAME[name].field): name for name in described}
+    first = {(key.section, key.field): name for name, key in reversed(BY_NAME.items())}
     for name, key in BY_NAME.items():
         leader = first[key.section, key.field]
         if leader == name:
@@ -94,6 +94,8 @@ def configs_of_topics() -> Iterator[tuple[str, str]]:
     for each in ConfigView(settings=Settings(), image=Image.empty()).of_topic(topic):
         yield each.name, "accepted"
         yield from _described(each)
+        if each.name not in TOPIC_CONFIGS:
+            continue
         for place, key in enumerate(TOPIC_CONFIGS[each.name].broker_keys, 1):
             yield f"{each.name} key of brokers {place}", key
         yield from _taken(each.name, each, lambda text, name=each.name: why_not_of_topic(name, text) is None)

@@ -18,8 +18,8 @@ def test_described_numbers_parse_back_to_the_settings(minutes):
     described = {each.name: each for each in ConfigView(settings=settings, image=Image.empty()).of_broker()}
     retention = described["offsets.retention.minutes"]
     assert (retention.value, retention.synonyms[-1].value) == (str(minutes), "10080")
-    for name, config in described.items():
-        key = BY_NAME[name]
+    for name, key in BY_NAME.items():
+        config = described[name]
         value = getattr(getattr(settings, key.section) if key.section else settings, key.field)
-        if isinstance(value, int):
+        if isinstance(value, int) and name != "log.retention.minutes":  # unset, as in Kafka
             assert key.parse(config.value) == value, name

@@ -5,8 +5,10 @@ from __future__ import annotations
 import pytest
 
 from raftkafka.broker.config_view import ConfigView
+from raftkafka.broker.fetch_request import RESPONSE_MAX_BYTES
+from raftkafka.listeners.listening_socket import BACKLOG
 from raftkafka.metadata.commands import AlterBrokerConfigs, AlterTopicConfigs
-from raftkafka.metadata.image import ALL_BROKERS
+from raftkafka.metadata.image import ALL_BROKERS, Image
 from raftkafka.metadata.topic_configs import TOPIC_CONFIGS, why_invalid
 from raftkafka.model.api.configs import ConfigSource as Source
 from raftkafka.model.api.configs import ConfigType
@@ -15,6 +17,7 @@ from raftkafka.model.settings.dynamic import DYNAMIC
 from raftkafka.model.settings.keys import BY_NAME
 from raftkafka.model.settings.load import load
 from raftkafka.model.settings.values import Settings
+from raftkafka.wire.kafka.topics import PARTITIONS_MAX
 
 FILE = """\
 broker.id=1
@@ -69,7 +72,8 @@ def test_every_topic_config_has_a_value_that_the_topic_could_be_given(world):
     world.start_brokers(1)
     world.create("t", 1)
     configs = described(ConfigView(settings=Settings(), image=world.store.image))
-    assert configs.keys() == TOPIC_CONFIGS.keys()
+    assert configs.keys() > TOPIC_CONFIGS.keys()
+    assert (configs["remote.storage.enable"].value, configs["local.retention.ms"].value) == ("false", "-2")
     assert [why for each in configs.values() if (why := why_invalid(each.name, each.value))] == []
     assert all(each.config_type is not ConfigType.UNKNOWN for each in configs.values())
 
@@ -110,3 +114,42 @@ def test_what_a_node_was_given_without_a_file_is_static_too(world):
     configs = described(ConfigView(settings=world.settings, image=world.store.image), "")
     assert configs["log.dirs"].source is Source.STATIC_BROKER_CONFIG
     assert configs["num.partitions"].source is Source.DEFAULT_CONFIG
+
+
+def values(file):
+    found = list(ConfigView(settings=load(file, source="f").settings, image=Image.empty()).of_broker())
+    assert len({each.name for each in found}) == len(found)
+    return {each.name: each.value for each in found}
+
+
+THREE = "controller.quorum.voters=1@localhost:1,2@localhost:2,3@localhost:3\ncluster.secret.file=s\n"
+
+
+@pytest.mark.parametrize(
+    ("file", "expected"),
+    [
+        ("", {"log.retention.hours": "168", "log.retention.minutes": None, "log.roll.hours": "168"}),
+        ("log.retention.minutes=2", {"log.retention.ms": "120000", "log.retention.hours": "168"}),
+        ("node.id=7\nlog.dirs=/a", {"broker.id": "7", "log.dir": "/a"}),
+        ("", {"offsets.topic.replication.factor": "1", "transaction.state.log.min.isr": "1"}),
+        (THREE, {"transaction.state.log.replication.factor": "3", "transaction.state.log.min.isr": "2"}),
+        (THREE + "transaction.state.log.replication.factor=1", {"transaction.state.log.min.isr": "1"}),
+        (THREE, {"process.roles": "broker,controller", "log.cleaner.enable": "true"}),
+        (THREE + "node.id=4", {"process.roles": "broker"}),
+        (
+            "listeners=SASL_PLAINTEXT://localhost:1\nlistener.name.sasl_plaintext.sasl.enabled.mechanisms=PLAIN",
+            {"security.inter.broker.protocol": "SASL_PLAINTEXT", "sasl.enabled.mechanisms": "PLAIN"},
+        ),
+        (
+            "",
+            {
+                "fetch.max.bytes": str(RESPONSE_MAX_BYTES),
+                "max.request.partition.size.limit": str(PARTITIONS_MAX),
+                "socket.listen.backlog.size": str(BACKLOG),
+            },
+        ),
+    ],
+)
+def test_keys_that_the_file_does_not_set_have_their_true_values(file, expected):
+    found = values(file)
+    assert {name: found[name] for name in expected} == expected
