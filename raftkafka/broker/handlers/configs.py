@@ -1,5 +1,5 @@
 """DescribeConfigs from this broker's own view; IncrementalAlterConfigs is accepted by any broker and decided by the
-controller.
+controller, except for log levels, which each broker changes itself.
 
 Layer 3. The response to a change waits until this broker's own image shows it, so that the client can read its own
 write.
@@ -7,6 +7,7 @@ write.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Final
@@ -15,6 +16,7 @@ from raftkafka.broker.config_view import ConfigView, documentation
 from raftkafka.broker.controller_channel import ControllerChannel
 from raftkafka.broker.handlers.forwarding import forward
 from raftkafka.broker.handlers.metadata import APPLY_WAIT_S
+from raftkafka.broker.loggers import alter_loggers, describe_loggers
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.services import Routes, Services
 from raftkafka.metadata.decide.configs import broker_of
@@ -52,6 +54,39 @@ class ConfigsHandler:
         self._channel = channel
 
     async def alter(self, context: RequestContext, request: IncrementalAlterConfigs) -> IncrementalAlterConfigsResponse:
+        others = tuple([each for each in request.resources if each.resource_type != ResourceType.BROKER_LOGGER])
+        named = Counter((each.resource_type, each.resource_name) for each in request.resources)
+        local = {
+            at: self._alter_loggers(context, request, each, times=named[each.resource_type, each.resource_name])
+            for at, each in enumerate(request.resources)
+            if each.resource_type == ResourceType.BROKER_LOGGER
+        }
+        decided = iter((await self._decided(context, replace(request, resources=others))).resources if others else ())
+        return IncrementalAlterConfigsResponse(
+            resources=tuple([local.get(at) or next(decided) for at in range(len(request.resources))])
+        )
+
+    def _alter_loggers(
+        self, context: RequestContext, request: IncrementalAlterConfigs, resource: AlterConfigsResource, *, times: int
+    ) -> AlteredResource:
+        altered = AlteredResource(resource_type=resource.resource_type, resource_name=resource.resource_name)
+        try:
+            if times > 1:
+                raise ApiError(ErrorCode.INVALID_REQUEST, "Each resource must appear at most once.")
+            self._check_own_loggers(resource.resource_name)
+            alter_loggers(context, resource.configs, validate_only=request.validate_only)
+        except ApiError as refusal:
+            return replace(altered, error_code=refusal.code, error_message=refusal.message)
+        return altered
+
+    def _check_own_loggers(self, name: str) -> None:
+        own = self._settings.node_id
+        if not name.isdecimal() or broker_of(name) != own:
+            raise ApiError(ErrorCode.INVALID_REQUEST, f"Broker {own} has only its own loggers, not those of '{name}'.")
+
+    async def _decided(
+        self, context: RequestContext, request: IncrementalAlterConfigs
+    ) -> IncrementalAlterConfigsResponse:
         answer = await forward(
             self._channel,
             context,
@@ -86,7 +121,7 @@ class ConfigsHandler:
             validate_only=request.validate_only,
             timeout_ms=request.timeout_ms,
         )
-        return AlterConfigsResponse(resources=(await self.alter(context, changes)).resources)
+        return AlterConfigsResponse(resources=(await self._decided(context, changes)).resources)
 
     def _replacing(self, resource: AlterConfigsResource) -> AlterConfigsResource:
         """The incremental changes that replace all of the resource's configs with these."""
@@ -163,10 +198,13 @@ class ConfigsHandler:
             if topic is None:
                 raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"The topic '{name}' does not exist.")
             return view.of_topic(topic)
+        if resource.resource_type == ResourceType.BROKER_LOGGER:
+            self._check_own_loggers(name)
+            return describe_loggers()
         if resource.resource_type != ResourceType.BROKER:
             raise ApiError(
                 ErrorCode.INVALID_REQUEST,
-                f"Resources of type {resource.resource_type} have no configs here: topics and brokers do.",
+                f"Resources of type {resource.resource_type} have no configs here: topics, brokers and their loggers do.",
             )
         node_id = broker_of(name)
         if node_id == ALL_BROKERS:

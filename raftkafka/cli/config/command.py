@@ -24,6 +24,7 @@ SOURCES: Final = {
     3: "all brokers",
     4: "file",
     5: "default",
+    6: "logger",
 }
 
 
@@ -35,6 +36,7 @@ def _target_options(command: Command) -> Command:
         click.option("--client-id", metavar="NAME", help="The quota of a client id; with --user, for that user only."),
         click.option("--default-user", is_flag=True, help="The default quota of users."),
         click.option("--user", metavar="NAME", help="The quota of a user."),
+        click.option("--broker-logger", metavar="ID", type=click.IntRange(min=0), help="The log levels of a broker."),
         click.option("--all-brokers", is_flag=True, help="The default of all brokers."),
         click.option("--broker", metavar="ID", type=click.IntRange(min=0), help="A broker."),
         click.option("--topic", metavar="TOPIC", help="A topic."),
@@ -45,7 +47,7 @@ def _target_options(command: Command) -> Command:
 
 @click.group(no_args_is_help=True)
 def config() -> None:
-    """Describe, set and delete configs of topics and brokers, and quotas of clients."""
+    """Describe, set and delete configs of topics and brokers, log levels, and quotas of clients."""
 
 
 @config.command()
@@ -105,7 +107,8 @@ def set_(
     """Set configs or quotas.
 
     KEY+=VALUE appends to a list, and KEY-=VALUE removes from it. The quotas are producer_byte_rate and
-    consumer_byte_rate (bytes per second per broker) and request_percentage (percent of one core).
+    consumer_byte_rate (bytes per second per broker) and request_percentage (percent of one core). With
+    --broker-logger, KEY is a logger and VALUE is TRACE, DEBUG, INFO, WARN, ERROR or FATAL.
     """
     from raftkafka.cli.config.target import target_of
 

@@ -22,12 +22,12 @@ from raftkafka.model.api.quotas import (
 )
 from raftkafka.model.frozen import frozen
 
-_HINT: Final = "--topic, --broker, --all-brokers, --user, --client-id or --ip"
+_HINT: Final = "--topic, --broker, --all-brokers, --broker-logger, --user, --client-id or --ip"
 
 
 @frozen
 class Target:
-    """A topic, a broker, all brokers; or, with `parts`, a user, a client id, or both."""
+    """A topic, a broker, all brokers, the loggers of a broker; or, with `parts`, a user, a client id, or both."""
 
     type: ResourceType = ResourceType.UNKNOWN
     name: str = ""
@@ -114,6 +114,7 @@ def target_of(
     client_id: str | None,
     default_client_id: bool,
     needed: bool,
+    broker_logger: int | None = None,
     ip: str | None = None,
     default_ip: bool = False,
 ) -> Target | None:
@@ -138,6 +139,7 @@ def target_of(
         *([Target(type=ResourceType.TOPIC, name=topic)] if topic is not None else ()),
         *([Target(type=ResourceType.BROKER, name=str(broker))] if broker is not None else ()),
         *([Target(type=ResourceType.BROKER)] if all_brokers else ()),
+        *([Target(type=ResourceType.BROKER_LOGGER, name=str(broker_logger))] if broker_logger is not None else ()),
         *([Target(parts=tuple(parts))] if parts else ()),
     ]
     if len(chosen) > 1 or (needed and not chosen):

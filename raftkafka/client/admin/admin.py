@@ -241,17 +241,24 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
     ) -> None:
         """Set, delete, append to or subtract from topic and broker configs (KIP-339). Other configs are unchanged.
 
+        The configs of a BROKER_LOGGER resource are log levels, which last until that broker restarts (KIP-412).
+
         Raises:
             ApiError: INVALID_CONFIG, INVALID_REQUEST or UNKNOWN_TOPIC_OR_PARTITION for the first refused resource. That
                 resource is unchanged; the others may have changed.
         """
         from raftkafka.client.admin import configs
-        from raftkafka.model.api.configs import IncrementalAlterConfigsResponse
+        from raftkafka.model.api.configs import IncrementalAlterConfigsResponse, ResourceType
 
-        request = configs.alter_request(changes, validate_only=validate_only, timeout_ms=self._timeout_ms)
-        configs.check_altered(
-            await self._change(request, IncrementalAlterConfigsResponse, configs.first_error),
-        )
+        stored = dict(changes)
+        for each in changes:
+            if each.type is ResourceType.BROKER_LOGGER and each.node_id is not None:
+                await configs.alter_loggers(
+                    self._router, each, stored.pop(each), validate_only=validate_only, timeout_s=self._timeout_s
+                )
+        if stored:
+            request = configs.alter_request(stored, validate_only=validate_only, timeout_ms=self._timeout_ms)
+            configs.check_altered(await self._change(request, IncrementalAlterConfigsResponse, configs.first_error))
 
     async def alter_client_quotas(self, entries: Iterable[QuotaAlteration], *, validate_only: bool = False) -> None:
         """Set or remove quotas (KIP-546).

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from raftkafka.client.connection.router import Router
+from raftkafka.model.api import Request, Response
 from raftkafka.model.api.configs import (
     AlterableConfig,
     AlterConfigsResource,
@@ -22,7 +24,7 @@ from raftkafka.model.ids import NodeId
 
 
 class ConfigResource(NamedTuple):
-    """A topic, or a broker by id. An empty broker name means the cluster-wide default."""
+    """A topic, or a broker or its loggers by id. An empty broker name means the cluster-wide default."""
 
     type: ResourceType
     name: str
@@ -30,12 +32,15 @@ class ConfigResource(NamedTuple):
     def __str__(self) -> str:
         if self.type is ResourceType.BROKER:
             return f"broker {self.name}" if self.name else "the default of all brokers"
+        if self.type is ResourceType.BROKER_LOGGER:
+            return f"the loggers of broker {self.name}"
         return f"topic {self.name}"
 
     @property
     def node_id(self) -> NodeId | None:
         """The only broker that knows these configs; None if every broker does."""
-        return NodeId(int(self.name)) if self.type is ResourceType.BROKER and self.name.isdecimal() else None
+        of_broker = self.type in (ResourceType.BROKER, ResourceType.BROKER_LOGGER)
+        return NodeId(int(self.name)) if of_broker and self.name.isdecimal() else None
 
 
 Described = dict[ConfigResource, tuple[DescribedConfig, ...]]
@@ -89,6 +94,33 @@ async def describe_broker(
     router: Router, resource: ConfigResource, *, include_synonyms: bool, timeout_s: float
 ) -> Described:
     """Ask a broker for its own configs. Raises ApiError if it is unreachable."""
+    answer = await _ask_broker(
+        router, resource, describe_request([resource], include_synonyms=include_synonyms), timeout_s
+    )
+    assert isinstance(answer, DescribeConfigsResponse)
+    return described(answer)
+
+
+async def alter_loggers(
+    router: Router,
+    resource: ConfigResource,
+    levels: Sequence[AlterableConfig],
+    *,
+    validate_only: bool,
+    timeout_s: float,
+) -> None:
+    """Change log levels on the broker that has the loggers. Raises ApiError."""
+    request = alter_request({resource: levels}, validate_only=validate_only, timeout_ms=round(timeout_s * 1000))
+    try:
+        async with asyncio.timeout(timeout_s):
+            answer = await _ask_broker(router, resource, request, timeout_s)
+    except TimeoutError as error:
+        raise ApiError(ErrorCode.REQUEST_TIMED_OUT, "no answer in time") from error
+    assert isinstance(answer, IncrementalAlterConfigsResponse)
+    check_altered(answer)
+
+
+async def _ask_broker(router: Router, resource: ConfigResource, request: Request, timeout_s: float) -> Response:
     node_id = resource.node_id
     assert node_id is not None
     # The broker list is unknown until the first metadata response.
@@ -99,12 +131,8 @@ async def describe_broker(
         )
     try:
         channel = await router.channel(node_id)
-        answer = await channel.request(
-            describe_request([resource], include_synonyms=include_synonyms), timeout_s=timeout_s
-        )
+        return await channel.request(request, timeout_s=timeout_s)
     except ApiError:
         raise
     except RaftKafkaError as error:
         raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, f"broker {node_id} does not answer: {error}") from error
-    assert isinstance(answer, DescribeConfigsResponse)
-    return described(answer)

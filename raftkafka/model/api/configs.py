@@ -17,6 +17,7 @@ class ResourceType(IntEnum):
     UNKNOWN = 0
     TOPIC = 2
     BROKER = 4
+    BROKER_LOGGER = 8
 
 
 class ConfigSource(IntEnum):
@@ -28,6 +29,7 @@ class ConfigSource(IntEnum):
     DYNAMIC_DEFAULT_BROKER_CONFIG = 3
     STATIC_BROKER_CONFIG = 4
     DEFAULT_CONFIG = 5
+    DYNAMIC_BROKER_LOGGER_CONFIG = 6
 
 
 class ConfigType(IntEnum):
@@ -74,7 +76,7 @@ class AlterConfigsResource:
 
 @frozen
 class IncrementalAlterConfigs(Request):
-    """With `validate_only`, the changes are checked but not applied."""
+    """With `validate_only`, the changes are checked but not applied. Log levels must be sent to their own broker."""
 
     api_key: ClassVar[int] = 44
 
@@ -120,14 +122,14 @@ class AlterConfigsResponse(Response):
 class DescribeConfigsResource:
     """If `configuration_keys` is None, the response has all configs."""
 
-    resource_type: Annotated[Int8, "2 topic or 4 broker"]
+    resource_type: Annotated[Int8, "2 topic, 4 broker or 8 the loggers of a broker"]
     resource_name: Annotated[str, "for a broker, its id, or empty for the cluster-wide default"]
     configuration_keys: tuple[str, ...] | None = None
 
 
 @frozen
 class DescribeConfigs(Request):
-    """A request for a broker's own configs must go to that broker. Any node can describe the other resources."""
+    """A request for a broker's own configs or loggers must go to that broker. Any node can describe the other resources."""
 
     api_key: ClassVar[int] = 32
 

@@ -17,7 +17,15 @@ if TYPE_CHECKING:
     from raftkafka.model.api.configs import DescribedConfig
     from raftkafka.model.api.quotas import QuotaEntityPart
 
-_NAMED: Final = {"topic": "topics", "client": "clients", "user": "users", "broker": "brokers", "ip": "ips"}
+_NAMED: Final = {
+    "topic": "topics",
+    "client": "clients",
+    "user": "users",
+    "broker": "brokers",
+    "broker-logger": "broker-loggers",
+    "ip": "ips",
+}
+_LOGGERS: Final = "broker-loggers"
 _DEFAULTS: Final = {
     "client-defaults": "clients",
     "user-defaults": "users",
@@ -28,7 +36,6 @@ _QUOTA_TYPES: Final = {"users": "user", "clients": "client-id", "ips": "ip"}
 _QUOTA_TITLES: Final = {"user": "user-principal", "client-id": "client-id", "ip": "ip"}
 _ELSEWHERE: Final[dict[str, tuple[str | None, str]]] = {
     "bootstrap-controller": ("controllers", "every node is a broker and answers --bootstrap-server"),
-    "broker-logger": ("id", "the loggers of a broker have no levels that can be changed"),
     "client-metrics": ("name", "clients send no metrics to the brokers"),
     "group": ("group", "groups have no configs; configure their members"),
     "zk-tls-config-file": ("path", "with --zookeeper this tool does not use TLS"),
@@ -37,7 +44,7 @@ _ELSEWHERE: Final[dict[str, tuple[str | None, str]]] = {
 
 TOOL: Final = tool(
     "kafka-configs.sh",
-    "Shows and changes topic and broker configs, client quotas and SCRAM credentials.",
+    "Shows and changes topic and broker configs, log levels, client quotas and SCRAM credentials.",
     BOOTSTRAP_SERVER,
     COMMAND_CONFIG,
     Option("zookeeper", "DEPRECATED: the ZooKeeper port of nodes that have zookeeper.listener.", "hosts"),
@@ -49,13 +56,18 @@ TOOL: Final = tool(
     Option("delete-config", "Delete these configs: 'k1,k2'.", "k,..."),
     Option("ip", "Select this IP address.", "ip"),
     Option("ip-defaults", "Select the default for addresses."),
-    Option("entity-type", "topics, clients, users, brokers or ips; users and clients can be combined.", "type"),
+    Option(
+        "entity-type",
+        "topics, clients, users, brokers, broker-loggers or ips; users and clients can be combined.",
+        "type",
+    ),
     Option("entity-name", "Select this topic, client id, user or broker id.", "name"),
     Option("entity-default", "Select the default for the entity type."),
     Option("topic", "Select this topic.", "topic"),
     Option("client", "Select this client id.", "client"),
     Option("user", "Select this user.", "user"),
     Option("broker", "Select this broker id.", "id"),
+    Option("broker-logger", "Select the loggers of this broker id.", "id"),
     Option("client-defaults", "Select the default for client ids."),
     Option("user-defaults", "Select the default for users."),
     Option("broker-defaults", "Select the default for brokers."),
@@ -149,8 +161,13 @@ def _checked(parsed: Parsed) -> _Entity:
         raise UsageError("More entity names specified than entity types")
     if entity.types == ("topics",) and "" in entity.names:
         raise UsageError("There is no default entity of topics: the defaults are configs of the brokers")
-    if entity.types == ("brokers",) and any(name and not name.isdecimal() for name in entity.names):
-        raise UsageError(f"The entity name for brokers must be a valid integer broker id, but it is: {entity.names[0]}")
+    kind = entity.types[0]
+    if kind in ("brokers", _LOGGERS) and any(name and not name.isdecimal() for name in entity.names):
+        raise UsageError(f"The entity name for {kind} must be a valid integer broker id, but it is: {entity.names[0]}")
+    if kind == _LOGGERS and not any(entity.names):
+        raise UsageError(f"An entity name must be specified for {_LOGGERS}: each broker has its own")
+    if kind == _LOGGERS and parsed.has("zookeeper"):
+        raise UsageError(f"{_LOGGERS} are not stored in ZooKeeper: use --bootstrap-server")
     if parsed.has("alter"):
         if len(entity.names) != len(entity.types):
             raise UsageError("An entity name or default entity must be specified with --alter for every entity type")
@@ -250,7 +267,8 @@ def _resource(kind: str, name: str) -> ConfigResource:
     from raftkafka.client.admin.configs import ConfigResource
     from raftkafka.model.api.configs import ResourceType
 
-    return ConfigResource(ResourceType.TOPIC if kind == "topics" else ResourceType.BROKER, name)
+    types = {"topics": ResourceType.TOPIC, "brokers": ResourceType.BROKER, _LOGGERS: ResourceType.BROKER_LOGGER}
+    return ConfigResource(types[kind], name)
 
 
 async def _configs(admin: Admin, kind: str, name: str, *, everything: bool) -> list[DescribedConfig]:
@@ -259,6 +277,8 @@ async def _configs(admin: Admin, kind: str, name: str, *, everything: bool) -> l
 
     if kind == "topics":
         own = ConfigSource.DYNAMIC_TOPIC_CONFIG
+    elif kind == _LOGGERS:
+        own = ConfigSource.DYNAMIC_BROKER_LOGGER_CONFIG
     else:
         own = ConfigSource.DYNAMIC_BROKER_CONFIG if name else ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG
     resource = _resource(kind, name)
@@ -271,6 +291,8 @@ async def _alter(admin: Admin, entity: _Entity, changes: Mapping[str, str | None
 
     kind, name = entity.types[0], entity.names[0]
     there = {each.name for each in await _configs(admin, kind, name, everything=False)}
+    if kind == _LOGGERS and (unknown := [key for key in changes if key not in there]):
+        raise ConfigurationError(f"Invalid broker logger(s): {','.join(unknown)}")
     _check_deletions(changes, there)
     await admin.alter_configs(
         {

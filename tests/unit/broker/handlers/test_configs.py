@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import logging
+
 import pytest
 
 from raftkafka.broker.handlers.configs import ConfigsHandler
 from raftkafka.model.api.configs import (
     AlterableConfig,
+    AlterConfigs,
     AlterConfigsResource,
+    AlterOperation,
     DescribeConfigs,
     DescribeConfigsResource,
     IncrementalAlterConfigs,
@@ -18,6 +22,8 @@ from raftkafka.model.errors import ErrorCode
 
 CLIENT = RequestContext(listener="PLAINTEXT", client_address="test")
 TOPIC, BROKER = int(ResourceType.TOPIC), int(ResourceType.BROKER)
+LOGGERS = int(ResourceType.BROKER_LOGGER)
+GROUPS = "raftkafka.groups"
 
 
 @pytest.fixture
@@ -69,7 +75,9 @@ async def test_nobody_to_decide_is_said_of_every_resource(world, handler):
         (TOPIC, "gone", ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "does not exist"),
         (BROKER, "2", ErrorCode.INVALID_REQUEST, "expected 1 or empty string, but received 2"),
         (BROKER, "one", ErrorCode.INVALID_REQUEST, "must be a broker id or empty"),
-        (8, "1", ErrorCode.INVALID_REQUEST, "type 8"),
+        (LOGGERS, "2", ErrorCode.INVALID_REQUEST, "only its own loggers"),
+        (LOGGERS, "", ErrorCode.INVALID_REQUEST, "only its own loggers"),
+        (9, "1", ErrorCode.INVALID_REQUEST, "type 9"),
     ],
 )
 async def test_what_this_broker_cannot_describe_is_refused_with_the_reason(handler, kind, name, code, said):
@@ -82,3 +90,69 @@ async def test_a_broker_describes_itself_and_the_default_of_all(handler):
     names = {each.name for each in describe(handler, BROKER, "1").configs}
     assert {"log.retention.ms", "num.partitions", "listeners"} <= names
     assert describe(handler, BROKER, "").configs == ()
+
+
+@pytest.fixture
+def levels(handler, caplog):
+    """Reads the levels of `root` and one logger. caplog restores the levels that it has set."""
+    for name in (GROUPS, "raftkafka.audit"):
+        caplog.set_level(logging.NOTSET, name)
+    caplog.set_level(logging.INFO, "raftkafka")
+    return lambda: [each.value for each in describe(handler, LOGGERS, "1", "root", GROUPS).configs]
+
+
+def of_loggers(*changes, name="1"):
+    configs = tuple(AlterableConfig(name=key, operation=operation, value=value) for key, operation, value in changes)
+    return AlterConfigsResource(resource_type=LOGGERS, resource_name=name, configs=configs)
+
+
+async def codes(handler, *resources, **fields):
+    response = await handler.alter(CLIENT, IncrementalAlterConfigs(resources=resources, **fields))
+    return [each.error_code for each in response.resources]
+
+
+async def test_a_logger_follows_root_unless_it_has_a_level(handler, levels, caplog):
+    assert await alter(handler, LOGGERS, "1", GROUPS, "TRACE", validate_only=True) is ErrorCode.NONE
+    assert levels() == ["INFO", "INFO"]
+    assert await alter(handler, LOGGERS, "1", GROUPS, "TRACE") is ErrorCode.NONE
+    assert await alter(handler, LOGGERS, "1", "root", "FATAL") is ErrorCode.NONE
+    assert levels() == ["FATAL", "TRACE"]
+    assert logging.getLogger(GROUPS).isEnabledFor(logging.DEBUG)
+    assert await codes(handler, of_loggers((GROUPS, AlterOperation.DELETE, None))) == [ErrorCode.NONE]
+    assert levels() == ["FATAL", "FATAL"]
+    assert caplog.text.count('"event": "log level changed"') == 3
+
+
+@pytest.mark.parametrize(
+    ("change", "code"),
+    [
+        (("root", AlterOperation.SET, "debug"), ErrorCode.INVALID_CONFIG),
+        (("root", AlterOperation.SET, "OFF"), ErrorCode.INVALID_CONFIG),
+        (("root", AlterOperation.SET, None), ErrorCode.INVALID_REQUEST),
+        (("root", AlterOperation.DELETE, None), ErrorCode.INVALID_REQUEST),
+        (("root", AlterOperation.APPEND, "INFO"), ErrorCode.INVALID_REQUEST),
+        ((GROUPS, AlterOperation.SET, "WARN"), ErrorCode.INVALID_REQUEST),
+        (("kafka.server", AlterOperation.SET, "WARN"), ErrorCode.INVALID_CONFIG),
+        (("raftkafka.audit", AlterOperation.SET, "WARN"), ErrorCode.INVALID_CONFIG),
+    ],
+)
+async def test_one_wrong_change_leaves_all_levels_alone(handler, levels, change, code):
+    assert await codes(handler, of_loggers((GROUPS, AlterOperation.SET, "DEBUG"), change)) == [code]
+    assert levels() == ["INFO", "INFO"]
+
+
+async def test_levels_need_no_controller_and_share_a_request_with_other_resources(handler, levels):
+    debug = (GROUPS, AlterOperation.SET, "DEBUG")
+    topic = request(TOPIC, "t", "retention.ms", "5").resources[0]
+    assert await codes(handler, of_loggers(debug), of_loggers(debug)) == [ErrorCode.INVALID_REQUEST] * 2
+    found = await codes(handler, of_loggers(debug, name="2"), topic, of_loggers(debug))
+    assert found == [ErrorCode.INVALID_REQUEST, ErrorCode.NOT_CONTROLLER, ErrorCode.NONE]
+    assert levels() == ["INFO", "DEBUG"]
+
+
+async def test_the_older_alter_configs_changes_no_levels(world, handler, levels):
+    world.consensus.elect(1)
+    await world.until(lambda: world.controller.active)
+    older = AlterConfigs(resources=(of_loggers((GROUPS, AlterOperation.SET, "DEBUG")),))
+    assert (await handler.replace(CLIENT, older)).resources[0].error_code is ErrorCode.INVALID_REQUEST
+    assert levels() == ["INFO", "INFO"]
