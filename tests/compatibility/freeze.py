@@ -28,9 +28,10 @@ def main(commit: str, target: Path | None = None) -> None:
     found = release(subprocess.check_output(["git", "rev-parse", commit], cwd=ROOT, text=True).strip())
     for name in NAMES:
         _freeze(found, name, target)
-    with TemporaryDirectory() as directory:
-        subprocess.run(found.program("fill_transactions", directory), cwd=found.directory, check=True)
-        _archive(Path(directory), target / "transactions.tar.xz")
+    for name in ("transactions", "overdue"):
+        with TemporaryDirectory() as directory:
+            subprocess.run(found.program(f"fill_{name}", directory), cwd=found.directory, check=True)
+            _archive(Path(directory), target / f"{name}.tar.xz")
     if target.parent == FROZEN:
         with CHECKSUMS.open("a", encoding="ascii") as sums:
             for path in sorted(target.iterdir()):
