@@ -283,7 +283,7 @@ class ClassicMembership:
                 self._reset_assignment(error)
                 self._prepare_rebalance(f"the assignment could not be stored: {error.name}", now)
         elif isinstance(purpose, ReplacementOf):
-            self._replaced(purpose.member_id, error, now)
+            self._replaced(purpose, error, now)
         return self._drained()
 
     def abandon(self, error: ErrorCode) -> list[Effect]:
@@ -322,8 +322,7 @@ class ClassicMembership:
     # Joining
 
     def _why_not_join(self, request: JoinGroup) -> ErrorCode:
-        limits = self._limits
-        if not limits.min_session_timeout_ms <= request.session_timeout_ms <= limits.max_session_timeout_ms:
+        if not self._limits.allows_session(request.session_timeout_ms):
             return _E.INVALID_SESSION_TIMEOUT
         asks_for_id = request.member_id == NO_MEMBER and request.group_instance_id is None
         if not self._has_room_for(request.member_id) or (asks_for_id and len(self._pending) >= PENDING_MAX):
@@ -425,11 +424,13 @@ class ClassicMembership:
         instance = request.group_instance_id
         if self.state is _S.STABLE and self.members.elect_protocol() == self.protocol:
             # The assignment is unchanged, but the new id must be stored.
-            self._store(ReplacementOf(generation=self.generation, member_id=new))
+            hidden_behind = old if self.leader == new and not client.can_skip_assignment else None
+            self._store(ReplacementOf(generation=self.generation, member_id=new, hidden_behind=hidden_behind))
         elif self.state in (_S.STABLE, _S.COMPLETING_REBALANCE):
             self._prepare_rebalance(f"static member {instance} is back as {new}: {_said(request.reason)}", now)
 
-    def _replaced(self, member_id: MemberId, error: ErrorCode, now: Now) -> None:
+    def _replaced(self, replacement: ReplacementOf, error: ErrorCode, now: Now) -> None:
+        member_id = replacement.member_id
         member = self.members.get(member_id)
         if member is None or member.join is None or self.state is not _S.STABLE:
             return  # it waits for a rebalance by now, and is answered when that ends
@@ -440,7 +441,8 @@ class ClassicMembership:
         ticket = self.members.end_join(member)
         assert ticket is not None
         self._heard(member, now)
-        self._answer_join(member, ticket, skip_assignment=member_id == self.leader)
+        leader = replacement.hidden_behind or self.leader
+        self._answer_join(member, ticket, leader=leader, skip_assignment=member_id == leader)
 
     # The rebalance
 
@@ -588,14 +590,17 @@ class ClassicMembership:
             return _E.INCONSISTENT_GROUP_PROTOCOL
         return _E.REBALANCE_IN_PROGRESS if self.state is _S.PREPARING_REBALANCE else _E.NONE
 
-    def _answer_join(self, member: Member, ticket: Ticket, *, skip_assignment: bool = False) -> None:
-        assert self.leader is not None
-        leads = member.member_id == self.leader
+    def _answer_join(
+        self, member: Member, ticket: Ticket, *, leader: MemberId | None = None, skip_assignment: bool = False
+    ) -> None:
+        leader = leader or self.leader
+        assert leader is not None
+        leads = member.member_id == leader
         response = JoinGroupResponse(
             generation_id=self.generation,
             protocol_type=self.protocol_type,
             protocol_name=self.protocol,
-            leader=self.leader,
+            leader=leader,
             skip_assignment=skip_assignment,
             member_id=member.member_id,
             members=self.members.described(self.protocol or "") if leads else (),

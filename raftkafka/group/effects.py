@@ -43,12 +43,14 @@ class Now:
 @frozen
 class Client:
     """The client of a request, as DescribeGroups shows it. `software`: name and version of its library (KIP-511). `expects_id`: it understands
-    MEMBER_ID_REQUIRED (KIP-394); other clients join at once."""
+    MEMBER_ID_REQUIRED (KIP-394); other clients join at once. `can_skip_assignment`: as a leader, it can be told to keep the
+    current assignment (KIP-814)."""
 
     client_id: str
     client_host: str
     software: tuple[str, str] = ("", "")
     expects_id: bool = True
+    can_skip_assignment: bool = True
 
 
 @frozen
@@ -59,6 +61,9 @@ class GroupLimits:
     max_session_timeout_ms: int = 1_800_000
     initial_rebalance_delay_ms: int = 3_000
     max_size: int = (1 << 31) - 1
+
+    def allows_session(self, timeout_ms: int) -> bool:
+        return self.min_session_timeout_ms <= timeout_ms <= self.max_session_timeout_ms
 
 
 @frozen
@@ -81,6 +86,10 @@ class ReplacementOf:
 
     generation: GenerationId
     member_id: MemberId
+    hidden_behind: MemberId | None = None
+    """The old id of a leader that cannot skip the assignment. The response names it as the leader, so that the member
+    computes no assignment, which a stable group would ignore.
+    """
 
 
 @frozen

@@ -209,7 +209,7 @@ class Group:
                         client_id=each.client_id,
                         client_host=each.client_host,
                         member_metadata=each.metadata(protocol) if stable else b"",
-                        member_assignment=each.assignment if stable else b"",
+                        member_assignment=each.assignment,
                     )
                     for each in membership.members
                 ]

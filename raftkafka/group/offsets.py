@@ -23,8 +23,10 @@ class CommittedOffsets:
     def __init__(self) -> None:
         self._offsets: dict[Place, CommittedOffset] = {}
         self._on_their_way: dict[Place, int] = {}
-        self._in_transactions: dict[int, dict[Place, tuple[int, OffsetRecord]]] = {}
-        """By producer id, with a number that rises in the order of the log."""
+        self._in_transactions: dict[int, dict[Place, tuple[int, OffsetRecord | None]]] = {}
+        """By producer id, with a number that rises in the order of the log. None is an offset that a later one
+        has replaced. As in Kafka, the partition still counts as undecided.
+        """
         self._held = 0
 
     def __len__(self) -> int:
@@ -67,7 +69,8 @@ class CommittedOffsets:
         held = self._in_transactions.pop(producer_id, {})
         if commits:
             for number, record in held.values():
-                self._apply(record, number)
+                if record is not None:
+                    self._apply(record, number)
 
     def apply(self, record: OffsetRecord) -> None:
         """Apply a committed record."""
@@ -78,7 +81,10 @@ class CommittedOffsets:
         # The later record wins, even if the transaction of an earlier one ends after it.
         for held in self._in_transactions.values():
             if place in held and held[place][0] <= number:
-                del held[place]
+                if record.value is None:
+                    del held[place]
+                else:
+                    held[place] = number, None
         if record.value is None:
             self._offsets.pop(place, None)
         else:

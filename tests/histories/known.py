@@ -51,6 +51,42 @@ def _join_with_late_instance_id(found: Difference) -> bool:
     )
 
 
+def _first_offset_is_unstable(found: Difference) -> bool:
+    """Every field of the partition differs, because Kafka leaves it out."""
+    place = found.key.partition(" ")[0]
+    return (
+        found.step.api == "OffsetFetch"
+        and found.step.places is None
+        and found.step.stable
+        and found.kafkas is None
+        and found.our_answers[-1].get(f"{place} error") == "UNSTABLE_OFFSET_COMMIT"
+    )
+
+
+def _stale_init_spares_transaction(found: Difference) -> bool:
+    ours, kafkas = found.our_answers[-1], found.kafkas_answers[-1]
+    return (
+        found.step.api == "InitProducerId"
+        and found.step.resumes
+        and (ours.get("error"), ours.get("transaction")) == ("PRODUCER_FENCED", "Ongoing")
+        and kafkas.get("is_retried") is True
+    )
+
+
+def _end_by_fenced_producer(found: Difference) -> bool:
+    """A true retry does not match: it follows the step that both ended a transaction and raised the epoch."""
+    ours, kafkas = found.our_answers[-1], found.kafkas_answers[-1]
+    if found.step.api != "EndTxn" or found.step.version < 5 or ours.get("error") != "PRODUCER_FENCED":
+        return False
+    states = [
+        (answer["transaction"], answer["transaction_epoch"])
+        for step, answer in zip(found.history, found.kafkas_answers, strict=True)
+        if "transaction_epoch" in answer and step.producer == found.step.producer
+    ]
+    in_this_epoch = {state for state, epoch in states if epoch == states[-1][1]}
+    return kafkas.get("error") in ("NONE", "INVALID_TXN_STATE") and "Ongoing" in in_this_epoch
+
+
 KNOWN: Final = (
     Known(
         "delegation tokens, share groups, telemetry, Kerberos",
@@ -83,7 +119,7 @@ KNOWN: Final = (
     ),
     Known(
         "back-to-back transactions",
-        "If a producer starts a transaction while its previous transaction is still completing, the broker holds the "
+        "While a transaction is completing, the broker holds the producer's next "
         "request for up to a second. If the wait times out, the request fails with CONCURRENT_TRANSACTIONS.",
         "The wait is usually shorter than a client's backoff before a retry.",
     ),
@@ -112,6 +148,28 @@ KNOWN: Final = (
         "A member's commit fails with ILLEGAL_GENERATION in every version. Kafka sends GROUP_ID_NOT_FOUND from version 9 on.",
         "ILLEGAL_GENERATION makes a consumer join again, while GROUP_ID_NOT_FOUND ends it.",
         _commit_to_no_group,
+    ),
+    Known(
+        "OffsetFetch of all topics",
+        "With `require_stable`, a partition whose first offset is in an open transaction gets UNSTABLE_OFFSET_COMMIT. Kafka "
+        "leaves the partition out.",
+        "A consumer that finds no offset starts from its reset position, and may process records twice.",
+        _first_offset_is_unstable,
+    ),
+    Known(
+        "InitProducerId with a stale epoch",
+        "The request fails with PRODUCER_FENCED, and the open transaction goes on. Kafka aborts that transaction first.",
+        "A fenced producer must not be able to abort the transaction of its successor.",
+        _stale_init_spares_transaction,
+        diverges=True,
+    ),
+    Known(
+        "EndTxn with the previous epoch",
+        "In version 5, the request counts as a retry only if the last transaction had that epoch. Otherwise it fails with "
+        "PRODUCER_FENCED. Kafka takes any such request for a retry.",
+        "Kafka can acknowledge the commit of a fenced producer whose records were aborted.",
+        _end_by_fenced_producer,
+        diverges=True,
     ),
     Known(
         "AlterReplicaLogDirs",

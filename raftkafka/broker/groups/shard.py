@@ -186,14 +186,9 @@ class GroupShard:
         ticket, answer = self._wait_for_answer()
         group = self._groups.get(request.group_id)
         if group is None:
-            if request.member_id != NO_MEMBER:
-                answer.set_result(
-                    JoinGroupResponse(error_code=ErrorCode.UNKNOWN_MEMBER_ID, member_id=request.member_id)
-                )
-                del self._waiting[ticket]
-                return answer
-            if len(self._groups) >= GROUPS_MAX:
-                answer.set_result(JoinGroupResponse(error_code=ErrorCode.COORDINATOR_NOT_AVAILABLE))
+            refusal = self._why_no_new_group(request)
+            if refusal is not _NONE:
+                answer.set_result(JoinGroupResponse(error_code=refusal, member_id=request.member_id))
                 del self._waiting[ticket]
                 return answer
             group = self._made(request.group_id)
@@ -203,6 +198,13 @@ class GroupShard:
         )
         self._perform(group, effects)
         return answer
+
+    def _why_no_new_group(self, request: JoinGroup) -> ErrorCode:
+        if not self._limits.allows_session(request.session_timeout_ms):
+            return ErrorCode.INVALID_SESSION_TIMEOUT
+        if request.member_id != NO_MEMBER:
+            return ErrorCode.UNKNOWN_MEMBER_ID
+        return ErrorCode.COORDINATOR_NOT_AVAILABLE if len(self._groups) >= GROUPS_MAX else _NONE
 
     def sync(self, request: SyncGroup) -> asyncio.Future[SyncGroupResponse]:
         ticket, answer = self._wait_for_answer()
@@ -274,7 +276,6 @@ class GroupShard:
             in_transaction=producer is not None,
         )
         if not decision.records:
-            self._drop_if_nothing(group)
             return OffsetCommitResponse(topics=decision.topics)
         answer: asyncio.Future[OffsetCommitResponse] = self._loop.create_future()
 
@@ -299,7 +300,6 @@ class GroupShard:
             group = self._groups.get(group_id)
             if group is not None:
                 group.offsets.end_transaction(producer_id, commits=commits)
-                self._drop_if_nothing(group)
 
     def delete_offsets(self, request: OffsetDelete) -> OffsetDeleteResponse | asyncio.Future[OffsetDeleteResponse]:
         group = self._groups.get(request.group_id)
@@ -385,8 +385,7 @@ class GroupShard:
                 self._resolve(effect)
             else:
                 self._store(group, effect)
-        if not self._drop_if_nothing(group):
-            self._arm(group)
+        self._arm(group)
 
     def _resolve(self, answer: Answer) -> None:
         future = self._waiting.pop(answer.ticket, None)
@@ -435,8 +434,8 @@ class GroupShard:
                 else:
                     for record in records:
                         group.offsets.apply(record)
-            else:
-                self._drop_if_nothing(group)
+            elif group.is_nothing and not group.membership.generation and self._groups.get(group.group_id) is group:
+                self._forget(group)  # the commit that was to create it has failed
             settle(code)
 
         self.log.append(records, settled, producer=producer)
@@ -479,15 +478,9 @@ class GroupShard:
     # Helpers
 
     def _made(self, group_id: GroupId) -> Group:
+        """As in Kafka, a group that gets no members and no offsets stays until `expire_offsets` runs."""
         group = self._groups[group_id] = Group(group_id, self._limits)
         return group
-
-    def _drop_if_nothing(self, group: Group) -> bool:
-        """Drop a group that never had members or offsets, without writing a record."""
-        if group.is_nothing and not group.membership.generation and self._groups.get(group.group_id) is group:
-            self._forget(group)
-            return True
-        return False
 
     def _forget(self, group: Group) -> None:
         del self._groups[group.group_id]

@@ -45,6 +45,8 @@ ANSWER_MAX_CHARS: Final = 8 << 20
 """Maximum characters of metadata and names in an OffsetFetch response: at most 32 MB, the limit of a frame header."""
 
 _NONE = ErrorCode.NONE
+_Refused = dict[tuple[int, int], ErrorCode]
+"""Errors by the position of the topic in the request, and of the partition in the topic."""
 
 
 class CommittedOffsetsHandler:
@@ -72,18 +74,27 @@ class CommittedOffsetsHandler:
             place = self._coordinator.shard_of(request.group_id).log.partition
         except ApiError as error:
             return TxnOffsetCommitResponse(topics=refused_commit(plain, error.code).topics)
+        refused = self._refused(plain)
+        if _are_all(plain, refused):
+            return self._refused_in_transaction(plain, refused, _NONE)  # without opening a transaction
         code = await self._verifier.admit(
             [place], request.transactional_id, producer, adds=request.transaction_version >= EPOCH_PER_TRANSACTION
         )
         if code is not _NONE:
             # Translate the retriable error of Produce into the one that group clients retry on.
             code = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS if code is ErrorCode.NOT_ENOUGH_REPLICAS else code
-            return TxnOffsetCommitResponse(topics=refused_commit(plain, code).topics)
+            return self._refused_in_transaction(plain, refused, code)
         try:
             outcome = self._commit(plain, producer)
         finally:
             self._verifier.dismiss([place], request.producer_id)
         answer = outcome if isinstance(outcome, OffsetCommitResponse) else await outcome
+        return TxnOffsetCommitResponse(topics=answer.topics)
+
+    @staticmethod
+    def _refused_in_transaction(request: OffsetCommit, refused: _Refused, code: ErrorCode) -> TxnOffsetCommitResponse:
+        """`code` is for the partitions that have no error of their own."""
+        answer = _merged(request, refused, refused_commit(_without(request, refused), code))
         return TxnOffsetCommitResponse(topics=answer.topics)
 
     def _commit(
@@ -94,42 +105,22 @@ class CommittedOffsetsHandler:
             shard = self._coordinator.shard_of(request.group_id)
         except ApiError as error:
             return refused_commit(request, error.code)
+        refused = self._refused(request)
+        if not refused:
+            return shard.commit(request, producer)
+        if _are_all(request, refused):
+            # Nothing is left for the group, which is neither created nor told that the member is alive.
+            return _merged(request, refused, refused_commit(_without(request, refused), _NONE))
+        return _merged_later(request, refused, shard.commit(_without(request, refused), producer))
+
+    def _refused(self, request: OffsetCommit) -> _Refused:
         image = self._store.image
-        refused = {
+        return {
             (at, position): code
             for at, topic in enumerate(request.topics)
             for position, each in enumerate(topic.partitions)
             if (code := _why_not(image, topic, each)) is not _NONE
         }
-        if not refused:
-            return shard.commit(request, producer)
-        return self._merged(request, refused, shard.commit(_without(request, refused), producer))
-
-    @staticmethod
-    async def _merged(
-        request: OffsetCommit,
-        refused: dict[tuple[int, int], ErrorCode],
-        outcome: OffsetCommitResponse | asyncio.Future[OffsetCommitResponse],
-    ) -> OffsetCommitResponse:
-        """The response in request order, including the partitions rejected before they reached the group."""
-        answer = outcome if isinstance(outcome, OffsetCommitResponse) else await outcome
-        topics: list[OffsetCommitTopicResponse] = []
-        for at, (topic, answered) in enumerate(zip(request.topics, answer.topics, strict=True)):
-            passed = iter(answered.partitions)
-            topics.append(
-                OffsetCommitTopicResponse(
-                    name=topic.name,
-                    partitions=tuple(
-                        [
-                            OffsetCommitPartitionResponse(partition=each.partition, error_code=refused[at, position])
-                            if (at, position) in refused
-                            else next(passed)
-                            for position, each in enumerate(topic.partitions)
-                        ]
-                    ),
-                )
-            )
-        return OffsetCommitResponse(topics=tuple(topics))
 
     def fetch(self, context: RequestContext, request: OffsetFetch) -> OffsetFetchResponse:
         groups: list[OffsetFetchGroupResponse] = []
@@ -160,9 +151,15 @@ class CommittedOffsetsHandler:
         except ApiError as error:
             return OffsetDeleteResponse(error_code=error.code)
         image = self._store.image
-        unknown = [topic for topic in request.topics if topic.name not in image.topic_ids]
-        known = tuple([topic for topic in request.topics if topic.name in image.topic_ids])
-        outcome = shard.delete_offsets(replace(request, topics=known))
+        known: list[OffsetDeleteTopic] = []
+        unknown: list[OffsetDeleteTopic] = []
+        for topic in request.topics:
+            found = image.topic_by_name(topic.name)
+            existing = range(0 if found is None else len(found.partitions))
+            for side, exists in ((known, True), (unknown, False)):
+                if partitions := tuple([each for each in topic.partitions if (each in existing) is exists]):
+                    side.append(replace(topic, partitions=partitions))
+        outcome = shard.delete_offsets(replace(request, topics=tuple(known)))
         if not unknown:
             return outcome
         return self._with_unknown(unknown, outcome)
@@ -174,19 +171,13 @@ class CommittedOffsetsHandler:
         answer = outcome if isinstance(outcome, OffsetDeleteResponse) else await outcome
         if answer.error_code is not _NONE:
             return answer
-        refused = [
-            OffsetDeleteTopicResponse(
-                name=topic.name,
-                partitions=tuple(
-                    [
-                        OffsetDeletePartitionResponse(partition=each, error_code=ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-                        for each in topic.partitions
-                    ]
-                ),
-            )
-            for topic in unknown
-        ]
-        return replace(answer, topics=(*answer.topics, *refused))
+        rows = {topic.name: topic.partitions for topic in answer.topics}
+        code = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+        for topic in unknown:
+            refused = [OffsetDeletePartitionResponse(partition=each, error_code=code) for each in topic.partitions]
+            rows[topic.name] = (*rows.get(topic.name, ()), *refused)
+        topics = [OffsetDeleteTopicResponse(name=name, partitions=partitions) for name, partitions in rows.items()]
+        return replace(answer, topics=tuple(topics))
 
 
 def _size_of(group: OffsetFetchGroupResponse) -> int:
@@ -207,7 +198,38 @@ def _why_not(image: Image, topic: OffsetCommitTopic, each: OffsetCommitPartition
     return _NONE if each.committed_offset > NO_OFFSET else ErrorCode.INVALID_REQUEST
 
 
-def _without(request: OffsetCommit, refused: dict[tuple[int, int], ErrorCode]) -> OffsetCommit:
+def _merged(request: OffsetCommit, refused: _Refused, answer: OffsetCommitResponse) -> OffsetCommitResponse:
+    """The response in request order, including the partitions rejected before they reached the group."""
+    topics: list[OffsetCommitTopicResponse] = []
+    for at, (topic, answered) in enumerate(zip(request.topics, answer.topics, strict=True)):
+        passed = iter(answered.partitions)
+        topics.append(
+            OffsetCommitTopicResponse(
+                name=topic.name,
+                partitions=tuple(
+                    [
+                        OffsetCommitPartitionResponse(partition=each.partition, error_code=refused[at, position])
+                        if (at, position) in refused
+                        else next(passed)
+                        for position, each in enumerate(topic.partitions)
+                    ]
+                ),
+            )
+        )
+    return OffsetCommitResponse(topics=tuple(topics))
+
+
+async def _merged_later(
+    request: OffsetCommit, refused: _Refused, outcome: OffsetCommitResponse | asyncio.Future[OffsetCommitResponse]
+) -> OffsetCommitResponse:
+    return _merged(request, refused, outcome if isinstance(outcome, OffsetCommitResponse) else await outcome)
+
+
+def _are_all(request: OffsetCommit, refused: _Refused) -> bool:
+    return len(refused) == sum([len(topic.partitions) for topic in request.topics])
+
+
+def _without(request: OffsetCommit, refused: _Refused) -> OffsetCommit:
     return replace(
         request,
         topics=tuple(

@@ -24,6 +24,9 @@ from raftkafka.model.kafka_types import STRING_MAX_BYTES
 
 JOIN_EXPECTS_ID_FROM: Final = 4
 """The first version of Kafka's JoinGroup whose clients know MEMBER_ID_REQUIRED (KIP-394)."""
+JOIN_SKIPS_ASSIGNMENT_FROM: Final = 9
+SYNC_NAMES_PROTOCOL_FROM: Final = 5
+"""From this version on, Kafka's SyncGroup must say which protocol the member has used (KIP-559)."""
 MEMBER_SUFFIX_BYTES: Final = 37
 """A static member's id is its instance id, a dash and a UUID."""
 
@@ -46,12 +49,15 @@ class MembershipHandler:
             client_host=_host(context),
             software=context.software,
             expects_id=not 0 <= context.kafka_version < JOIN_EXPECTS_ID_FROM,
+            can_skip_assignment=not 0 <= context.kafka_version < JOIN_SKIPS_ASSIGNMENT_FROM,
         )
         return shard.join(request, client)
 
     def sync(
         self, context: RequestContext, request: SyncGroup
     ) -> SyncGroupResponse | asyncio.Future[SyncGroupResponse]:
+        if context.kafka_version >= SYNC_NAMES_PROTOCOL_FROM and None in (request.protocol_type, request.protocol_name):
+            return SyncGroupResponse(error_code=ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
         try:
             check_group_id(request.group_id)
             return self._coordinator.shard_of(request.group_id).sync(request)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.producer_ids import ProducerIds
 from raftkafka.broker.replicas import ReplicaTable
 from raftkafka.broker.services import Routes, Services
@@ -17,11 +18,14 @@ from raftkafka.model.api.producers import (
 )
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import NO_PRODUCER_ID, LeaderEpoch, Offset, ProducerId, TimestampMs
+from raftkafka.model.ids import NO_PRODUCER_ID, LeaderEpoch, Offset, ProducerId, TimestampMs, TopicIdPartition
 
 
 class ProducersHandler:
-    def __init__(self, *, ids: ProducerIds, transactions: TransactionCoordinator, replicas: ReplicaTable) -> None:
+    def __init__(
+        self, *, ids: ProducerIds, transactions: TransactionCoordinator, replicas: ReplicaTable, store: MetadataStore
+    ) -> None:
+        self._store = store
         self._ids = ids
         self._replicas = replicas
         self._transactions = transactions
@@ -62,7 +66,9 @@ class ProducersHandler:
         try:
             partition = self._replicas.require(wanted.topic_id, wanted.partition)
         except ApiError as error:
-            return PartitionProducers(topic_id=wanted.topic_id, partition=wanted.partition, error_code=error.code)
+            exists = self._store.image.partition(TopicIdPartition(wanted.topic_id, wanted.partition)) is not None
+            code = error.code if exists else ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+            return PartitionProducers(topic_id=wanted.topic_id, partition=wanted.partition, error_code=code)
         return PartitionProducers(
             topic_id=wanted.topic_id,
             partition=wanted.partition,
@@ -87,5 +93,6 @@ def routes(services: Services) -> Routes:
         ids=services.producer_ids,
         transactions=services.transactions,
         replicas=services.replicas,
+        store=services.store,
     )
     return {InitProducerId: handler.init_producer_id, DescribeProducers: handler.describe}

@@ -82,12 +82,12 @@ class JoinGroup(WaitingStep):
 @step
 class SyncGroup(WaitingStep):
     waits_in = "CompletingRebalance"
-    protocol: str | None = None
+    protocol: str | None = "range"
     assigns: bool = True
 
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
-        protocol = dice.odd(0.05, dice.choice((None, "range")), "sticky")
+        protocol = dice.odd(0.1, "range", None, "sticky")
         return cls.draw_member(dice) | {"protocol": protocol, "assigns": dice.odd(0.1, True, False)}
 
     async def play(self, client: Client) -> Answer:
