@@ -13,7 +13,7 @@ from tests.histories.step import Step
 
 def _differences(history: list[Step], ours: list[Answer], kafkas: list[Answer]) -> Iterator[Difference]:
     for at, (one, other) in enumerate(zip(ours, kafkas, strict=True)):
-        keys = [key for key in other | one if one.get(key) != other.get(key)]
+        keys = [key for key in other | one if one.get(key) != other.get(key) or key == "failure"]
         # An error explains the other differences of its step.
         for key in sorted(keys, key=lambda key: (key != "failure", not key.endswith("error"))):
             yield Difference(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
+import time
 from collections.abc import Awaitable, Callable
 from typing import Any, Final
 
@@ -14,7 +14,7 @@ PATIENCE_S: Final = 20.0
 
 
 class NoResponseError(Exception):
-    """The broker has closed the connection, or does not respond."""
+    """The broker has closed the connection, does not respond, or does not finish its work."""
 
 
 class Link(asyncio.Protocol):
@@ -123,12 +123,12 @@ class Broker:
         await asyncio.sleep(0)  # a transport closes its socket in the next iteration
 
 
-async def settled(look: Callable[[], Awaitable[Any]], is_final: Callable[[Any], bool]) -> Any:
-    """The first final value of `look`. If none comes, the last value, which then shows as a difference."""
-    found, pause_s = await look(), 0.002
-    with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(PATIENCE_S):
-            while not is_final(found):
-                await asyncio.sleep(pause_s)
-                found, pause_s = await look(), min(pause_s * 2, 0.2)
+async def settled(what: str, look: Callable[[], Awaitable[Any]], is_final: Callable[[Any], bool]) -> Any:
+    """The first final value of `look`."""
+    deadline_s, pause_s = time.monotonic() + PATIENCE_S, 0.002
+    while not is_final(found := await look()):
+        if time.monotonic() > deadline_s:
+            raise NoResponseError(f"waited in vain for {what}")
+        await asyncio.sleep(pause_s)
+        pause_s = min(pause_s * 2, 0.2)
     return found

@@ -12,14 +12,15 @@ from tests.histories.steps.topics import TIMEOUT_MS
 
 
 async def play(history: list[Step], broker: Broker) -> list[Answer]:
-    """An answer for each step."""
+    """An answer for each step. The steps after a failure are not played."""
     client = Client(broker)
     answers = []
     for step in history:
         try:
             answers.append(await step.play(client))
         except NoResponseError as failure:
-            answers.append({"failure": str(failure)})
+            answers += [{"failure": str(failure)}] + [{}] * (len(history) - len(answers) - 1)
+            break
     with contextlib.suppress(NoResponseError):  # the answers or the check of the node's process report it
         await _tidy(client)
     return json.loads(json.dumps(answers))

@@ -32,8 +32,10 @@ async def _lookup_errors(client: Client, topic: str, partitions: int) -> set[int
 
 async def _until_served(client: Client, topic: str, partitions: int) -> None:
     """Kafka responds when the controller has decided. The broker opens the logs later."""
-    await settled(lambda: _lookup_errors(client, topic, partitions), lambda codes: codes == {0})
-    found = await settled(lambda: _described(client, topic), lambda each: len(each.partitions) == partitions)
+    await settled("new logs", lambda: _lookup_errors(client, topic, partitions), lambda codes: codes == {0})
+    found = await settled(
+        "metadata", lambda: _described(client, topic), lambda each: len(each.partitions) == partitions
+    )
     if found.topic_id not in client.topic_ids.setdefault(topic, []):
         client.topic_ids[topic].append(found.topic_id)
         client.learn(found.topic_id, topic)
@@ -47,9 +49,13 @@ async def _until_gone(client: Client, topic: str) -> None:
         found = await client.ask("OffsetFetch", 7, group_id=client.name(group), topics=rows, require_stable=True)
         return any(each.committed_offset >= 0 or each.error_code for row in found.topics for each in row.partitions)
 
-    await settled(lambda: _lookup_errors(client, topic, 3), {ErrorCode.UNKNOWN_TOPIC_OR_PARTITION}.issuperset)
+    await settled(
+        "the deletion of logs",
+        lambda: _lookup_errors(client, topic, 3),
+        {ErrorCode.UNKNOWN_TOPIC_OR_PARTITION}.issuperset,
+    )
     for group in client.groups:
-        await settled(lambda group=group: has_offsets(group), lambda found: not found)
+        await settled("the deletion of offsets", lambda group=group: has_offsets(group), lambda found: not found)
 
 
 @step

@@ -26,7 +26,7 @@ async def transaction_at_rest(client: Client, producer: str) -> Answer:
         is_doomed = found.transaction_state == "Ongoing" and found.transaction_timeout_ms == BRIEF_MS
         return not is_doomed and not found.transaction_state.startswith("Prepare")
 
-    found = await settled(look, is_at_rest)
+    found = await settled("the end of a transaction", look, is_at_rest)
     if found.error_code:
         return {"transaction": error(found.error_code)}
     client.learn(found.producer_id, producer)
