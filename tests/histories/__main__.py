@@ -31,7 +31,7 @@ def _arguments() -> argparse.Namespace:
     mode.add_argument("--serve-kafka", action="store_true", help="run an Apache Kafka for --kafka, until Ctrl-C")
     parser.add_argument("--first", type=int, default=1, help="the first seed")
     parser.add_argument("--count", type=int, default=200, help="the number of histories")
-    parser.add_argument("--shrink", type=int, default=10, metavar="N", help="shrink at most N kinds of differences")
+    parser.add_argument("--shrink", default="", metavar="REGEX", help="shrink only the kinds of differences that match")
     parser.add_argument("--save", type=Path, metavar="DIRECTORY", help="write the shrunk histories there")
     parser.add_argument("--rk", metavar="PROGRAM", help="the rk to test, instead of this checkout")
     parser.add_argument("--kafka", metavar="ADDRESS", help="a broker from --serve-kafka, instead of a new one")
@@ -60,7 +60,7 @@ async def _search(ours: Broker, kafka: Broker, arguments: argparse.Namespace) ->
             name = re.sub(r"[\W_]+", "-", kind.lower()).strip("-")
             save(arguments.save / f"{name}.jsonl", short.history, short.kafkas_answers)
 
-    await asyncio.gather(*map(report, kinds[: arguments.shrink]))
+    await asyncio.gather(*[report(kind) for kind in kinds if re.search(arguments.shrink, kind)])
     return not kinds
 
 

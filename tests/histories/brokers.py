@@ -52,7 +52,7 @@ class Node:
         if self._process.poll() is not None:
             return f"the node has exited with code {self._process.returncode}:\n{text[-3_000:]}"
         starts = [text.rfind("\n", 0, text.index(word)) + 1 for word in ("Traceback", " ERROR ") if word in text]
-        return f"the node has logged an error:\n{text[min(starts) :][:3_000]}" if starts else None
+        return f"the node has logged an error:\n{text[min(starts) :][:2_000]}" if starts else None
 
     def close(self) -> None:
         self._process.kill()
