@@ -39,6 +39,7 @@ _COMMITTED: Final = Structure(
     Field("partition", INT32),
     Field("committed_offset", INT64),
     Field("committed_leader_epoch", INT32, since=6, default=-1),
+    Field("commit_timestamp", INT64, until=1, default=-1),
     Field("committed_metadata", STRING, nullable=0),
 )
 
@@ -78,7 +79,8 @@ def refused_offsets(topics: Iterable[OffsetCommitTopic], code: ErrorCode) -> tup
 
 
 OFFSET_COMMIT: Final = Api(
-    low=2,
+    # Kafka 4 has removed version 1. sarama 1.3x sends it by default, and reports no error if the commit fails.
+    low=1,
     high=10,
     flexible=8,
     request=Structure(
