@@ -51,7 +51,8 @@ class FetchReader:
             topic = self.store.image.topic_by_name(row.deleted_topic)
             is_taken = topic is not None and topic.partition(wanted.partition) is not None
             raise ApiError(ErrorCode.INCONSISTENT_TOPIC_ID if is_taken else ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-        if partition is None:
+        # The log of a deleted topic stays open until the reconciler reaches it.
+        if partition is None or wanted.topic_id not in self.store.image.topics:
             known = self.store.image.partition(row.key) is not None
             raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER if known else ErrorCode.UNKNOWN_TOPIC_ID)
         if rack_id and not replica and partition.leader is None:

@@ -202,6 +202,7 @@ class FetchSessions:
                 for row in session.rows.values():
                     if row.key.topic_id in new_ids:
                         row.deleted_topic = before.topics[row.key.topic_id].name
+                        row.news(urgent=True)
             elif session.topics is Topics.KAFKA_NAMES:
                 count = len(session.rows)
                 session.rebind(new_ids)
@@ -227,12 +228,16 @@ class FetchSessions:
         if session.delayed is not None:
             session.delayed.answer_now()
         before = len(session.rows)
+        # A partition in both lists leaves a Kafka client's session, and starts afresh in a native one.
+        if topics is not Topics.NATIVE_IDS:
+            session.ask(request.partitions)
         for each in request.forgotten:
             session.forget(TopicIdPartition(each.topic_id, each.partition))
-        session.ask(request.partitions)
+        if topics is Topics.NATIVE_IDS:
+            session.ask(request.partitions)
         self.partitions += len(session.rows) - before
         if self.partitions > PARTITIONS_MAX:
-            self._close(session)
+            self.close(session)
             raise ApiError(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
         session.epoch = next_epoch(session.epoch)
         session.last_used_at = now
@@ -288,7 +293,7 @@ class FetchSessions:
             if _worth(victim) >= (is_follower, partitions):
                 return False
         self.evictions += 1
-        self._close(victim)
+        self.close(victim)
         return True
 
     def _make_followers_room(self, count: int) -> None:
@@ -297,20 +302,14 @@ class FetchSessions:
             if not PARTITIONS_MAX - self.partitions < count <= PARTITIONS_MAX:
                 return
             self.evictions += 1
-            self._close(session)
-
-    def close_if_empty(self, session: FetchSession) -> None:
-        """End a session that has lost its last partition. The response then names no session."""
-        if not session.rows:
-            self._close(session)
-            session.session_id = NO_SESSION
+            self.close(session)
 
     def _close_own(self, request: Fetch) -> None:
         session = self._sessions.get(request.session_id)
         if session is not None and session.replica_id == request.replica_id:
-            self._close(session)
+            self.close(session)
 
-    def _close(self, session: FetchSession) -> None:
+    def close(self, session: FetchSession) -> None:
         del self._sessions[session.session_id]
         self.partitions -= len(session.rows)
         session.end()

@@ -7,6 +7,7 @@ Layer 3. Consumers read below the high watermark, followers up to the log end. O
 from __future__ import annotations
 
 import asyncio
+from dataclasses import replace
 from typing import Final
 
 from raftkafka.broker.fetch_reader import FetchReader, diverging
@@ -24,6 +25,7 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_NODE, TopicIdPartition
 from raftkafka.model.settings.values import ReplicaSelector
+from raftkafka.replica.fetch_session import FINAL_EPOCH, NO_SESSION
 from raftkafka.replica.leader import LeaderState
 
 LOOK_AT_ALL_S: Final = 0.25
@@ -56,8 +58,10 @@ class FetchHandler:
         except ApiError as error:
             return FetchResponse(error_code=error.code, partitions=())
         whole = request.session_epoch <= 0
-        if request.forgotten and not whole and context.kafka_version >= 0:
-            self._sessions.close_if_empty(session)
+        if not session.rows and not whole and context.kafka_version >= 0:
+            # As in Kafka, a session ends with its last partition, and the request is served without one.
+            self._sessions.close(session)
+            return self(context, replace(request, session_id=NO_SESSION, session_epoch=FINAL_EPOCH, forgotten=()))
         if request.replica_id != NO_NODE:
             self._note_progress(session, request)
         if not whole and now - session.looked_at >= LOOK_AT_ALL_S:
@@ -106,7 +110,7 @@ class FetchHandler:
         for wanted in request.partitions:
             key = TopicIdPartition(wanted.topic_id, wanted.partition)
             partition = self.reader.replicas.get(key)
-            if partition is not None and partition.leader is not None:
+            if partition is not None and partition.leader is not None and key in session.rows:
                 self._note(session.rows[key], partition, partition.leader, request)
 
     def _note(self, row: FetchRow, partition: Partition, leader: LeaderState, request: Fetch) -> None:
