@@ -7,7 +7,7 @@ from contextlib import ExitStack
 import pytest
 
 from tests.clusters import eventually
-from tests.kafka_link import PATIENCE_MS, Link
+from tests.kafka_link import PATIENCE_MS, Link, batch
 
 
 def write(link, topic, partition):
@@ -77,6 +77,29 @@ async def test_the_first_request_to_a_new_partition_succeeds_on_one_node(shared_
 )
 async def test_the_first_request_to_a_new_partition_succeeds_on_three_nodes(shared_cluster, first_request):
     use_new_partitions(shared_cluster, first_request)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("acks", [0, 1, -1])
+async def test_a_leader_takes_a_write_that_arrives_before_the_news_of_its_topic(new_cluster, acks):
+    cluster = new_cluster(3, {"broker.session.timeout.ms": "60000"})
+    cluster.start()
+    await cluster.ready()
+    controller = await cluster.controller()
+    leader = next(each for each in cluster.node_ids if each != controller)
+    with Link(cluster.place(controller).address) as admin, Link(cluster.place(leader).address) as link:
+        assert link.ask("ApiVersions", 0).error_code == 0
+        cluster.pause(leader)
+        # A write that is sent first is also read first when the node resumes.
+        rows = [{"name": "orders", "partition_data": [{"index": 0, "records": batch()}]}]
+        link.send("Produce", 7, transactional_id=None, acks=acks, timeout_ms=PATIENCE_MS, topic_data=rows)
+        assignments = [{"partition_index": 0, "broker_ids": [leader, controller]}]
+        row = {"name": "orders", "num_partitions": -1, "replication_factor": -1, "assignments": assignments}
+        assert admin.ask("CreateTopics", 4, topics=[row], timeout_ms=PATIENCE_MS).topics[0].error_code == 0
+        cluster.resume(leader)
+        if acks:
+            assert link.receive("Produce", 7).responses[0].partition_responses[0].error_code == 0
+        assert link.produce("orders") == (0, 1)
 
 
 async def connected(address):

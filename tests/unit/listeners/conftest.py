@@ -70,6 +70,7 @@ async def serve(probe) -> AsyncIterator[Callable[..., Awaitable[BrokerServer]]]:
         held_max_bytes=1 << 30,
         busy_poll=None,
         names=None,
+        gate=None,
         **settings: int,
     ):
         server = BrokerServer(
@@ -83,6 +84,7 @@ async def serve(probe) -> AsyncIterator[Callable[..., Awaitable[BrokerServer]]]:
             held_max_bytes=held_max_bytes,
             busy_poll=busy_poll,
             names=names,
+            gate=gate,
         )
         await server.start()
         servers.append(server)

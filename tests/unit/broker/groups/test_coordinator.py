@@ -531,8 +531,9 @@ async def test_group_ids_have_limits(broker, group_id):
     assert broker.members.heartbeat(CONTEXT, beat).error_code is E.INVALID_GROUP_ID
 
 
-async def test_illegal_instance_ids_are_refused(broker):
-    assert broker.join(group_instance_id="a/b").error_code is E.INVALID_REQUEST
+async def test_any_instance_id_is_legal_that_fits_into_a_record(broker):
+    assert broker.join(group_instance_id="x" * 32_767).error_code is E.INVALID_REQUEST
+    assert (await broker.join(group_instance_id="host:1/ü")).error_code is E.NONE
 
 
 # Expiry
