@@ -266,7 +266,9 @@ class LeaderFetcher:
                 each.cancel()
         for answer in answers:
             if answer.error_code not in _ASK_WHOLE and answer.error_code is not ErrorCode.NONE:
-                _log.info("node %d refuses our fetch: %s", self._leader_id, answer.error_code.name)
+                # A restarted node has a stale epoch until its registration is complete.
+                level = logging.DEBUG if answer.error_code is ErrorCode.STALE_BROKER_EPOCH else logging.INFO
+                _log.log(level, "node %d refuses our fetch: %s", self._leader_id, answer.error_code.name)
                 self._session.lost()
                 return []
         return answers

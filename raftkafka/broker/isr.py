@@ -102,7 +102,7 @@ class IsrProposer:
                 continue
             leader.on_isr_proposed(members)
             self._probe.isr_change(shrink=len(members) < len(leader.isr))
-            _log.info("%s: proposing ISR %s", partition, [int(member.node_id) for member in members])
+            _log.debug("%s: proposing ISR %s", partition, [int(member.node_id) for member in members])
             item = AlterPartitionItem(
                 topic_id=partition.topic_partition.topic_id,
                 partition=partition.topic_partition.partition,
@@ -115,6 +115,7 @@ class IsrProposer:
 
     async def _ask(self, proposals: list[tuple[Partition, AlterPartitionItem]]) -> None:
         """Repeat until the controller has decided each one; the compare-and-set key makes repetition harmless."""
+        said = ""
         while proposals:
             request = AlterPartition(
                 broker_id=self._node_id,
@@ -124,7 +125,9 @@ class IsrProposer:
             try:
                 answer = await self._channel.ask(request, timeout_s=self._timeout_s)
             except ApiError as error:
-                _log.info("ISR proposals are delayed: %s", error)
+                if str(error) != said:
+                    said = str(error)
+                    _log.info("ISR proposals are delayed: %s", said)
                 answer = None
             if isinstance(answer, AlterPartitionResponse) and answer.error_code is ErrorCode.NONE:
                 if self._decided(proposals, answer):
@@ -141,7 +144,7 @@ class IsrProposer:
             done = (ErrorCode.NONE, ErrorCode.NEW_LEADER_ELECTED)
             if result.error_code in done or not _still_open(partition, item):
                 continue
-            _log.info("%s: the controller refused the ISR with %s", partition, result.error_code.name)
+            _log.debug("%s: the controller refused the ISR with %s", partition, result.error_code.name)
             # If the partition has changed meanwhile, the new image arrives through Raft and ends the proposal.
             partition.isr_refused(result.partition_epoch)
             refused = True

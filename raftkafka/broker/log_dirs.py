@@ -289,7 +289,7 @@ class LogDirs:
         with opened.taking_offline(StorageError, unless=DiskFullError):
             await opened.directory.delete(path, unique=self._new_id())
         del self._dir_of[partition.topic_partition]
-        _log.info("%s: deleted", partition)
+        _log.debug("%s: deleted", partition)
 
     def _let_go(self, partition: Partition) -> OpenLogDir:
         """Forget a partition, but keep its location until the log is removed. A later log of the same name inherits

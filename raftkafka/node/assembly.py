@@ -25,6 +25,7 @@ from raftkafka.broker.live_settings import LiveSettings
 from raftkafka.broker.log_dirs import LogDirs
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partition import Partition
+from raftkafka.broker.partition_events import PartitionEvents
 from raftkafka.broker.producer_ids import ProducerIds
 from raftkafka.broker.readiness import Readiness
 from raftkafka.broker.reconciler import Reconciler
@@ -79,6 +80,7 @@ class Parts:
     fetchers: Fetchers
     reconciler: Reconciler
     readiness: Readiness
+    events: PartitionEvents
     groups: GroupCoordinator
     transactions: TransactionCoordinator
     servers: tuple[BrokerServer, ...]
@@ -268,6 +270,7 @@ def assemble(
         fetchers=replication.fetchers,
         reconciler=replication.reconciler,
         readiness=readiness,
+        events=PartitionEvents(node_id=settings.node_id, store=store, is_current=services.is_current),
         groups=groups,
         transactions=transactions,
         servers=servers,

@@ -205,6 +205,7 @@ class Node:
         await parts.controller.stop()
         await parts.peers.close()
         await parts.consensus.stop()
+        await parts.events.stop()
         if parts.tracing is not None:
             await parts.tracing.stop()
 
