@@ -92,11 +92,15 @@ class TransactionsHandler:
             code = error.code
         return AddOffsetsToTxnResponse(error_code=code)
 
-    async def end(self, _: RequestContext, request: EndTxn) -> EndTxnResponse:
+    async def end(self, context: RequestContext, request: EndTxn) -> EndTxnResponse:
         try:
             code, transaction = await self._transactions.shard_of(request.transactional_id).end(request)
         except ApiError as error:
             return EndTxnResponse(error_code=error.code)
+        is_stale = transaction is not None and transaction.producer_epoch != request.producer_epoch
+        if code is ErrorCode.INVALID_TXN_STATE and is_stale and context.kafka_version < 0:
+            # The commit comes after a timeout. Programs expect the Python client to raise ProducerFencedError then.
+            code = ErrorCode.PRODUCER_FENCED
         if code is not _NONE or transaction is None or request.transaction_version < EPOCH_PER_TRANSACTION:
             return EndTxnResponse(error_code=code)
         producer_id, epoch = next_producer(transaction)

@@ -84,7 +84,7 @@ def decided_once(history: TxnHistory) -> Iterator[str]:
 
 def _own_epochs(history: TxnHistory) -> set[tuple[int, int]]:
     """The ids and epochs whose markers end exactly one transaction, because ending it bumps the epoch."""
-    return {(each.producer_id, each.epoch) for each in history.given if not each.by_init}
+    return {(each.producer_id, each.epoch) for each in history.given if not each.by_init} - history.kept_epochs
 
 
 def fenced(history: TxnHistory) -> Iterator[str]:

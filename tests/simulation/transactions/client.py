@@ -311,6 +311,8 @@ class Client:
             return
         # After a restore, Flink ends a transaction through a client that has not read `transaction.version` yet.
         version = 0 if not self.kind.kafka and self.random.random() < 0.2 else self.kind.version
+        if version < 2:
+            self.history.kept_epochs.add(self.producer)
         request = EndTxn(
             transactional_id=self.name,
             producer_id=self.producer[0],  # type: ignore[arg-type]

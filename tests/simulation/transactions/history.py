@@ -103,6 +103,8 @@ class Scanned(NamedTuple):
 class TxnHistory:
     ended: list[Ended] = field(default_factory=list)
     given: list[Given] = field(default_factory=list)
+    kept_epochs: set[tuple[int, int]] = field(default_factory=set)
+    """Producer ids and epochs whose EndTxn did not raise the epoch. Their markers share it with the transaction before."""
     repeated: list[Repeated] = field(default_factory=list)
     seen: list[Seen] = field(default_factory=list)
     offsets: list[OffsetSeen] = field(default_factory=list)
