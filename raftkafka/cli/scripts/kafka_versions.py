@@ -14,7 +14,8 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Writer
 
 _API_VERSIONS: Final = 18
-_VERSION: Final = 3
+_VERSION: Final = 4
+"""Earlier versions leave out the features whose lowest level is 0."""
 """The first version that reports features."""
 _ANSWER_MAX_BYTES: Final = 1 << 20
 _SUPPORTED, _EPOCH, _FINALIZED = 0, 1, 2

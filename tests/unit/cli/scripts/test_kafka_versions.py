@@ -17,7 +17,7 @@ from raftkafka.wire.kafka.session import _api_versions_response
 
 def test_apis_and_features_of_an_answer() -> None:
     level = SUPPORTED.highest
-    served = decoded(_api_versions_response(3, ErrorCode.NONE, level))
+    served = decoded(_api_versions_response(4, ErrorCode.NONE, level))
     assert served.apis == VERSIONS
     assert served.supported == {METADATA_VERSION: (SUPPORTED.lowest, SUPPORTED.highest), TRANSACTION_VERSION: (0, 2)}
     assert served.finalized == {METADATA_VERSION: (level, level), TRANSACTION_VERSION: (2, 2)}
