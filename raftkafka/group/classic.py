@@ -185,6 +185,8 @@ class ClassicMembership:
                 return _E.UNKNOWN_MEMBER_ID, []
             member_id = found
         elif self._pending.pop(member_id, None) is not None:
+            if self.state in (_S.STABLE, _S.COMPLETING_REBALANCE):
+                self._prepare_rebalance(f"{member_id} leaves before it has joined: {_said(reason)}", now)
             self._complete_join_when_all_are_here(now)
             return _E.NONE, self._drained()
         else:

@@ -70,8 +70,8 @@ class Written(NamedTuple):
 class ProducerEntry(NamedTuple):
     """`batches` holds up to five batches of `epoch`, oldest first. It is empty if only a marker has this epoch.
 
-    `coordinator_epoch` and `marked_ms` describe the newest marker. `open_from` is the first offset of the open
-    transaction. Each is -1 if absent.
+    `coordinator_epoch` is that of the newest marker, and `marked_ms` is its time unless a batch has followed. `open_from`
+    is the first offset of the open transaction. Each is -1 if absent.
     """
 
     epoch: int
@@ -222,17 +222,17 @@ class ProducerTable:
         before = entries.pop(producer_id, None)  # keeps the most recent producers last
         last_sequence = (base_sequence + last_offset - base_offset) & SEQUENCE_MAX
         written = Written(base_sequence, last_sequence, base_offset, last_offset, timestamp_ms)
-        coordinator_epoch, open_from, marked_ms = (-1, -1, -1) if before is None else before[2:]
+        coordinator_epoch, open_from = (-1, -1) if before is None else before[2:4]
         if transactional and open_from < 0:
             open_from = self._open[producer_id] = base_offset
             self._first.pop(producer_id, None)
         if before is None or before.epoch != epoch:
-            entries[producer_id] = ProducerEntry(epoch, (written,), coordinator_epoch, open_from, marked_ms)
+            entries[producer_id] = ProducerEntry(epoch, (written,), coordinator_epoch, open_from)
             if len(entries) > PRODUCERS_MAX:
                 self._forget_one()
         else:
             batches = (*before.batches[1 - BATCHES_REMEMBERED :], written)
-            entries[producer_id] = ProducerEntry(epoch, batches, coordinator_epoch, open_from, marked_ms)
+            entries[producer_id] = ProducerEntry(epoch, batches, coordinator_epoch, open_from)
         self._noted(base_offset, last_offset, producer_id, before)
 
     def note_marker(

@@ -102,6 +102,10 @@ def batch(
     return whole * 2 if odd == "two batches" else whole
 
 
+def is_transactional(written: bytes) -> bool:
+    return bool(_CHECKED.unpack_from(written, _FRONT.size)[0] & _TRANSACTIONAL)
+
+
 def _whole_batches(records: bytes) -> Iterator[tuple[int, bool, bytes]]:
     """The offset of each batch, whether its checksum is right, and the bytes that the checksum covers."""
     while len(records) >= _FRONT.size:

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from tests.histories.difference import Difference
+from tests.histories.steps.lookups import LARGEST_TIME
 
 
 @dataclass(frozen=True)
@@ -85,6 +86,37 @@ def _end_by_fenced_producer(found: Difference) -> bool:
     ]
     in_this_epoch = {state for state, epoch in states if epoch == states[-1][1]}
     return kafkas.get("error") in ("NONE", "INVALID_TXN_STATE") and "Ongoing" in in_this_epoch
+
+
+def _largest_time_of_no_record(found: Difference) -> bool:
+    if found.step.api != "ListOffsets" or found.step.time != LARGEST_TIME or found.field == "error":
+        return False
+    place = found.key.partition(" ")[0]
+    is_trimmed = any(
+        step.api == "DeleteRecords" and step.place == place and answer["start"] > 0
+        for step, answer in zip(found.history, found.kafkas_answers, strict=True)
+    )
+    return is_trimmed or found.our_answers[-1][f"{place} time"] == found.kafkas_answers[-1][f"{place} time"] == "none"
+
+
+def _invalid_acks_come_first(found: Difference) -> bool:
+    errors = {value for key, value in found.our_answers[-1].items() if key.endswith("error")}
+    return found.step.api == "Produce" and found.step.acks == 2 and "INVALID_REQUIRED_ACKS" in errors
+
+
+def _write_after_late_batch(found: Difference) -> bool:
+    """An earlier write of the producer to the partition has failed the verification of its transaction."""
+    refusals = ("INVALID_TXN_STATE", "TRANSACTION_ABORTABLE", "INVALID_PRODUCER_EPOCH")
+    earlier = zip(found.history[:-1], found.kafkas_answers, strict=False)
+    place = found.key.partition(" ")[0]
+    return (
+        (found.step.api, found.ours, found.kafkas) == ("Produce", "NONE", "OUT_OF_ORDER_SEQUENCE_NUMBER")
+        and found.our_answers[-1][f"{place} offset"] > 0
+        and any(
+            step.api == "Produce" and step.producer == found.step.producer and answer.get(found.key) in refusals
+            for step, answer in earlier
+        )
+    )
 
 
 KNOWN: Final = (
@@ -170,6 +202,28 @@ KNOWN: Final = (
         "Kafka can acknowledge the commit of a fenced producer whose records were aborted.",
         _end_by_fenced_producer,
         diverges=True,
+    ),
+    Known(
+        "late transactional batches",
+        "A refused batch of an ended transaction does not affect the next transaction. Kafka can refuse the next batch, "
+        "which has the right sequence number, with OUT_OF_ORDER_SEQUENCE_NUMBER.",
+        "A delayed duplicate must not stop a healthy producer.",
+        _write_after_late_batch,
+        diverges=True,
+    ),
+    Known(
+        "invalid `acks`",
+        "INVALID_REQUIRED_ACKS comes before other errors, and the request adds no partition to a transaction. Kafka checks "
+        "`acks` last.",
+        "No retry of such a request can succeed.",
+        _invalid_acks_come_first,
+        diverges=True,
+    ),
+    Known(
+        "ListOffsets for the largest timestamp",
+        "The lookup ignores deleted records and records without a timestamp. Kafka can return them.",
+        "A consumer cannot read from an offset below the log start.",
+        _largest_time_of_no_record,
     ),
     Known(
         "AlterReplicaLogDirs",

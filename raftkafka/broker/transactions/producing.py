@@ -45,6 +45,8 @@ class TransactionalProduce:
 
     def __call__(self, context: RequestContext, request: Produce) -> Outcome:
         name = request.transactional_id
+        if name is not None and len(request.partitions) > 1 and len(_producers(request)) > 1:
+            return _refused_as_mixed(context, request)
         if name is None or (name not in self._last and not self._opening(request)):
             return self._append(context, request)
         # The views of the records are valid only until this returns.
@@ -126,3 +128,34 @@ class TransactionalProduce:
             own.set_result(None)
             if self._last.get(name) is own:
                 del self._last[name]
+
+
+def _producers(request: Produce) -> set[tuple[int, int]]:
+    """The ids and epochs of the transactional batches."""
+    found = set()
+    for each in request.partitions:
+        try:
+            header = read_header(each.records)
+        except CorruptionError:
+            continue  # the log refuses it
+        if header.is_transactional:
+            found.add((header.producer_id, header.producer_epoch))
+    return found
+
+
+def _refused_as_mixed(context: RequestContext, request: Produce) -> ProduceResponse | None:
+    code = ErrorCode.INVALID_PRODUCER_ID_MAPPING
+    if request.acks == 0:
+        context.unanswered = code
+        return None
+    why = "the transactional batches of one request must have the same producer id and epoch"
+    return ProduceResponse(
+        partitions=tuple(
+            [
+                ProducePartitionResponse(
+                    topic_id=each.topic_id, partition=each.partition, error_code=code, error_message=why
+                )
+                for each in request.partitions
+            ]
+        )
+    )

@@ -22,7 +22,7 @@ from raftkafka.model.api.offsets import (
     OffsetForLeaderEpochPartitionResponse,
 )
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.ids import NO_TOPIC_ID, PartitionIndex
+from raftkafka.model.ids import NO_TOPIC_ID, PartitionIndex, TimestampMs
 from raftkafka.model.rights import AclOperation
 from raftkafka.wire.kafka.api import UNKNOWN_TOPIC_ID_AS_NAME, Api, TopicNames, regroup, resolve
 from raftkafka.wire.kafka.layout import ERROR, INT8, INT32, INT64, NEVER, STRING, Field, Structure, array
@@ -60,13 +60,11 @@ def _list(asked: dict[str, Any], names: TopicNames, version: int) -> ListOffsets
                     topic_id=topic["topic_id"],
                     partition=each["partition"],
                     current_leader_epoch=each["current_leader_epoch"],
-                    timestamp=EARLIEST if each["timestamp"] == EARLIEST_LOCAL else each["timestamp"],
+                    timestamp=_looked_up(each["timestamp"], version),
                 )
                 for topic in asked["topics"]
                 for each in topic["partitions"]
-                if topic["topic_id"] is not None
-                and each["timestamp"] not in _NOWHERE
-                and _has_meaning(each["timestamp"], version)
+                if topic["topic_id"] is not None and _has_meaning(each["timestamp"], version)
             ]
         ),
     )
@@ -76,33 +74,29 @@ def _has_meaning(timestamp: int, version: int) -> bool:
     return timestamp >= 0 or version >= _SPECIAL.get(timestamp, NEVER)
 
 
-def _meaningless(topic: str, names: TopicNames) -> ErrorCode:
-    """The error for an unsupported special timestamp. An authorization error takes precedence."""
-    code = names.why_missing(topic, AclOperation.DESCRIBE)
-    return code if code is _E.TOPIC_AUTHORIZATION_FAILED else _E.UNSUPPORTED_VERSION
+def _looked_up(timestamp: TimestampMs, version: int) -> TimestampMs:
+    """A timestamp that finds nothing looks up the log start instead, so that it passes the usual checks."""
+    return timestamp if timestamp >= MAX_TIMESTAMP and _has_meaning(timestamp, version) else EARLIEST
 
 
 def _listed(asked: dict[str, Any], response: ListOffsetsResponse, names: TopicNames, version: int) -> dict[str, Any]:
-    not_asked = [
-        ListOffsetsPartitionResponse(
-            topic_id=topic["topic_id"],
-            partition=each["partition"],
-            error_code=_E.NONE if _has_meaning(each["timestamp"], version) else _meaningless(topic["name"], names),
-        )
-        for topic in asked["topics"]
-        for each in topic["partitions"]
-        if topic["topic_id"] is not None
-        and (each["timestamp"] in _NOWHERE or not _has_meaning(each["timestamp"], version))
-    ]
-
-    def missing(topic: str, partition: int) -> ListOffsetsPartitionResponse:
-        code = names.why_missing(topic, AclOperation.DESCRIBE)
+    def without_offset(partition: int, code: ErrorCode) -> ListOffsetsPartitionResponse:
         return ListOffsetsPartitionResponse(topic_id=NO_TOPIC_ID, partition=PartitionIndex(partition), error_code=code)
 
-    return {
-        "throttle_time_ms": response.throttle_time_ms,
-        "topics": regroup(asked["topics"], [*response.partitions, *not_asked], missing),
-    }
+    def told(timestamp: int, found: ListOffsetsPartitionResponse) -> ListOffsetsPartitionResponse:
+        if not _has_meaning(timestamp, version) and found.error_code is not _E.TOPIC_AUTHORIZATION_FAILED:
+            return without_offset(found.partition, _E.UNSUPPORTED_VERSION)
+        return without_offset(found.partition, found.error_code) if timestamp in _NOWHERE else found
+
+    topics = regroup(
+        asked["topics"],
+        response.partitions,
+        lambda topic, partition: without_offset(partition, names.why_missing(topic, AclOperation.DESCRIBE)),
+    )
+    for wanted, topic in zip(asked["topics"], topics, strict=True):
+        pairs = zip(wanted["partitions"], topic["partitions"], strict=True)
+        topic["partitions"] = tuple([told(each["timestamp"], found) for each, found in pairs])
+    return {"throttle_time_ms": response.throttle_time_ms, "topics": topics}
 
 
 LIST_OFFSETS: Final = Api(

@@ -22,7 +22,9 @@ class Fetch(Step):
     offset: int = FROM_START
     committed: bool = False
     one_batch: bool = False
-    """The limit of each partition is so small that only the first batch of the response is exempt from it."""
+    """The limit of each partition is so small that only the first batch of the response is exempt from it. This is
+    ignored in a session, where a broker may choose which partition comes first.
+    """
     session: str | None = None
     move: str = "continue"
     """What the request does with its session: open, continue, repeat (the last epoch) or close."""
@@ -64,7 +66,7 @@ class Fetch(Step):
             "partition": index,
             "current_leader_epoch": self.leader_epoch,
             "fetch_offset": offset,
-            "partition_max_bytes": 1 if self.one_batch else _BYTES_MAX,
+            "partition_max_bytes": 1 if self.one_batch and self.session is None else _BYTES_MAX,
         }
 
     async def play(self, client: Client) -> Answer:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from tests.histories.batches import CODECS, ODDITIES, batch
-from tests.histories.client import Answer, Client, about, by_topic, latest
+from tests.histories.batches import CODECS, ODDITIES, batch, is_transactional
+from tests.histories.client import Answer, Client, about, by_topic, error, latest
 from tests.histories.dice import IDEMPOTENT_PRODUCERS, TIME_MAX_MS, Dice
 from tests.histories.step import step
 from tests.histories.steps.topics import TIMEOUT_MS
@@ -94,7 +94,9 @@ class Produce(ProducerStep):
         for row in found.responses:
             for each in row.partition_responses:
                 place = f"{client.topic_of(row.name, row.topic_id)}/{each.index}"
-                answer[f"{place} error"] = write_error(client, each.error_code, knows_abortable=self.version >= 11)
+                answer[f"{place} error"] = error(each.error_code)
+                if is_transactional(batches[place][0]):
+                    answer[f"{place} error"] = write_error(client, each.error_code, knows_abortable=self.version >= 11)
                 if not each.error_code:
                     self._advance(client, place, *batches[place][1:])
                     appended = {"offset": each.base_offset, "append_time": client.time(each.log_append_time_ms)}
