@@ -136,6 +136,17 @@ class AuthenticationFailedError(ApiError):
         super().__init__(ErrorCode.SASL_AUTHENTICATION_FAILED, message)
 
 
+class OtherBrokerError(ApiError):
+    """The server speaks Kafka's protocol, but not the native one that these clients use. Retrying does not help."""
+
+    def __init__(self, address: str) -> None:
+        super().__init__(
+            ErrorCode.UNSUPPORTED_VERSION,
+            f"{address} is Apache Kafka or another Kafka broker, but raftkafka's tools and client work only with "
+            "raftkafka nodes: use Kafka's own tools there, or copy its records with rk capture",
+        )
+
+
 class WallClock:
     """The clock of this machine; tests and the simulator pass their own `ports.clock.Clock`."""
 

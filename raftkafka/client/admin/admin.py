@@ -20,7 +20,8 @@ from raftkafka.client.admin.security_admin import SecurityAdministration
 from raftkafka.client.admin.transaction_admin import TransactionAdministration
 from raftkafka.client.connection.address import parse_bootstrap, protocol_of
 from raftkafka.client.connection.connection import Connection
-from raftkafka.client.connection.pool import Channel, Connect
+from raftkafka.client.connection.first_contact import FirstContact
+from raftkafka.client.connection.pool import Connect
 from raftkafka.client.connection.router import Router
 from raftkafka.client.connection.security import SecurityOptions, client_security
 from raftkafka.client.types import NotReachableError, TopicPartition
@@ -87,7 +88,7 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
         random: Random | None = None,
         **options: Unpack[SecurityOptions],
     ) -> None:
-        async def open_connection(host: str, port: int) -> Channel:
+        async def open_connection(host: str, port: int) -> Connection:
             return await Connection.open(
                 host,
                 port,
@@ -99,7 +100,7 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
 
         self._bootstrap = parse_bootstrap(bootstrap_servers)
         security = client_security(options, protocol=protocol_of(bootstrap_servers))
-        self._connect: Connect = connect or open_connection
+        self._connect: Connect = connect or FirstContact(open_connection, security.tls)
         self._random = random or Random()
         self._timeout_s = default_api_timeout_ms / 1000
         self._running = False

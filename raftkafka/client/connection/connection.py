@@ -136,7 +136,7 @@ class Connection(asyncio.BufferedProtocol):
         self._scratch = memoryview(bytearray(SCRATCH_BYTES))
         self._own: memoryview | None = None  # the buffer of one frame that is larger than the scratch
         self._end = 0
-        self._has_answered = False
+        self.has_answered = False
         self._out: list[Buffer] = [PREFACE]
         self._out_bytes = len(PREFACE)
         self._flush_scheduled = False
@@ -415,7 +415,7 @@ class Connection(asyncio.BufferedProtocol):
 
     def _resolve(self, view: memoryview, *, stable: bool) -> tuple[int, int]:
         answers, consumed, needed = self._session.receive(view, stable=stable)
-        self._has_answered = self._has_answered or bool(answers)
+        self.has_answered = self.has_answered or bool(answers)
         for answer in answers:
             if not self._pending:
                 break  # the callback of the previous response closed the connection
@@ -446,7 +446,7 @@ class Connection(asyncio.BufferedProtocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         reason = f"the connection was lost: {exc}" if exc is not None else "closed by the broker"
-        if not self._has_answered:
+        if not self.has_answered:
             reason += _hint(self._scratch[: self._end])
         self._fail(reason)
         if not self._gone.done():

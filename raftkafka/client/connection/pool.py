@@ -8,13 +8,16 @@ from typing import Any, Final, Protocol, TypeVar
 
 from raftkafka.client.connection.address import Address, parse_bootstrap
 from raftkafka.client.connection.unreachable import UnreachableBrokers
-from raftkafka.client.types import AuthenticationFailedError, NotReachableError
+from raftkafka.client.types import AuthenticationFailedError, NotReachableError, OtherBrokerError
 from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import RaftKafkaError
 
 __all__ = ["Address", "Channel", "ChannelPool", "Connect", "parse_bootstrap"]
 
 _T = TypeVar("_T")
+
+PERMANENT: Final = (AuthenticationFailedError, OtherBrokerError)
+"""The failures of a connection attempt that retrying does not mend."""
 
 HEDGE_S: Final = 0.1
 """If a node has not responded after this time, the next node is tried in parallel."""
@@ -128,14 +131,14 @@ class ChannelPool:
         By default, connected addresses are tried first. Addresses that lost the previous race are tried last.
 
         Raises:
-            AuthenticationFailedError: every attempt failed, at least one of them in authentication.
+            AuthenticationFailedError, OtherBrokerError: every attempt failed, at least one of them with this error.
             NotReachableError: every attempt failed; the message lists each address with its error.
         """
         live = {address for (address, _), channel in self._channels.items() if connected_first and not channel.closed}
         waiting = sorted(addresses, key=lambda address: (address in self._slow, address not in live))
         running: dict[asyncio.Task[_T], Address] = {}
         failures: list[str] = []
-        refusal: AuthenticationFailedError | None = None
+        refusal: RaftKafkaError | None = None
         loop = asyncio.get_running_loop()
         try:
             while waiting or running:
@@ -154,7 +157,7 @@ class ChannelPool:
                         return task.result()
                     if not isinstance(error, RaftKafkaError):
                         raise error
-                    if isinstance(error, AuthenticationFailedError):
+                    if isinstance(error, PERMANENT):
                         refusal = error
                     failures.append(f"{address}: {error}")
             if refusal is not None:

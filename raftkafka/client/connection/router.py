@@ -18,8 +18,8 @@ from raftkafka.client.connection.address import Address
 from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.cluster_view import ClusterView
 from raftkafka.client.connection.missing_partitions import MissingPartitions
-from raftkafka.client.connection.pool import Channel, ChannelPool, Connect
-from raftkafka.client.types import AuthenticationFailedError, NotReachableError
+from raftkafka.client.connection.pool import PERMANENT, Channel, ChannelPool, Connect
+from raftkafka.client.types import NotReachableError, OtherBrokerError
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata, MetadataResponse
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError, RaftKafkaError
@@ -52,8 +52,8 @@ class Router:
         self.view = ClusterView()
         self.on_update: list[Callable[[], None]] = []
         """Called after every refresh that brought an answer."""
-        self.on_refused: list[Callable[[AuthenticationFailedError], None]] = []
-        """Called after every refresh that failed in authentication."""
+        self.on_refused: list[Callable[[ApiError], None]] = []
+        """Called after every refresh that failed with an error of `PERMANENT`."""
         self._bootstrap = tuple(bootstrap)
         self._missing = MissingPartitions(self.view)
         self._pool = ChannelPool(
@@ -71,6 +71,7 @@ class Router:
         self._stopping = False
         self._on_abandoned = on_abandoned
         self._last_failure: RaftKafkaError | None = None
+        self._failures = 0
         self._last_was_in_vain = False
         """A partitioned node keeps sending useless responses, so the next request does not prefer connected nodes."""
 
@@ -114,7 +115,7 @@ class Router:
         self._demand.set()
 
     async def updated(self) -> None:
-        """Request a refresh and wait until one succeeds. Raises AuthenticationFailedError."""
+        """Request a refresh and wait until one succeeds. Raises the errors of `PERMANENT`."""
         waiter = asyncio.get_running_loop().create_future()
         self._waiters.append(waiter)
         self.request_update()
@@ -268,14 +269,16 @@ class Router:
                 connected_first=not self._last_was_in_vain,
             )
         except RaftKafkaError as error:
-            if self._last_failure is None:
+            self._failures += 1
+            # The second attempt knows more than the first: see `first_contact`.
+            if self._failures == 2 and not isinstance(error, OtherBrokerError):
                 _log.warning("no answer to Metadata: %s", error)
             self._last_failure = error
             self._demand.set()
-            if isinstance(error, AuthenticationFailedError):
+            if isinstance(error, PERMANENT):
                 self._tell_refused(error)
             return False
-        self._last_failure = None
+        self._last_failure, self._failures = None, 0
         moved = self.view.apply(response)
         self._missing.refreshes += 1
         self._last_was_in_vain = not moved
@@ -288,7 +291,7 @@ class Router:
             callback()
         return moved
 
-    def _tell_refused(self, error: AuthenticationFailedError) -> None:
+    def _tell_refused(self, error: ApiError) -> None:
         waiters, self._waiters = self._waiters, []
         for waiter in waiters:
             if not waiter.done():

@@ -22,7 +22,8 @@ from raftkafka.client.connection.address import parse_bootstrap, protocol_of
 from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.busy_polling import BUSY_POLL_US, busy_poll, checked_busy_poll
 from raftkafka.client.connection.connection import Connection
-from raftkafka.client.connection.pool import Channel, Connect
+from raftkafka.client.connection.first_contact import FirstContact
+from raftkafka.client.connection.pool import Connect
 from raftkafka.client.connection.router import Router
 from raftkafka.client.connection.security import SecurityOptions, client_security
 from raftkafka.client.consumer.fetch_state import PartitionFetch
@@ -130,7 +131,7 @@ class Consumer(Positions):
         if group_id is None and group_instance_id is not None:
             raise ConfigurationError("group_instance_id is set without a group_id")
 
-        async def open_connection(host: str, port: int) -> Channel:
+        async def open_connection(host: str, port: int) -> Connection:
             return await Connection.open(
                 host,
                 port,
@@ -143,7 +144,7 @@ class Consumer(Positions):
 
         self._bootstrap = parse_bootstrap(bootstrap_servers)
         security = client_security(options, protocol=protocol_of(bootstrap_servers))
-        self._connect: Connect = connect or open_connection
+        self._connect: Connect = connect or FirstContact(open_connection, security.tls)
         self._has_sockets = connect is None
         self._busy_poll_us = checked_busy_poll(busy_poll_us)
         self._busy_poll: BusyPoll | None = None

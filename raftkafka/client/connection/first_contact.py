@@ -1,0 +1,93 @@
+"""Tells a raftkafka node from another Kafka broker, until a client has had its first answer. Layer 3.
+
+Apache Kafka closes a connection that speaks the native protocol. So does a node that expects TLS or a login. After such a
+hang-up, the next attempt sends ApiVersions in both protocols: a node answers both or neither, even before a login.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from ssl import SSLContext
+from struct import Struct
+from typing import Final
+
+from raftkafka.client.connection.address import Address
+from raftkafka.client.connection.connection import Connection, ConnectionClosedError, ConnectionFailedError
+from raftkafka.client.types import OtherBrokerError
+from raftkafka.model.api.cluster import ApiVersions
+from raftkafka.model.errors import RaftKafkaError
+
+PROBE_TIMEOUT_S: Final = 2.0
+
+_CORRELATION_ID: Final = 1
+_API_VERSIONS: Final = Struct(">ihhih").pack(10, ApiVersions.api_key, 0, _CORRELATION_ID, 0)
+"""A whole frame of Kafka's protocol, in version 0."""
+_ANSWER: Final = Struct(">ii")  # size, correlation id
+
+
+class FirstContact:
+    """A `Connect` that raises OtherBrokerError if the server is not a raftkafka node."""
+
+    def __init__(self, connect: Callable[[str, int], Awaitable[Connection]], tls: SSLContext | None) -> None:
+        self._connect = connect
+        self._tls = tls
+        self._has_met_a_node = False
+        self._hung_up: set[Address] = set()
+        self._cleared: set[Address] = set()
+        """Addresses that hung up for another reason. They are not probed again."""
+
+    async def __call__(self, host: str, port: int) -> Connection:
+        address = Address(host, port)
+        if address in self._hung_up and address not in self._cleared and not self._has_met_a_node:
+            if await self._is_other_broker(address):
+                raise OtherBrokerError(str(address))
+            self._cleared.add(address)
+        try:
+            connection = await self._connect(host, port)
+        except ConnectionFailedError as error:
+            if isinstance(error.__cause__, ConnectionClosedError):  # during the login
+                self._hung_up.add(address)
+            raise
+        connection.on_close.append(lambda closed: self._on_close(address, closed))
+        return connection
+
+    def _on_close(self, address: Address, connection: Connection) -> None:
+        if connection.has_answered:
+            self._has_met_a_node = True
+        else:
+            self._hung_up.add(address)
+
+    async def _is_other_broker(self, address: Address) -> bool:
+        # A node that starts, stops or limits its connections may drop one probe, so Kafka's must succeed before and after.
+        return (
+            await self._answers_kafka(address)
+            and await self._closes_native(address)
+            and await self._answers_kafka(address)
+        )
+
+    async def _answers_kafka(self, address: Address) -> bool:
+        try:
+            async with asyncio.timeout(PROBE_TIMEOUT_S):
+                reader, writer = await asyncio.open_connection(address.host, address.port, ssl=self._tls)
+                try:
+                    writer.write(_API_VERSIONS)
+                    _, correlation_id = _ANSWER.unpack(await reader.readexactly(_ANSWER.size))
+                finally:
+                    writer.transport.abort()
+        except (OSError, asyncio.IncompleteReadError):
+            return False
+        return bool(correlation_id == _CORRELATION_ID)
+
+    async def _closes_native(self, address: Address) -> bool:
+        try:
+            connection = await Connection.open(
+                address.host, address.port, client_id="", connect_timeout_s=PROBE_TIMEOUT_S, tls=self._tls
+            )
+            try:
+                await connection.request(ApiVersions(), timeout_s=PROBE_TIMEOUT_S)
+            finally:
+                connection.abort()
+        except RaftKafkaError as error:
+            return isinstance(error, ConnectionClosedError)
+        return False
