@@ -63,3 +63,25 @@ async def test_configs_and_quotas_are_set_shown_and_deleted(single):
     assert lines[2].split() == ["client-id", "app", "request_percentage", "50"]
     rk("delete", "producer_byte_rate", "request_percentage", "--client-id", "app")
     assert rk("describe", "--client-id", "app").stdout == "There are no such quotas.\n"
+
+
+@pytest.mark.long
+async def test_log_levels_change_on_one_node_of_three(cluster):
+    def run(tool: str, arguments: str, code: int = 0) -> str:
+        command = [Path(sys.executable).with_name(tool), *arguments.split(), "--bootstrap-server", cluster.bootstrap]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+        assert done.returncode == code, done.stderr
+        return done.stdout + done.stderr
+
+    def levels(node_id: int) -> list[str]:
+        found = json.loads(run("rk", f"config describe --broker-logger {node_id} --json"))["configs"]
+        return [each["value"] for each in found if each["name"] in ("root", "raftkafka.groups")]
+
+    run("rk", "config set raftkafka.groups=DEBUG --broker-logger 2")
+    assert (levels(1), levels(2)) == (["INFO", "INFO"], ["INFO", "DEBUG"])
+    script = "--entity-type broker-loggers --entity-name 2"
+    said = run("kafka-configs.sh", f"{script} --alter --add-config root=WARN --delete-config raftkafka.groups")
+    assert said == "Completed updating config for broker-logger 2.\n"
+    assert "  raftkafka.groups=WARN sensitive=false synonyms={}\n" in run("kafka-configs.sh", f"{script} --describe")
+    assert "Invalid broker logger(s): x" in run("kafka-configs.sh", f"{script} --alter --add-config x=WARN", code=1)
+    assert "INVALID_CONFIG" in run("rk", "config set root=LOUD --broker-logger 3", code=1)
