@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ssl
 from typing import Final
 
 from raftkafka.client.connection.connection import Connection, NodeCredentials
@@ -17,7 +18,9 @@ from raftkafka.wire.node_auth import Acting
 _CONNECT_TIMEOUT_S: Final = 5.0
 
 
-def as_node(server_properties: str, *, client_id: str = "rk-admin") -> tuple[str, Connect]:
+def as_node(
+    server_properties: str, *, client_id: str = "rk-admin", checks_certificate: bool = True
+) -> tuple[str, Connect]:
     """Return the address of the node with these settings, and a function to connect. Raises ConfigurationError."""
     settings = load_settings(server_properties)
     if not settings.cluster_secret:
@@ -35,6 +38,8 @@ def as_node(server_properties: str, *, client_id: str = "rk-admin") -> tuple[str
         from raftkafka.client.connection.tls import client_context
 
         context = client_context(given)
+        if not checks_certificate:
+            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
 
     async def connect(host: str, port: int) -> Channel:
         return await Connection.open(

@@ -43,6 +43,7 @@ class BlockingCluster:
         load: str | os.PathLike[str] | None = None,
         schema_registry: bool = False,
         port: int = 0,
+        first_node_id: int = 1,
     ) -> None:
         self._cluster = Cluster(
             nodes=nodes,
@@ -53,6 +54,7 @@ class BlockingCluster:
             load=load,
             schema_registry=schema_registry,
             port=port,
+            first_node_id=first_node_id,
         )
         self._born: Future[tuple[asyncio.AbstractEventLoop, Callable[[], None]]] = Future()
         self._started: Future[None] = Future()
@@ -235,6 +237,7 @@ class ClusterFactory(Protocol):
         load: str | os.PathLike[str] | None = None,
         schema_registry: bool = False,
         port: int = 0,
+        first_node_id: int = 1,
     ) -> BlockingCluster:
         """A running cluster, which ends with the test. The arguments are those of `Cluster`."""
         ...

@@ -45,11 +45,11 @@ _ANSWER_TIMEOUT_MS: Final = 5_000
 
 
 class Cluster:
-    """`nodes` are numbered from 1. They run on the loop that starts them, or with `processes` in a process each.
+    """`nodes` are numbered from `first_node_id`. They run on the loop that starts them, or with `processes` in a process each.
 
     `topics` are created at the start: names, or names with partition counts. `properties` are keys of `server.properties` for all
     nodes; the cluster sets addresses and paths itself. `directory` is a new or empty directory that keeps the nodes' files.
-    `load` is a file written by `rk capture`. `schema_registry` starts a schema registry. `port` fixes the port of node 1.
+    `load` is a file written by `rk capture`. `schema_registry` starts a schema registry. `port` fixes the port of the first node.
     """
 
     def __init__(
@@ -63,12 +63,14 @@ class Cluster:
         load: str | os.PathLike[str] | None = None,
         schema_registry: bool = False,
         port: int = 0,
+        first_node_id: int = 1,
     ) -> None:
         check_type("nodes", nodes, int)
         check_type("port", port, int)
+        check_type("first_node_id", first_node_id, int)
         if not 1 <= nodes <= NODES_MAX:
             raise ClusterError(f"a cluster has 1 to {NODES_MAX} nodes, not {nodes}")
-        self.node_ids: Final = tuple(range(1, nodes + 1))
+        self.node_ids: Final = tuple(range(first_node_id, first_node_id + nodes))
         self._processes = processes
         topics = [topics] if isinstance(topics, str) else topics
         self._topics = dict(topics) if isinstance(topics, Mapping) else dict.fromkeys(topics, -1)
@@ -320,7 +322,7 @@ class Cluster:
     def _check_known(self, node_id: int) -> None:
         check_type("a node id", node_id, int)
         if node_id not in self.node_ids:
-            raise ClusterError(f"there is no node {node_id}: nodes are 1 to {len(self.node_ids)}")
+            raise ClusterError(f"there is no node {node_id}: nodes are {self.node_ids[0]} to {self.node_ids[-1]}")
 
     def _check_up(self, node_id: int) -> None:
         self._check_known(node_id)
@@ -355,14 +357,14 @@ class Cluster:
             # A TemporaryDirectory would also be removed when a forked child exits.
             self._directory = self._temporary = Path(tempfile.mkdtemp(prefix="raftkafka-"))
         directory = Path(self._directory).absolute()
-        several = len(self.node_ids) > 1
+        several, first = len(self.node_ids) > 1, self.node_ids[0]
         for node_id in self.node_ids:
-            self._ports[node_id] = NodePorts.of(gated=several, client_port=self._port if node_id == 1 else 0)
+            self._ports[node_id] = NodePorts.of(gated=several, client_port=self._port if node_id == first else 0)
         self._network = Network(self._ports)
         self._nodes = make_nodes(directory, self._ports, processes=self._processes, given=self._properties)
         self._forks.protect([port.number for ports in self._ports.values() for port in ports.all], directory)
         places = {node_id: place_of(node_id, directory, ports) for node_id, ports in self._ports.items()}
-        self._contents = Contents(self.bootstrap, own_connect(places[1], self._properties))
+        self._contents = Contents(self.bootstrap, own_connect(places[first], self._properties))
         return {node_id: place.directory for node_id, place in places.items()}
 
     async def _recover(self) -> None:

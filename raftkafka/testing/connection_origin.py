@@ -16,7 +16,7 @@ from raftkafka.model.errors import ProtocolError
 from raftkafka.wire.node_auth import MESSAGE_MAX_BYTES
 from raftkafka.wire.session import PREFACE
 
-STRANGER: Final = 0
+STRANGER: Final = -1
 """A client, or bytes that identify no node."""
 
 Identify = Callable[[bytes], int | None]
@@ -39,7 +39,7 @@ def raft_caller(received: bytes) -> int | None:
     if len(message) < length:
         return None
     fields = _array(message)
-    return fields[0] if fields and isinstance(fields[0], int) and fields[0] > 0 else STRANGER
+    return fields[0] if fields and isinstance(fields[0], int) and fields[0] >= 0 else STRANGER
 
 
 def client_caller(received: bytes) -> int | None:

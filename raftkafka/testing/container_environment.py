@@ -4,45 +4,81 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 from typing import Final
 
+from raftkafka.model.settings.logins import JAAS
 from raftkafka.model.settings.recognition import SHAPING, is_known
+from raftkafka.testing.container_files import ContainerFiles
 from raftkafka.testing.errors import ClusterError
 from raftkafka.testing.properties import OWN_KEYS
 
 _TOPICS: Final = "KAFKA_CREATE_TOPICS"
 _PROTOCOLS: Final = "listener.security.protocol.map"
 _SEPARATORS: Final = {"_": ".", "__": "_", "___": "-"}
+_NODE_IDS: Final = ("node.id", "broker.id")
+_CLUSTER_IDS: Final = ("CLUSTER_ID", "KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID")
+
+_SECRETS: Final = "/etc/kafka/secrets"
+"""The images of Confluent and Apache look here for the files that the variables below name."""
+_STORE_NAMES: Final = {f"ssl.{each}.filename": f"ssl.{each}.location" for each in ("keystore", "truststore")}
+_PASSWORD_FILES: Final = {
+    f"ssl.{each}.credentials": f"ssl.{each}.password" for each in ("key", "keystore", "truststore")
+}
+
+_JAAS_OPTION: Final = re.compile(r"""-Djava\.security\.auth\.login\.config==?["']?([^\s"']+)""")
+_QUOTED: Final = r'"(?:\\.|[^"\\])*"'
 
 
 def properties_of(
     environment: Mapping[str, object], *, listener: str, protocol: str, volumes: Mapping[str, Path]
 ) -> tuple[dict[str, str], list[str]]:
-    """The settings, and a list of the variables and volumes without effect.
+    """The settings, and a list of the variables and volumes without effect. Raises ClusterError.
 
     The node has one listener, named PLAINTEXT whatever its protocol is. It takes the settings of the container's `listener`.
     """
     found: dict[str, str] = {}
     unused: list[str] = []
-    idle_volumes = set(volumes)
+    files = ContainerFiles(volumes)
     for name, given in environment.items():
         key = _key_of(name).replace(f"listener.name.{listener.lower()}.", "listener.name.plaintext.")
         value = str(given)
         if key == _PROTOCOLS:
             protocol = dict(re.findall(r"(\w+)\s*:\s*(\w+)", value)).get(listener, protocol)
+        elif key in _STORE_NAMES:
+            found[_STORE_NAMES[key]] = files.on_host(f"{_SECRETS}/{value}")
+        elif key in _PASSWORD_FILES:
+            found[_PASSWORD_FILES[key]] = files.text(f"{_SECRETS}/{value}", variable=name).rstrip("\r\n")
+        elif name == "KAFKA_OPTS" and (jaas := _JAAS_OPTION.search(value)):
+            if module := _plain_module(files.text(jaas[1], variable=name), listener):
+                found.setdefault(f"listener.name.plaintext.{JAAS}", module)
+        elif name in _CLUSTER_IDS:
+            found["initial.cluster.id"] = value
         elif _applies(key):
-            for inside, host in volumes.items():
-                if PurePosixPath(value).is_relative_to(inside):
-                    value = str(host.absolute() / PurePosixPath(value).relative_to(inside))
-                    idle_volumes.discard(inside)
-                    break
-            found[key] = value
-        elif name != _TOPICS:
+            found[key] = files.on_host(value)
+        elif name != _TOPICS and key not in _NODE_IDS:
             unused.append(f"the variable {name}")
     if protocol != "PLAINTEXT":
         found[_PROTOCOLS] = f"PLAINTEXT:{protocol}"
-    return found, unused + [f"the volume {each}" for each in sorted(idle_volumes)]
+    return found, unused + [f"the volume {each}" for each in sorted(files.unused)]
+
+
+def _plain_module(jaas_file: str, listener: str) -> str | None:
+    """The entry of PlainLoginModule in the section of the listener, or else in the section KafkaServer."""
+    text = re.sub(rf"({_QUOTED})|//[^\n]*|/\*.*?\*/", lambda match: match[1] or " ", jaas_file, flags=re.DOTALL)
+    sections = dict(re.findall(rf'([\w.-]+)\s*\{{((?:{_QUOTED}|[^"}}])*)\}}', text))
+    section = sections.get(f"{listener.lower()}.KafkaServer", sections.get("KafkaServer", ""))
+    module = re.search(rf'PlainLoginModule\s(?:{_QUOTED}|[^";])*', section)
+    return None if module is None else module[0]
+
+
+def node_id_of(environment: Mapping[str, object]) -> int:
+    """The id in KAFKA_NODE_ID or KAFKA_BROKER_ID. It is 1 without them, and for -1, which asks Kafka to choose one."""
+    given = {_key_of(name): (name, str(value).strip()) for name, value in environment.items()}
+    name, value = next((given[key] for key in _NODE_IDS if key in given), ("", "-1"))
+    if value != "-1" and not value.isdecimal():
+        raise ClusterError(f"{name}: {value!r} is not a node id")
+    return 1 if value == "-1" else int(value)
 
 
 def _key_of(variable: str) -> str:

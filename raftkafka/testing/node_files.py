@@ -46,11 +46,17 @@ def make_nodes(directory: Path, ports: Mapping[int, NodePorts], *, processes: bo
 
 
 def own_connect(place: NodePlace, given: Mapping[str, str]) -> Connect | None:
-    """How the cluster's own clients connect: as the first super user if the test has secured the listener, else as any client."""
+    """How the cluster's own clients connect: as the first super user if the test has secured the listener, else as any client.
+
+    They accept any certificate: a test may have no truststore, or certificates for other host names. The nodes are on
+    loopback, and prove that they know the cluster secret.
+    """
     is_secured = (
         "super.users" in given if "authorizer.class.name" in given else "listener.security.protocol.map" in given
     )
-    return as_node(str(place.properties), client_id=OWN_CLIENT_ID)[1] if is_secured else None
+    if not is_secured:
+        return None
+    return as_node(str(place.properties), client_id=OWN_CLIENT_ID, checks_certificate=False)[1]
 
 
 def place_of(node_id: int, directory: Path, ports: NodePorts) -> NodePlace:

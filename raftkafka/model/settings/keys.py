@@ -66,7 +66,10 @@ KEYS: Final = (
         "addresses on which the node accepts clients and other brokers; an empty host binds every interface",
     ),
     _row(
-        "advertised.listeners", "advertised_listeners", parsers.listeners, "the addresses that clients are told to use"
+        "advertised.listeners",
+        "advertised_listeners",
+        parsers.listeners,
+        "the addresses that clients are told to use; an empty host stands for the name of this machine",
     ),
     _row(
         "allow.insecure.listeners",
@@ -136,6 +139,13 @@ KEYS: Final = (
         "controller_listener",
         parsers.optional_listener,
         "address of this node's Raft listener; default: its entry in `controller.quorum.voters`",
+        ours=True,
+    ),
+    _row(
+        "initial.cluster.id",
+        "initial_cluster_id",
+        parsers.cluster_id,
+        "id that a new cluster gets if this node is its first controller; default: a random id",
         ours=True,
     ),
     _row("cluster.secret.file", "cluster_secret_file", parsers.path, "file with the secret the nodes share", ours=True),
@@ -350,7 +360,7 @@ KEYS: Final = (
         "offset.metadata.max.bytes",
         "groups.offset_metadata_max_bytes",
         parsers.capped(0, 32_767),
-        "maximum size of the metadata committed with an offset",
+        "maximum length of the metadata committed with an offset; counted in characters, as in Kafka",
     ),
     _row(
         "offsets.commit.timeout.ms",

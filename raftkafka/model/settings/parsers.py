@@ -99,6 +99,12 @@ def word(text: str) -> str:
     return text
 
 
+def cluster_id(text: str) -> str:
+    if not re.fullmatch(r"[A-Za-z0-9_-]{0,64}", text):
+        raise ValueError("must be at most 64 letters, digits, '-' and '_'")
+    return text
+
+
 def flush_policy(text: str) -> FlushPolicy:
     return FlushPolicy(one_of(*(policy.value for policy in FlushPolicy))(text.lower()))
 

@@ -243,6 +243,7 @@ class Settings:
     allow_insecure_listeners: bool = False  # allow.insecure.listeners
     voters: tuple[Voter, ...] = ()  # controller.quorum.voters; empty: this node alone
     controller_listener: Listener | None = None  # controller.listener; None: own entry in voters
+    initial_cluster_id: str = ""  # initial.cluster.id; empty: a random one
     cluster_secret_file: Path | None = None  # cluster.secret.file; the node reads it into cluster_secret
     cluster_secret: bytes = b""  # the file's content; empty only for a cluster of one node
     http_listener: Listener | None = Listener(name="HTTP", host="127.0.0.1", port=9644)  # http.listener

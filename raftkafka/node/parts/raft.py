@@ -71,7 +71,7 @@ def build_raft(
         probe=given.probe,
         random=given.new_random(),
         known_features=given.features,
-        new_cluster_id=lambda: given.new_id().hex(),
+        new_cluster_id=lambda: settings.initial_cluster_id or given.new_id().hex(),
         new_topic_id=lambda: TopicId(given.new_id()),
         now_ms=given.clock.now_ms,
     )

@@ -53,7 +53,7 @@ def test_a_long_first_request_is_no_nodes_and_is_not_waited_for() -> None:
 
 @pytest.mark.parametrize(
     "message",
-    [b"", cbor.encode("no array"), cbor.encode([]), cbor.encode(["1"]), cbor.encode([0]), cbor.encode([-3]), b"\xff"],
+    [b"", cbor.encode("no array"), cbor.encode([]), cbor.encode(["1"]), cbor.encode([-3]), b"\xff"],
 )
 def test_bytes_that_are_no_proof_are_a_strangers(message: bytes) -> None:
     assert raft_caller(len(message).to_bytes(4, "little") + message) == STRANGER

@@ -2,9 +2,12 @@
 
 import pytest
 from confluent_kafka import Producer
+from cryptography import x509
+from cryptography.hazmat.primitives.serialization import BestAvailableEncryption, load_pem_private_key, pkcs12
 
-from raftkafka.testing import ClusterError, KafkaContainer, NoEffectWarning
+from raftkafka.testing import Cluster, ClusterError, KafkaContainer, NoEffectWarning
 from raftkafka.testing.ports import ReservedPort
+from tests.clusters import eventually
 from tests.secure_cluster import stranger
 
 
@@ -26,7 +29,7 @@ def test_variables_become_settings_and_topics(tmp_path):
 
 
 def test_calls_for_docker_are_accepted_and_say_so():
-    variables = {"KAFKA_HEAP_OPTS": "-Xmx1g", "KAFKA_ZOOKEEPER_CONNECT": "zk:2181", "KAFKA_LISTENERS": "A://:1"}
+    variables = {"KAFKA_LISTENERS": "A://:1", "KAFKA_HEAP_OPTS": "-Xmx1g", "KAFKA_ZOOKEEPER_CONNECT": "zk:2181"}
     with pytest.warns(NoEffectWarning) as caught, KafkaContainer(mem_limit="1g").with_name("k").with_envs(**variables):
         pass
     subjects = [str(each.message).partition(" has no effect")[0] for each in caught]
@@ -63,3 +66,94 @@ def test_a_fixed_port_serves_one_suite_at_a_time():
         with pytest.raises(ClusterError, match=rf"^port {port.number} cannot be used .*is another suite running\?$"):
             KafkaContainer().with_bind_ports(9093, port.number).start()
         assert partitions(first, "t") == 1
+
+
+def test_the_attributes_of_testcontainers_can_be_read(tmp_path):
+    container = (
+        KafkaContainer(listener_name="OUTSIDE").with_volume_mapping(tmp_path, "/a", "rw").with_bind_ports(9093, 5)
+    )
+    assert (container.kraft_enabled, container.with_kraft().kraft_enabled) == (False, True)
+    assert container.env["KAFKA_LISTENERS"] == container.listeners == "OUTSIDE://0.0.0.0:9093,BROKER://0.0.0.0:9092"
+    assert container.security_protocol_map == "BROKER:PLAINTEXT,OUTSIDE:PLAINTEXT"
+    assert (container.ports, container.volumes) == ({"9093": 5}, {str(tmp_path): {"bind": "/a", "mode": "rw"}})
+
+
+@pytest.mark.parametrize(
+    ("container", "node_id", "cluster_id"),
+    [
+        (lambda: KafkaContainer().with_kraft().with_env("KAFKA_NODE_ID", "0"), 0, "MkU3OEVBNTcwNTJENDM2Qk"),
+        (lambda: KafkaContainer(env={"KAFKA_CFG_BROKER_ID": 1001}).with_cluster_id("shop"), 1001, "shop"),
+        (lambda: KafkaContainer(env={"KAFKA_BROKER_ID": "-1", "CLUSTER_ID": "shop"}).with_kraft(), 1, "shop"),
+    ],
+)
+def test_the_node_and_the_cluster_get_their_ids(container, node_id, cluster_id, recwarn):
+    with container().with_env("KAFKA_CREATE_TOPICS", "t:1:1") as kafka:
+        found = Producer({"bootstrap.servers": kafka.get_bootstrap_server()}).list_topics(timeout=30)
+        assert (list(found.brokers), found.cluster_id, kafka.cluster.leader("t")) == ([node_id], cluster_id, node_id)
+    assert not [each for each in recwarn if each.category is NoEffectWarning]
+
+
+@pytest.mark.long
+async def test_node_zero_can_be_cut_off():
+    async def leaders():
+        return {await cluster.leader("t", each) for each in range(3)}
+
+    async def leaders_have_left():
+        return await leaders() == {1, 2}
+
+    async with Cluster(nodes=3, first_node_id=0, topics={"t": 3}) as cluster:
+        assert await leaders() == {0, 1, 2}
+        await cluster.partition(0, 1)
+        await cluster.partition(0, 2)
+        await eventually(leaders_have_left, "node 0 leads nothing")
+
+
+@pytest.mark.parametrize(
+    ("variables", "said"),
+    [
+        ({"KAFKA_NODE_ID": "one"}, "KAFKA_NODE_ID: 'one' is not a node id"),
+        ({"KAFKA_SSL_KEY_CREDENTIALS": "gone"}, "KAFKA_SSL_KEY_CREDENTIALS: /etc/kafka/secrets/gone cannot be read"),
+    ],
+)
+def test_a_wrong_variable_is_named(variables, said):
+    with pytest.raises(ClusterError, match=said):
+        KafkaContainer(env=variables).start()
+
+
+def test_stores_by_file_name_need_no_truststore_and_no_name_for_loopback(tmp_path):
+    pem = stranger(tmp_path, "node", hosts=("kafka.example",)).read_bytes()
+    key, certificate = load_pem_private_key(pem, None), x509.load_pem_x509_certificate(pem)
+    store = pkcs12.serialize_key_and_certificates(b"node", key, certificate, None, BestAvailableEncryption(b"secret"))
+    (tmp_path / "password").write_text("secret\n")
+    container = KafkaContainer(security_protocol="SSL").with_envs(
+        KAFKA_SSL_KEYSTORE_FILENAME="node.p12", KAFKA_SSL_KEYSTORE_CREDENTIALS="password", KAFKA_CREATE_TOPICS="t:1:1"
+    )
+    container.with_volume_mapping(tmp_path, "/etc/kafka/secrets")
+    with container.with_copy_into_container(store, "/etc/kafka/secrets/node.p12") as kafka:
+        tls = {"security.protocol": "SSL", "ssl.ca.location": str(tmp_path / "stranger-ca.pem")}
+        tls |= {"ssl.endpoint.identification.algorithm": "none", "transactional.id": "billing"}
+        producer = Producer({"bootstrap.servers": kafka.get_bootstrap_server(), **tls})
+        producer.init_transactions(30)
+        producer.begin_transaction()
+        producer.produce("t", b"a")
+        producer.commit_transaction(30)
+        assert kafka.cluster.records("t", at_least=1)[0].value == b"a"
+
+
+def test_plain_without_tls_takes_its_users_from_a_jaas_file():
+    jaas = b"""// for tests
+    KafkaClient { org.apache.kafka.common.security.plain.PlainLoginModule required user_app="other"; };
+    KafkaServer {
+        org.apache.kafka.common.security.plain.PlainLoginModule required /* one user */
+        username="admin" password="admin"
+        user_app="a;b}//c";
+    };"""
+    container = KafkaContainer(security_protocol="SASL_PLAINTEXT").with_envs(
+        KAFKA_SASL_ENABLED_MECHANISMS="PLAIN", KAFKA_OPTS="-Xss1m -Djava.security.auth.login.config=/etc/jaas.conf"
+    )
+    with container.with_copy_into_container(jaas, "/etc/jaas.conf") as kafka:
+        login = {"sasl.mechanism": "PLAIN", "sasl.username": "app", "sasl.password": "a;b}//c"}
+        servers = {"bootstrap.servers": kafka.get_bootstrap_server(), "security.protocol": "SASL_PLAINTEXT"}
+        producer = Producer(servers | login)
+        producer.produce("t", b"a")
+        assert kafka.cluster.records("t", at_least=1)[0].value == b"a"

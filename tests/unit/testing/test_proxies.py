@@ -9,7 +9,6 @@ from contextlib import suppress
 import pytest
 
 from raftkafka.cli.up.layout import HOST
-from raftkafka.testing.connection_origin import STRANGER
 from raftkafka.testing.ports import Door
 from raftkafka.testing.proxies import Proxy
 from tests.servers import ended
@@ -20,6 +19,9 @@ PATIENCE_S = 30
 def first_byte(received: bytes) -> int | None:
     """The caller's number, one byte; 0 is a stranger."""
     return received[0] if received else None
+
+
+NEVER_CUT = 0
 
 
 class Behind:
@@ -90,7 +92,7 @@ async def eventually(condition) -> None:
 
 async def test_bytes_pass_both_ways_in_order(gate: Proxy, door: Door, behind: Behind) -> None:
     reader, writer = await connect(door)
-    sent = bytes([STRANGER]) + bytes(range(256)) * 20_000
+    sent = bytes([NEVER_CUT]) + bytes(range(256)) * 20_000
     writer.write(sent)
     async with asyncio.timeout(PATIENCE_S):
         assert await reader.readexactly(len(sent)) == sent
@@ -106,7 +108,7 @@ async def test_a_close_follows_the_last_byte(gate: Proxy, door: Door, behind: Be
     await eventually(lambda: len(behind.received) == 500_001)
 
 
-@pytest.mark.parametrize("caller", [STRANGER, 2])
+@pytest.mark.parametrize("caller", [NEVER_CUT, 2])
 async def test_those_who_are_not_cut_off_are_not_held_up(
     gate: Proxy, door: Door, behind: Behind, cuts: set[int], caller: int
 ) -> None:
