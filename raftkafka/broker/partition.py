@@ -32,6 +32,7 @@ from raftkafka.model.ids import (
 from raftkafka.model.settings.values import FlushPolicy
 from raftkafka.model.topics import INTERNAL_TOPICS
 from raftkafka.ports.disk import File
+from raftkafka.record.header import BatchHeader
 from raftkafka.record.layout import RecordFields
 from raftkafka.record.markers import Marker
 from raftkafka.replica.leader import LeaderState
@@ -281,16 +282,27 @@ class Partition:
 
     # Leading
 
-    def append(self, records: memoryview, *, epoch: LeaderEpoch, needs_isr: bool, now_ms: TimestampMs) -> Appended:
+    def append(
+        self,
+        records: memoryview,
+        *,
+        epoch: LeaderEpoch,
+        needs_isr: bool,
+        now_ms: TimestampMs,
+        headers: list[BatchHeader] | None = None,
+    ) -> Appended:
         """Append a producer's batches; the view is stamped in place and not needed afterwards.
 
         Duplicates from an idempotent producer are not appended; the result has their original offsets and 0 `bytes`.
+        For `headers`, see `Log.append_as_leader`.
 
         Raises:
             ApiError: refused, nothing was appended.
         """
         self._check_append(epoch, needs_isr=needs_isr)
-        return self._append(lambda: self.log.append_as_leader(records, leader_epoch=self.leader_epoch, now_ms=now_ms))
+        return self._append(
+            lambda: self.log.append_as_leader(records, leader_epoch=self.leader_epoch, now_ms=now_ms, headers=headers)
+        )
 
     def append_in_transaction(
         self, records: Sequence[RecordFields], producer: tuple[int, int], *, epoch: LeaderEpoch, now_ms: TimestampMs

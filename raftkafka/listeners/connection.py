@@ -39,6 +39,9 @@ _LOG: Final = logging.getLogger("raftkafka.network")
 REQUESTS_PER_TURN: Final = 256
 """A connection yields to the loop after this many requests. A request counts once for each of its partitions or topics."""
 
+SPENT_BYTES_PER_REQUEST: Final = 4 << 10
+"""Decompressing this many bytes on the loop counts as one more request of the turn."""
+
 PARTS_WAITING_MAX: Final = 20_000
 """A connection stops reading when its unanswered requests have this many partitions and topics. Decoded, they take far
 more memory than on the wire.
@@ -80,6 +83,9 @@ class ServerConnection(asyncio.BufferedProtocol):
             lifetime_s=self._settings.reauth_max_ms / 1000,
         )
         self._hold = Hold(surroundings.gate, self._context, resume=self._schedule_turn, give_up=self.close)
+        self._appending: asyncio.Future[object] | None = None  # see `RequestContext.appending`
+        self._appending_bytes = 0
+        self._is_lost = False  # the client has left, but its last writes are not appended yet
         self._logging_in = False
         self._login_ends_at = 0.0  # 0: never
         self._transport: asyncio.Transport | None = None
@@ -137,6 +143,12 @@ class ServerConnection(asyncio.BufferedProtocol):
                 self._mute()
 
     def connection_lost(self, exc: Exception | None) -> None:
+        if self._appending is not None:
+            # A producer with acks=0 may close right after its last request. The connection also keeps counting against
+            # the limits, so that connecting again cannot queue more work.
+            self._is_lost = True
+            self._transport = None
+            return
         self._closing = True
         for timer in (self._timer, self._muted):
             if timer is not None:
@@ -183,9 +195,12 @@ class ServerConnection(asyncio.BufferedProtocol):
             self._closing = True
             self._flush()
             self._transport.close()
+        self._closing = self._closing or self._is_lost
 
     def abort(self) -> None:
         self._closing = True
+        if self._appending is not None:
+            self._appending.cancel()
         if self._transport is not None:
             self._transport.abort()
 
@@ -194,7 +209,7 @@ class ServerConnection(asyncio.BufferedProtocol):
     @property
     def held_bytes(self) -> int:
         unsent = 0 if self._transport is None else self._transport.get_write_buffer_size()
-        return self._ring.unread_bytes + self._held_bytes + self._out_bytes + unsent
+        return self._ring.unread_bytes + self._appending_bytes + self._held_bytes + self._out_bytes + unsent
 
     def cut(self, reason: str) -> None:
         self._complain(logging.WARNING, reason)
@@ -223,6 +238,7 @@ class ServerConnection(asyncio.BufferedProtocol):
             self._writing_paused
             or self._muted is not None
             or self._logging_in
+            or self._appending is not None
             or self._hold.waiting is not None
             or self._unanswered >= self._settings.in_flight_max
             or self._parts_waiting >= PARTS_WAITING_MAX
@@ -238,7 +254,7 @@ class ServerConnection(asyncio.BufferedProtocol):
     def _take(self) -> None:
         """Dispatch the received requests within the limits, send the ready responses, and pause or resume reading."""
         stalled, left = False, REQUESTS_PER_TURN
-        ring = self._ring
+        ring, context = self._ring, self._context
         if not self._session.opened and ring.unread_bytes:
             self._choose_protocol()
         while ring.unread_bytes and not self._closing:
@@ -261,6 +277,11 @@ class ServerConnection(asyncio.BufferedProtocol):
                 self._answer(incoming)
             if received.consumed:
                 ring.consume(received.consumed)
+            if context.spent_bytes:
+                left -= context.spent_bytes // SPENT_BYTES_PER_REQUEST
+                context.spent_bytes = 0
+            if context.appending is not None:
+                self._await_append(received.requests[0], received.consumed)
             if not received.requests and received.needed:
                 ring.reserve(received.needed)
             if not received.consumed:
@@ -268,6 +289,36 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._flush()
         if stalled or self._stalled:
             self._set_stalled(stalled)
+
+    def _await_append(self, incoming: Incoming, request_bytes: int) -> None:
+        """Dispatch nothing until the handler has appended its copy of the request."""
+        self._appending = cast("asyncio.Future[object]", self._context.appending)
+        self._context.appending = None
+        self._appending.add_done_callback(partial(self._on_appended, incoming))
+        self._appending_bytes = request_bytes
+        if request_bytes >= LIGHT_BYTES:
+            self._report_held()
+
+    def _on_appended(self, incoming: Incoming, done: asyncio.Future[object]) -> None:
+        self._appending, self._appending_bytes = None, 0
+        unanswered, self._context.unanswered = self._context.unanswered, ErrorCode.NONE
+        if done.cancelled():
+            self.close()
+        elif (error := done.exception()) is not None:
+            self._on_bug(incoming, error)
+        elif unanswered is not ErrorCode.NONE and self._session.must_close(incoming, unanswered):
+            self.close()
+        if self._is_lost:
+            self._take_rest()
+        elif self._stalled:
+            self._schedule_turn()
+
+    def _take_rest(self) -> None:
+        """Dispatch what a client has sent before it left, as far as the limits allow."""
+        self._take()
+        if self._appending is None:
+            self._is_lost = False
+            self.connection_lost(None)
 
     def _choose_protocol(self) -> None:
         names, request_max_bytes = self._around.names, self._session.request_max_bytes

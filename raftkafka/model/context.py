@@ -5,6 +5,7 @@ Layer 0.
 
 from __future__ import annotations
 
+from collections.abc import Awaitable
 from dataclasses import dataclass
 from typing import Final
 
@@ -38,6 +39,14 @@ class RequestContext:
     """The first error of a request that has no response (acks=0). The connection resets it."""
     throttled_s: float = 0.0
     """Set by a handler. The connection stops reading for this long and resets the field (KIP-219)."""
+    appending: Awaitable[object] | None = None
+    """The task that finishes a Produce request whose handler has returned before the append. The connection resets the
+    field, and dispatches no other request until the task is done.
+    """
+    spent_bytes: int = 0
+    """The bytes that a handler has decompressed on the event loop. They shorten the connection's turn, which resets the
+    field.
+    """
     pace: ConsumerPace | None = None
     """Set while a librdkafka consumer reads a backlog."""
 

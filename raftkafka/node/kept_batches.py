@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from raftkafka.model.errors import StartupError
+from raftkafka.model.errors import ApiError, CorruptionError, StartupError
 from raftkafka.model.ids import PartitionIndex
 from raftkafka.model.topics import TRANSACTIONS_TOPIC
 from raftkafka.node.kafka_batches import Found, batches
@@ -60,8 +60,7 @@ class KeptBatches:
                 )
             visible = header.records_count
             if header.base_offset < log.log_start_offset:
-                offsets = [record.offset for record in decode_records(found.content, check_crc=False)]
-                self.hidden_records = sum([offset < log.log_start_offset for offset in offsets])
+                self.hidden_records = _records_below(found, log.log_start_offset)
                 visible -= self.hidden_records
             if header.is_transactional:
                 outcome = transactions.outcome(found)
@@ -114,3 +113,11 @@ class KeptBatches:
                 f"{log.segments[0].path}: the segments with offsets {self._hole[0]} to {self._hole[1] - 1} are missing, and the log "
                 "was never compacted: take the log of another replica"
             )
+
+
+def _records_below(found: Found, offset: int) -> int:
+    try:
+        return sum([record.offset < offset for record in decode_records(found.content, check_crc=False)])
+    except (ApiError, CorruptionError):
+        # The checksum is right: Kafka has stored the batch like this, and so do we.
+        return min(offset - found.header.base_offset, found.header.records_count)

@@ -1,9 +1,10 @@
 /*
- * Encodes and decodes the records of a batch: the compiled versions of the loops in layout.py and walk.py.
+ * Encodes, decodes and checks the records of a batch: the compiled loops of layout.py, walk.py and scanning.py.
  *
  * Layer 1, optional. Each function returns the same result as the Python code, or None for unusual input: malformed
  * bytes, numbers beyond 64 bits, unexpected types. The caller then falls back to the Python code, which does the work
- * or raises the right error. Tests check that both implementations agree.
+ * or raises the right error. `scan` and `renumber` never fall back, so that no producer can make a broker run the slow
+ * code. Tests check that both implementations agree.
  *
  * Invariants: untrusted bytes are read only within [at, end), and every length is checked against the remaining bytes
  * before use. No Python code runs between the two passes of an encoder (the objects are exact lists, tuples, bytes,
@@ -19,6 +20,8 @@
 #define RECORD_BYTES_MIN 7
 #define SECTION_BYTES_MAX INT32_MAX /* a batch's length has 31 bits */
 #define FIELD_BYTES_MAX INT32_MAX
+#define NAMED_MAX 3
+#define UNLOCKED_FROM_BYTES (64 << 10) /* a shorter pass costs less than handing over the GIL */
 
 /* ---- Writing ---- */
 
@@ -261,6 +264,11 @@ static inline int get_varint(const uint8_t **from, const uint8_t *stop, int byte
     uint64_t rest = 0;
     int shift;
 
+    if (at < stop && *at < 0x80) { /* most numbers in a record take one byte */
+        *value = (int64_t)(*at >> 1) ^ -(int64_t)(*at & 1);
+        *from = at + 1;
+        return 1;
+    }
     for (shift = 0; shift < 7 * bytes_max; shift += 7) {
         uint8_t byte;
         if (at >= stop)
@@ -278,7 +286,7 @@ static inline int get_varint(const uint8_t **from, const uint8_t *stop, int byte
     return 0;
 }
 
-/* Returns bytes, None for a length of -1, or NULL without an exception to fall back to Python. */
+/* Returns bytes, None for a negative length, or NULL without an exception to fall back to Python. */
 static inline PyObject *get_field(const uint8_t **from, const uint8_t *stop)
 {
     int64_t length;
@@ -286,9 +294,9 @@ static inline PyObject *get_field(const uint8_t **from, const uint8_t *stop)
 
     if (!get_varint(from, stop, 5, &length))
         return NULL;
-    if (length == -1)
+    if (length < 0)
         return Py_NewRef(Py_None);
-    if (length < 0 || length > stop - *from)
+    if (length > stop - *from)
         return NULL;
     field = PyBytes_FromStringAndSize((const char *)*from, (Py_ssize_t)length);
     *from += length;
@@ -299,7 +307,7 @@ static inline int skip_field(const uint8_t **from, const uint8_t *stop)
 {
     int64_t length;
 
-    if (!get_varint(from, stop, 5, &length) || length < -1)
+    if (!get_varint(from, stop, 5, &length))
         return 0;
     if (length > 0) {
         if (length > stop - *from)
@@ -324,7 +332,7 @@ static PyObject *get_headers(const uint8_t **from, const uint8_t *stop, PyObject
         int64_t length;
         PyObject *name = NULL, *content = NULL, *pair = NULL;
         if (get_varint(from, stop, 5, &length) && length >= 0 && length <= stop - *from) {
-            name = PyUnicode_DecodeUTF8((const char *)*from, (Py_ssize_t)length, NULL);
+            name = PyUnicode_DecodeUTF8((const char *)*from, (Py_ssize_t)length, "replace");
             *from += length;
         }
         if (name != NULL)
@@ -344,6 +352,7 @@ static PyObject *get_headers(const uint8_t **from, const uint8_t *stop, PyObject
 typedef struct {
     const uint8_t *at, *end;
     int64_t last_delta, previous;
+    int is_full; /* every offset has a record, so the position of a record gives its offset */
 } Reader;
 
 /* Reads the time delta and offset delta of the next record, and sets *stop to its end. */
@@ -358,7 +367,9 @@ static inline int next_record(Reader *reader, const uint8_t **stop, int64_t *tim
     reader->at++; /* the attributes: unused */
     if (!get_varint(&reader->at, *stop, 10, time_delta) || !get_varint(&reader->at, *stop, 5, offset_delta))
         return 0;
-    if (*offset_delta <= reader->previous || *offset_delta > reader->last_delta)
+    if (reader->is_full)
+        *offset_delta = reader->previous + 1;
+    else if (*offset_delta <= reader->previous || *offset_delta > reader->last_delta)
         return 0;
     reader->previous = *offset_delta;
     return 1;
@@ -373,6 +384,7 @@ static int begin(Reader *reader, const Py_buffer *section, Py_ssize_t at, Py_ssi
     reader->end = (const uint8_t *)section->buf + end;
     reader->last_delta = last_delta;
     reader->previous = -1;
+    reader->is_full = count > last_delta;
     return 1;
 }
 
@@ -382,11 +394,8 @@ static PyObject *finish(PyObject *list, int whole)
     if (whole)
         return list;
     Py_XDECREF(list);
-    if (PyErr_Occurred()) {
-        if (!PyErr_ExceptionMatches(PyExc_UnicodeDecodeError))
-            return NULL;
-        PyErr_Clear();
-    }
+    if (PyErr_Occurred())
+        return NULL;
     Py_RETURN_NONE;
 }
 
@@ -500,18 +509,238 @@ static PyObject *read_records(PyObject *module, PyObject *arguments)
     return finish(records, whole);
 }
 
+/* ---- Checking: no Python object is touched, so that large sections are checked without the GIL ---- */
+
+enum { SOUND, MISNUMBERED, KEYLESS, UNTIMELY, MALFORMED };
+
+typedef struct {
+    const uint8_t *body, *delta_at, *key_at, *stop;
+    int64_t time_delta, offset_delta;
+    int has_key;
+} Outline;
+
+/* Moves past a field. Returns 1, or 0 if the field is null, or -1 if it is malformed. */
+static inline int pass_field(const uint8_t **from, const uint8_t *stop)
+{
+    int64_t length;
+
+    if (!get_varint(from, stop, 5, &length) || length < INT32_MIN || length > stop - *from)
+        return -1;
+    if (length < 0)
+        return 0;
+    *from += length;
+    return 1;
+}
+
+/* Finds the parts of the record at `at`. Returns false if it is malformed. */
+static inline int outline(const uint8_t *at, const uint8_t *end, Outline *record)
+{
+    int64_t length, headers;
+    const uint8_t *stop;
+
+    if (!get_varint(&at, end, 5, &length) || length < RECORD_BYTES_MIN - 1 || length > end - at)
+        return 0;
+    record->stop = stop = at + length;
+    record->body = at++; /* the attributes: unused */
+    if (!get_varint(&at, stop, 10, &record->time_delta))
+        return 0;
+    record->delta_at = at;
+    if (!get_varint(&at, stop, 5, &record->offset_delta))
+        return 0;
+    record->key_at = at;
+    if ((record->has_key = pass_field(&at, stop)) < 0 || pass_field(&at, stop) < 0 ||
+        !get_varint(&at, stop, 5, &headers) || headers < 0)
+        return 0;
+    for (; headers > 0; headers--)
+        if (pass_field(&at, stop) < 1 || pass_field(&at, stop) < 0)
+            return 0;
+    return at == stop;
+}
+
+typedef struct {
+    int64_t count, last_delta, base_ms, earliest_ms, latest_ms, needs_keys;
+} Expected;
+
+typedef struct {
+    int64_t flaw, count, largest_ms;
+    int64_t indexes[NAMED_MAX], times_ms[NAMED_MAX];
+} Scan;
+
+static inline void note_flaw(Scan *found, int flaw, int64_t index, int64_t time_ms)
+{
+    if (flaw < found->flaw)
+        return;
+    if (flaw > found->flaw)
+        found->count = 0;
+    found->flaw = flaw;
+    if (found->count < NAMED_MAX) {
+        found->indexes[found->count] = index;
+        found->times_ms[found->count] = time_ms;
+    }
+    found->count++;
+}
+
+static Scan scan_section(const uint8_t *at, const uint8_t *end, const Expected *expected)
+{
+    Scan found = {.flaw = SOUND, .largest_ms = -1};
+    int64_t index, previous = -1;
+
+    for (index = 0; index < expected->count; index++) {
+        Outline record;
+        int64_t time_ms;
+        int overflows;
+        if (!outline(at, end, &record))
+            break;
+        at = record.stop;
+        if ((overflows = __builtin_add_overflow(expected->base_ms, record.time_delta, &time_ms)))
+            time_ms = record.time_delta < 0 ? INT64_MIN : INT64_MAX;
+        if (time_ms > found.largest_ms)
+            found.largest_ms = time_ms;
+        if (expected->needs_keys && !record.has_key)
+            note_flaw(&found, KEYLESS, index, time_ms);
+        else if (overflows || ((time_ms < expected->earliest_ms || time_ms > expected->latest_ms) && time_ms != -1))
+            note_flaw(&found, UNTIMELY, index, time_ms);
+        else if (record.offset_delta <= previous || record.offset_delta > expected->last_delta)
+            note_flaw(&found, MISNUMBERED, index, time_ms);
+        previous = record.offset_delta;
+    }
+    if (index < expected->count || at != end)
+        note_flaw(&found, MALFORMED, index, -1);
+    return found;
+}
+
+static PyObject *scan_result(const Scan *found)
+{
+    Py_ssize_t count = found->count < NAMED_MAX ? (Py_ssize_t)found->count : NAMED_MAX, at;
+    PyObject *named = PyTuple_New(count);
+
+    for (at = 0; named != NULL && at < count; at++) {
+        PyObject *pair = Py_BuildValue("(LL)", (long long)found->indexes[at], (long long)found->times_ms[at]);
+        if (pair == NULL)
+            Py_CLEAR(named);
+        else
+            PyTuple_SET_ITEM(named, at, pair);
+    }
+    if (named == NULL)
+        return NULL;
+    return Py_BuildValue("(LLLN)", (long long)found->flaw, (long long)found->largest_ms, (long long)found->count, named);
+}
+
+static inline PyThreadState *unlock_for(const Py_buffer *section)
+{
+    return section->len >= UNLOCKED_FROM_BYTES ? PyEval_SaveThread() : NULL;
+}
+
+static inline void relock(PyThreadState *unlocked)
+{
+    if (unlocked != NULL)
+        PyEval_RestoreThread(unlocked);
+}
+
+PyDoc_STRVAR(scan_doc, "scan(section, count, last_delta, base_ms, earliest_ms, latest_ms, needs_keys)"
+                       " -> (flaw, largest_ms, count, named)");
+
+static PyObject *scan(PyObject *module, PyObject *const *arguments, Py_ssize_t given)
+{
+    int64_t numbers[6];
+    Py_buffer section;
+    PyThreadState *unlocked;
+    Expected expected;
+    Scan found;
+    int at;
+
+    (void)module;
+    if (given != 7) {
+        PyErr_SetString(PyExc_TypeError, "scan takes 7 arguments");
+        return NULL;
+    }
+    for (at = 0; at < 6; at++)
+        if ((numbers[at] = PyLong_AsLongLong(arguments[at + 1])) == -1 && PyErr_Occurred())
+            return NULL;
+    if (PyObject_GetBuffer(arguments[0], &section, PyBUF_SIMPLE) < 0)
+        return NULL;
+    expected = (Expected){numbers[0], numbers[1], numbers[2], numbers[3], numbers[4], numbers[5]};
+    unlocked = unlock_for(&section);
+    found = scan_section(section.buf, (const uint8_t *)section.buf + section.len, &expected);
+    relock(unlocked);
+    PyBuffer_Release(&section);
+    return scan_result(&found);
+}
+
+/* Returns the size of the renumbered records, or -1 if one is malformed or they exceed `room`. Writes them unless `to`
+ * is NULL. */
+static int64_t put_renumbered(const uint8_t *at, const uint8_t *end, uint8_t *to, int64_t room)
+{
+    int64_t index, total = 0;
+    Outline record;
+
+    for (index = 0; at < end; index++, at = record.stop) {
+        int64_t before, after, body;
+        if (!outline(at, end, &record))
+            return -1;
+        before = record.delta_at - record.body;
+        after = record.stop - record.key_at;
+        body = before + varint_bytes(zigzag(index)) + after;
+        total += varint_bytes(zigzag(body)) + body;
+        if (total > room)
+            return -1;
+        if (to != NULL) {
+            to = put_varint(to, zigzag(body));
+            memcpy(to, record.body, (size_t)before);
+            to = put_varint(to + before, zigzag(index));
+            memcpy(to, record.key_at, (size_t)after);
+            to += after;
+        }
+    }
+    return total;
+}
+
+PyDoc_STRVAR(renumber_doc, "renumber(section) -> bytes\n\nThe records with the offset deltas 0, 1, 2 and so on.");
+
+static PyObject *renumber(PyObject *module, PyObject *given)
+{
+    Py_buffer section;
+    PyThreadState *unlocked;
+    PyObject *out = NULL;
+    const uint8_t *start;
+    int64_t size, written = -1;
+
+    (void)module;
+    if (PyObject_GetBuffer(given, &section, PyBUF_SIMPLE) < 0)
+        return NULL;
+    start = section.buf;
+    unlocked = unlock_for(&section);
+    size = put_renumbered(start, start + section.len, NULL, PY_SSIZE_T_MAX);
+    relock(unlocked);
+    if (size >= 0 && (out = PyBytes_FromStringAndSize(NULL, (Py_ssize_t)size)) != NULL) {
+        uint8_t *to = (uint8_t *)PyBytes_AS_STRING(out);
+        /* This pass checks every length again, because another thread may have changed the section. */
+        unlocked = unlock_for(&section);
+        written = put_renumbered(start, start + section.len, to, size);
+        relock(unlocked);
+    }
+    PyBuffer_Release(&section);
+    if (size < 0 || (out != NULL && written != size)) {
+        Py_CLEAR(out);
+        PyErr_SetString(PyExc_ValueError, "a malformed record");
+    }
+    return out;
+}
+
 static PyMethodDef functions[] = {
     {"lay_out_values", lay_out_values, METH_O, lay_out_values_doc},
     {"lay_out_records", lay_out_records, METH_O, lay_out_records_doc},
     {"read_values", read_values, METH_VARARGS, read_values_doc},
     {"read_records", read_records, METH_VARARGS, read_records_doc},
+    {"scan", (PyCFunction)(void (*)(void))scan, METH_FASTCALL, scan_doc},
+    {"renumber", renumber, METH_O, renumber_doc},
     {NULL, NULL, 0, NULL},
 };
 
 static struct PyModuleDef definition = {
     .m_base = PyModuleDef_HEAD_INIT,
     .m_name = "raftkafka.record._codec",
-    .m_doc = "The loops of the record codec, compiled; see layout.py and walk.py for what they do.",
+    .m_doc = "The loops of the record codec, compiled; see layout.py, walk.py and scanning.py for what they do.",
     .m_size = 0,
     .m_methods = functions,
 };

@@ -22,3 +22,14 @@ def read_records(
     record_type: type[_Record],
     /,
 ) -> list[_Record] | None: ...
+def scan(
+    section: bytes | bytearray | memoryview,
+    count: int,
+    last_delta: int,
+    base_ms: int,
+    earliest_ms: int,
+    latest_ms: int,
+    needs_keys: bool,
+    /,
+) -> tuple[int, int, int, tuple[tuple[int, int], ...]]: ...
+def renumber(section: bytes | bytearray | memoryview, /) -> bytes: ...

@@ -12,7 +12,7 @@ limit and never produces more, as a guard against decompression bombs.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from struct import Struct, error
 from struct import unpack_from as unpack
 from typing import Final
@@ -29,6 +29,11 @@ _LZ4_HEADER: Final = b"\x04\x22\x4d\x18\x60\x40\x82"  # magic, independent block
 _LZ4_BLOCK_BYTES: Final = 64 << 10
 _LZ4_PLAIN: Final = 1 << 31  # the bit of a block that is not compressed
 _LZ4_END: Final = b"\0\0\0\0"
+# Bits of the byte after the magic:
+_LZ4_INDEPENDENT: Final = 0x20
+_LZ4_BLOCK_CHECKSUMS: Final = 0x10
+_LZ4_CONTENT_SIZE: Final = 0x08
+_LZ4_CONTENT_CHECKSUM: Final = 0x04
 
 _ZSTD_LEVEL: Final = 3
 _FIRST_ROOM: Final = 8  # the first guess at the compression ratio
@@ -53,10 +58,39 @@ def snappy_compress(plain: Packed) -> bytes:
 
 def snappy_decompress(packed: Packed, max_bytes: int) -> bytes:
     """Raises CorruptionError, UnfoldsTooFarError."""
+    from cramjam import DecompressionError, snappy
+
+    try:
+        size = sum([snappy.decompress_raw_len(chunk) for chunk in _snappy_chunks(packed)])
+    except DecompressionError as failure:
+        raise CorruptionError(f"snappy: {failure}") from failure
+    if size > max_bytes:
+        raise UnfoldsTooFarError
+    out = memoryview(bytearray(size))
+    return bytes(out[: snappy_into(packed, out)])
+
+
+def snappy_into(packed: Packed, out: memoryview) -> int:
+    """Decompress into `out` and return the size. Raises CorruptionError, UnfoldsTooFarError."""
+    from cramjam import DecompressionError, snappy
+
+    size = 0
+    try:
+        for chunk in _snappy_chunks(packed):
+            # A chunk starts with its decompressed length. The decompressor produces exactly that many bytes or fails.
+            if snappy.decompress_raw_len(chunk) > len(out) - size:
+                raise UnfoldsTooFarError
+            size += snappy.decompress_raw_into(chunk, out[size:])
+    except DecompressionError as failure:
+        raise CorruptionError(f"snappy: {failure}") from failure
+    return size
+
+
+def _snappy_chunks(packed: Packed) -> Iterator[Packed]:
     if packed[: len(_XERIAL_MAGIC)] != _XERIAL_MAGIC:
-        return _snappy_chunk(packed, max_bytes)
-    out: list[bytes] = []
-    at, end, room = len(_XERIAL_HEADER), len(packed), max_bytes
+        yield packed
+        return
+    at, end = len(_XERIAL_HEADER), len(packed)
     view = memoryview(packed)
     if end < at:
         raise CorruptionError(f"snappy: a header of {end} bytes")
@@ -68,22 +102,8 @@ def snappy_decompress(packed: Packed, max_bytes: int) -> bytes:
         at += 4
         if not 0 < size <= end - at:
             raise CorruptionError(f"snappy: a chunk of {size} bytes where {end - at} are left")
-        out.append(_snappy_chunk(view[at : at + size], room))
-        room -= len(out[-1])
+        yield view[at : at + size]
         at += size
-    return b"".join(out)
-
-
-def _snappy_chunk(packed: Packed, max_bytes: int) -> bytes:
-    from cramjam import DecompressionError, snappy
-
-    try:
-        # A chunk starts with its decompressed length. The decompressor produces exactly that many bytes or fails.
-        if snappy.decompress_raw_len(packed) > max_bytes:
-            raise UnfoldsTooFarError
-        return bytes(snappy.decompress_raw(packed))
-    except DecompressionError as failure:
-        raise CorruptionError(f"snappy: {failure}") from failure
 
 
 def lz4_compress(plain: Packed) -> bytes:
@@ -100,11 +120,18 @@ def lz4_compress(plain: Packed) -> bytes:
     return b"".join(out)
 
 
-def lz4_decompress(packed: Packed, max_bytes: int) -> bytes:
-    """Raises CorruptionError, UnfoldsTooFarError."""
-    from cramjam import lz4
-
-    return _bounded("lz4", lz4.decompress_into, packed, max_bytes)
+def is_one_lz4_frame(packed: Packed) -> bool:
+    """Whether `packed` is exactly one frame of independent blocks. The Java client can read nothing else."""
+    at, end = len(_LZ4_HEADER), len(packed)
+    if end < at or packed[:4] != _LZ4_HEADER[:4] or not (flags := packed[4]) & _LZ4_INDEPENDENT:
+        return False
+    at += 8 if flags & _LZ4_CONTENT_SIZE else 0
+    while at + 4 <= end:
+        (size,) = _LITTLE.unpack_from(packed, at)
+        if not size:
+            return end == at + (8 if flags & _LZ4_CONTENT_CHECKSUM else 4)
+        at += (size & ~_LZ4_PLAIN) + (8 if flags & _LZ4_BLOCK_CHECKSUMS else 4)
+    return False
 
 
 def zstd_compress(plain: Packed) -> bytes:
@@ -113,28 +140,30 @@ def zstd_compress(plain: Packed) -> bytes:
     return bytes(zstd.compress(plain, level=_ZSTD_LEVEL))
 
 
-def zstd_decompress(packed: Packed, max_bytes: int) -> bytes:
-    """Raises CorruptionError, UnfoldsTooFarError."""
-    from cramjam import zstd
+def stream_into(name: str, packed: Packed, out: memoryview) -> int:
+    """Decompress "gzip", "lz4" or "zstd" into `out` and return the size. Raises CorruptionError, UnfoldsTooFarError."""
+    import cramjam
 
-    return _bounded("zstd", zstd.decompress_into, packed, max_bytes)
+    try:
+        size: int = getattr(cramjam, name).decompress_into(packed, out)
+    except cramjam.DecompressionError as failure:
+        # cramjam raises the same exception for a full buffer and for bad input. A test checks this message.
+        if "write whole buffer" in str(failure):
+            raise UnfoldsTooFarError from None
+        raise CorruptionError(f"{name}: {failure}") from failure
+    return size
 
 
-def _bounded(name: str, into: Callable[[Packed, bytearray], int], packed: Packed, max_bytes: int) -> bytes:
-    """Decompress into a buffer that grows up to `max_bytes`, because the output size is not known in advance."""
-    from cramjam import DecompressionError
-
+def stream_decompress(name: str, packed: Packed, max_bytes: int) -> bytes:
+    """Like `stream_into`, with a buffer that grows up to `max_bytes`, because the output size is not known in advance."""
     room = min(max_bytes, max(_LZ4_BLOCK_BYTES, _FIRST_ROOM * len(packed)))
     while True:
-        out = bytearray(room)
+        out = memoryview(bytearray(room))
         try:
-            return bytes(memoryview(out)[: into(packed, out)])
-        except DecompressionError as failure:
-            # cramjam raises the same exception for a full buffer and for bad input. A test checks this message.
-            if "write whole buffer" not in str(failure):
-                raise CorruptionError(f"{name}: {failure}") from failure
-        if room >= max_bytes:
-            raise UnfoldsTooFarError
+            return bytes(out[: stream_into(name, packed, out)])
+        except UnfoldsTooFarError:
+            if room >= max_bytes:
+                raise
         room = min(max_bytes, 4 * room)
 
 

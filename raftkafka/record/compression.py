@@ -1,13 +1,15 @@
 """Compresses and decompresses record sections, and maps codec names to numbers.
 
-Layer 1, pure. gzip comes from the standard library and the others from `codecs`. Invariant: neither the result nor an
+Layer 1, pure. A client's gzip comes from the standard library, and the rest from `codecs`. Invariant: neither the result nor an
 intermediate buffer exceeds the caller's limit (decompression bombs).
 """
 
 from __future__ import annotations
 
+import mmap
 import zlib
 from collections.abc import Callable, Mapping
+from functools import partial
 from types import MappingProxyType
 from typing import Final
 
@@ -16,11 +18,12 @@ from raftkafka.record.codecs import (
     Packed,
     UnfoldsTooFarError,
     lz4_compress,
-    lz4_decompress,
     snappy_compress,
     snappy_decompress,
+    snappy_into,
+    stream_decompress,
+    stream_into,
     zstd_compress,
-    zstd_decompress,
 )
 from raftkafka.record.header import GZIP, LZ4, NO_COMPRESSION, SNAPPY, ZSTD
 
@@ -95,10 +98,63 @@ def decompress(codec: int, records: bytes | memoryview, *, max_bytes: int = UNFO
     try:
         return reader(records, max_bytes)
     except UnfoldsTooFarError:
-        raise ApiError(
-            ErrorCode.RECORD_LIST_TOO_LARGE,
-            f"a batch of {len(records)} bytes decompresses to more than {max_bytes} bytes",
-        ) from None
+        raise _too_large(records, max_bytes) from None
+
+
+class WorkspaceFullError(Exception):
+    """The work exceeds the allowance of a `Workspace`. It can be repeated in another one."""
+
+
+class Workspace:
+    """A buffer for decompressed records that is reused, because fresh memory costs more than decompressing into it.
+
+    One thread uses it at a time. `spent_bytes` counts the bytes that were read and written, and the owner resets it. A
+    workspace that `grows` takes a temporary buffer for a larger batch. Any other raises WorkspaceFullError before
+    `spent_bytes` would exceed its size.
+    """
+
+    __slots__ = ("_grows", "_room", "spent_bytes")
+
+    def __init__(self, size_bytes: int = 1 << 20, *, grows: bool = True) -> None:
+        self._room = _lazy_buffer(size_bytes)
+        self._grows = grows
+        self.spent_bytes = 0
+
+    def decompress(self, codec: int, packed: Packed, *, max_bytes: int) -> memoryview:
+        """Like the function `decompress`, for a codec from 1 to 4. The result is valid until the next call."""
+        self.spent_bytes += len(packed)
+        size = len(self._room) if self._grows else len(self._room) - self.spent_bytes
+        if size <= 0:
+            raise WorkspaceFullError
+        plain = self._fill(codec, packed, self._room[: min(size, max_bytes)])
+        if plain is None and size < max_bytes:
+            if not self._grows:
+                raise WorkspaceFullError
+            plain = self._fill(codec, packed, _lazy_buffer(max_bytes))
+        if plain is None:
+            raise _too_large(packed, max_bytes)
+        return plain
+
+    def _fill(self, codec: int, packed: Packed, room: memoryview) -> memoryview | None:
+        size = len(room)  # a failed attempt may have filled all of it
+        try:
+            size = _FILLERS[codec](packed, room)
+        except UnfoldsTooFarError:
+            return None
+        finally:
+            self.spent_bytes += size
+        return room[:size]
+
+
+def _lazy_buffer(size_bytes: int) -> memoryview:
+    """Only the pages that are written take memory."""
+    return memoryview(mmap.mmap(-1, size_bytes, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS))
+
+
+def _too_large(packed: Packed, max_bytes: int) -> ApiError:
+    return ApiError(
+        ErrorCode.RECORD_LIST_TOO_LARGE, f"a batch of {len(packed)} bytes decompresses to more than {max_bytes} bytes"
+    )
 
 
 def _gzip_compress(plain: Packed) -> bytes:
@@ -114,16 +170,29 @@ def _gzip_decompress(packed: Packed, max_bytes: int) -> bytes:
         raise CorruptionError(f"gzip: {error}") from error
     if len(plain) > max_bytes:
         raise UnfoldsTooFarError
-    if not unfold.eof or unfold.unused_data:
-        raise CorruptionError("gzip: the record section is not one whole member")
-    return plain
+    if not unfold.eof:
+        raise CorruptionError("gzip: the record section is incomplete")
+    return stream_decompress("gzip", packed, max_bytes) if unfold.unused_data else plain  # more than one member
 
 
 _WRITERS: Final[Mapping[int, Callable[[Packed], bytes]]] = MappingProxyType(
     {GZIP: _gzip_compress, SNAPPY: snappy_compress, LZ4: lz4_compress, ZSTD: zstd_compress}
 )
 _READERS: Final[Mapping[int, Callable[[Packed, int], bytes]]] = MappingProxyType(
-    {GZIP: _gzip_decompress, SNAPPY: snappy_decompress, LZ4: lz4_decompress, ZSTD: zstd_decompress}
+    {
+        GZIP: _gzip_decompress,
+        SNAPPY: snappy_decompress,
+        LZ4: partial(stream_decompress, "lz4"),
+        ZSTD: partial(stream_decompress, "zstd"),
+    }
+)
+_FILLERS: Final[Mapping[int, Callable[[Packed, memoryview], int]]] = MappingProxyType(
+    {
+        GZIP: partial(stream_into, "gzip"),
+        SNAPPY: snappy_into,
+        LZ4: partial(stream_into, "lz4"),
+        ZSTD: partial(stream_into, "zstd"),
+    }
 )
 
 

@@ -50,7 +50,6 @@ _ATTRIBUTES: Final = Struct(">h")
 _MAX_TIMESTAMP: Final = Struct(">q")
 _PRODUCER: Final = Struct(">qhi")
 _BATCH_LENGTH: Final = Struct(">i")
-_PRODUCER_MAY_SET: Final = COMPRESSION_MASK | TRANSACTIONAL
 
 
 class BatchHeader(NamedTuple):
@@ -224,7 +223,7 @@ def read_length(buffer: Buffer, position: int) -> int:
 def validate_produced(buffer: memoryview, *, message_max_bytes: int) -> list[BatchHeader]:
     """Check that a producer's data for one partition consists of one or more complete batches.
 
-    Records are not decoded: the checksum protects them, and the consumer's decoder is bounded. Base offset and leader
+    Only headers and checksums are checked; `produced.check_produced` goes on to the records. Base offset and leader
     epoch are ignored, because the broker sets them. `message_max_bytes` limits each batch, like Kafka's
     `max.message.bytes`.
 
@@ -253,8 +252,8 @@ def validate_produced(buffer: memoryview, *, message_max_bytes: int) -> list[Bat
         content = buffer[CRC_START:] if size == end else buffer[position + CRC_START : position + size]
         if crc32c(content) != crc:
             raise ApiError(ErrorCode.CORRUPT_MESSAGE, f"the checksum of the batch at position {position} is wrong")
-        if attributes & ~_PRODUCER_MAY_SET:
-            raise ApiError(ErrorCode.INVALID_RECORD, f"attributes {attributes:#x} must not be set by a producer")
+        if attributes & CONTROL:
+            raise ApiError(ErrorCode.INVALID_RECORD, "a producer must not write a control batch")
         if attributes & COMPRESSION_MASK > ZSTD:
             raise ApiError(ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, f"compression {attributes & COMPRESSION_MASK}")
         if count < 1 or count != last_delta + 1:

@@ -1,150 +1,169 @@
-"""Applies a topic's rules on timestamps, keys and compression to produced records.
+"""Checks every record that a producer sends, and turns its batches into those that the log stores.
 
-Layer 1, pure. Records are decoded only if the topic is compacted or has a lower timestamp limit. They are recompressed
-only if the topic sets its own codec.
+Layer 1, pure. Invariant: an accepted batch can be decoded, its offset deltas count up from 0, and its header holds the
+largest timestamp of its records. Like Kafka, the broker corrects a wrong largest timestamp and does not refuse the batch.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from struct import Struct
-from typing import Final
+from typing import Final, Protocol
 
 from crc32c import crc32c
 
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.ids import NO_TIMESTAMP
-from raftkafka.record.compression import compress, decompress
+from raftkafka.record.codecs import is_one_lz4_frame
+from raftkafka.record.compression import UNFOLDED_BYTES_MAX, Workspace, compress
 from raftkafka.record.header import (
     COMPRESSION_MASK,
     CRC_START,
     HEADER,
     HEADER_BYTES,
     LENGTH_OVERHEAD,
+    LOG_APPEND_TIME,
+    LZ4,
+    TRANSACTIONAL,
     BatchHeader,
     Buffer,
+    validate_produced,
 )
-from raftkafka.record.iterate import Record, decode_pairs, decode_records
+from raftkafka.record.scanning import KEYLESS, MISNUMBERED, TIME_MAX, TIME_MIN, UNTIMELY, Scan, renumber, scan
 
-NAMED_MAX: Final = 3
-"""The most records that an error message lists, as in Kafka."""
+UNFOLDED_PER_MESSAGE_BYTE: Final = 8
+UNFOLDED_BYTES_CAP: Final = 1 << 30
+"""A topic with a large `max.message.bytes` takes batches that decompress to 8 times that size, up to this cap."""
 
+_KEPT_ATTRIBUTES: Final = COMPRESSION_MASK | TRANSACTIONAL
 _CRC: Final = Struct(">I")
 
 
-def check_times(
-    records: Buffer, headers: Sequence[BatchHeader], *, earliest_ms: int, latest_ms: int, max_bytes: int
-) -> None:
-    """Compare the time of every record with the broker's limits (KIP-32, KIP-937). A record without a time (-1) passes.
+class Rules(Protocol):
+    """The settings of a topic that concern produced records; see `storage.config.LogConfig`."""
 
-    The header holds the largest timestamp, so an upper limit costs two comparisons. A lower limit requires decoding the
-    records. `max_bytes` limits the decompressed size of a batch.
-
-    Raises:
-        ApiError: INVALID_TIMESTAMP, which names the records; CORRUPT_MESSAGE, RECORD_LIST_TOO_LARGE.
-    """
-    for at, header in enumerate(headers):
-        first, newest = header.base_timestamp, header.max_timestamp
-        if not first <= newest <= latest_ms or (
-            earliest_ms > NO_TIMESTAMP and (first < earliest_ms or header.records_count > 1)
-        ):
-            _check_each(records, headers[: at + 1], earliest_ms, latest_ms, max_bytes)
+    @property
+    def message_max_bytes(self) -> int: ...
+    @property
+    def timestamp_before_max_ms(self) -> int: ...
+    @property
+    def timestamp_after_max_ms(self) -> int: ...
+    @property
+    def stamps_append_time(self) -> bool: ...
+    @property
+    def compacts(self) -> bool: ...
+    @property
+    def repacks_by(self) -> int | None: ...
 
 
-def _check_each(
-    records: Buffer, headers: Sequence[BatchHeader], earliest_ms: int, latest_ms: int, max_bytes: int
-) -> None:
-    """Check the records of the last of the batches that `headers` describe."""
-    *before, header = headers
-    times = [record.timestamp_ms for record in _decoded(records, sum(each.batch_size for each in before), max_bytes)]
-    if not earliest_ms <= min(times) <= max(times) <= latest_ms:
-        refused = [
-            (at, time)
-            for at, time in enumerate(times, sum(each.records_count for each in before))
-            if not earliest_ms <= time <= latest_ms and time != NO_TIMESTAMP
-        ]
-        if refused:
-            raise _out_of_range(refused, earliest_ms, latest_ms)
-    if header.max_timestamp > latest_ms:
-        # Retention uses the header, so a timestamp that no record has must not keep a segment alive.
-        raise ApiError(
-            ErrorCode.INVALID_TIMESTAMP, f"the batch header has the timestamp {header.max_timestamp}, no record has it"
-        )
+class UnusableBatchError(ApiError):
+    """The compressed records cannot be used. Kafka has no error code for this, and answers UNKNOWN_SERVER_ERROR."""
 
 
-def _decoded(records: Buffer, position: int, max_bytes: int) -> list[Record]:
-    try:
-        return decode_records(records, position, check_crc=False, max_bytes=max_bytes)
-    except CorruptionError as error:
-        raise ApiError(ErrorCode.CORRUPT_MESSAGE, str(error)) from error
-
-
-def _out_of_range(refused: list[tuple[int, int]], earliest_ms: int, latest_ms: int) -> ApiError:
-    named = ", ".join(f"record {at} has {time}" for at, time in refused[:NAMED_MAX])
-    more = f" and {len(refused) - NAMED_MAX} more" if len(refused) > NAMED_MAX else ""
-    return ApiError(
-        ErrorCode.INVALID_TIMESTAMP,
-        f"the topic takes timestamps from {earliest_ms} to {latest_ms}; of the batch, counted from 0, {named}{more}",
-    )
-
-
-def require_keys(records: Buffer, headers: Sequence[BatchHeader], *, max_bytes: int) -> None:
-    """Reject records without a key, which a compacted topic cannot hold.
-
-    `max_bytes` limits the decompressed size of a batch.
-
-    Raises:
-        ApiError: INVALID_RECORD, CORRUPT_MESSAGE for malformed records, RECORD_LIST_TOO_LARGE.
-    """
-    position = 0
-    for header in headers:
-        try:
-            pairs = decode_pairs(records, position, check_crc=False, max_bytes=max_bytes)
-        except CorruptionError as error:
-            raise ApiError(ErrorCode.CORRUPT_MESSAGE, str(error)) from error
-        if any(key is None for _, key, _ in pairs):
-            raise ApiError(ErrorCode.INVALID_RECORD, "compacted topics accept no record without a key")
-        position += header.batch_size
-
-
-def repacked(
-    records: memoryview, headers: Sequence[BatchHeader], codec: int, *, message_max_bytes: int, max_bytes: int
+def check_produced(
+    records: memoryview, rules: Rules, now_ms: int, workspace: Workspace | None = None
 ) -> tuple[memoryview, list[BatchHeader]]:
-    """Recompress the batches with the topic's `codec`. Batches that already use it are unchanged.
+    """The batches to store, and their headers. They are `records` itself unless a batch had to be rebuilt.
 
-    As in Kafka, `message_max_bytes` applies to the recompressed batch. `max_bytes` limits the decompressed size.
+    A header that needs a correction is changed in place. Compressed records are decompressed in `workspace`.
 
     Raises:
-        ApiError: CORRUPT_MESSAGE if decompression fails, RECORD_LIST_TOO_LARGE, MESSAGE_TOO_LARGE.
+        ApiError: as `validate_produced`; INVALID_RECORD, INVALID_TIMESTAMP, CORRUPT_MESSAGE for records that cannot be
+            decompressed, and RECORD_LIST_TOO_LARGE if all batches together decompress to too many bytes.
+        WorkspaceFullError: see `Workspace`.
     """
-    if all(header.compression == codec for header in headers):
-        return records, list(headers)
-    out = bytearray()
-    changed: list[BatchHeader] = []
-    position = 0
-    for header in headers:
-        batch = records[position : position + header.batch_size]
-        position += header.batch_size
-        if header.compression != codec:
-            batch, header = _packed_by(codec, batch, header, max_bytes)  # noqa: PLW2901 - the same batch, recompressed
-            if len(batch) > message_max_bytes:
-                raise ApiError(
-                    ErrorCode.MESSAGE_TOO_LARGE,
-                    f"a batch of {len(batch)} bytes, compressed with the topic's codec, exceeds {message_max_bytes}",
-                )
-        out += batch
-        changed.append(header)
-    return memoryview(out), changed
+    headers = validate_produced(records, message_max_bytes=rules.message_max_bytes)
+    if len(headers) == 1:
+        records, headers[0], _ = _checked(records, headers[0], rules, now_ms, workspace, 0)
+        return records, headers
+    batches: list[memoryview] = []
+    position = unfolded = 0
+    is_rebuilt = False
+    for at, header in enumerate(headers):
+        sent = records[position : (position := position + header.batch_size)]
+        batch, headers[at], unfolded = _checked(sent, header, rules, now_ms, workspace, unfolded)
+        is_rebuilt = is_rebuilt or batch is not sent
+        batches.append(batch)
+    return memoryview(bytearray().join(batches)) if is_rebuilt else records, headers
 
 
-def _packed_by(codec: int, batch: memoryview, header: BatchHeader, max_bytes: int) -> tuple[memoryview, BatchHeader]:
+def _checked(  # noqa: PLR0917 - positional, because it is called for every batch
+    batch: memoryview, header: BatchHeader, rules: Rules, now_ms: int, workspace: Workspace | None, unfolded: int
+) -> tuple[memoryview, BatchHeader, int]:
+    """`unfolded`, which is returned updated, counts the decompressed bytes of the batches before this one."""
+    _, _, _, _, _, attributes, last_delta, base_ms, stated_ms, _, _, _, count = header
+    section: Buffer = batch[HEADER_BYTES:]
+    codec = attributes & COMPRESSION_MASK
+    if codec:
+        section = _unfolded(codec, section, rules, workspace or Workspace(), unfolded)
+        unfolded += len(section)
+    if rules.stamps_append_time:
+        base_ms, earliest_ms, latest_ms = 0, TIME_MIN, TIME_MAX  # the producer's times are never read
+    else:
+        earliest_ms, latest_ms = now_ms - rules.timestamp_before_max_ms, now_ms + rules.timestamp_after_max_ms
+        if latest_ms > TIME_MAX:  # noqa: PLR1730 - min() takes five times as long
+            latest_ms = TIME_MAX
+    flaw, time_ms, _, named = found = scan(section, count, last_delta, base_ms, earliest_ms, latest_ms, rules.compacts)
+    if flaw > MISNUMBERED:
+        raise _refusal(found, count, earliest_ms, latest_ms)
+    if rules.stamps_append_time:
+        time_ms = stated_ms
+    target = rules.repacks_by
+    if not flaw and time_ms == stated_ms and not attributes & ~_KEPT_ATTRIBUTES and (target is None or target == codec):
+        return batch, header, unfolded
+    if attributes & LOG_APPEND_TIME and (
+        rules.stamps_append_time or stated_ms == NO_TIMESTAMP or not earliest_ms <= stated_ms <= latest_ms
+    ):
+        raise ApiError(ErrorCode.INVALID_TIMESTAMP, "a producer must not set the timestamp type LogAppendTime")
+    if target is None:
+        target = codec
+    if flaw and codec and target == codec:
+        raise UnusableBatchError(
+            ErrorCode.INVALID_RECORD, f"record {named[0][0]} of the batch has a wrong offset delta"
+        )
+    if flaw or target != codec:
+        batch = memoryview(bytearray(HEADER_BYTES) + compress(target, renumber(section) if flaw else section))
+        if len(batch) > rules.message_max_bytes:
+            how = "with corrected offset deltas" if target == codec else "compressed with the topic's codec"
+            raise ApiError(
+                ErrorCode.MESSAGE_TOO_LARGE, f"a batch of {len(batch)} bytes, {how}, exceeds {rules.message_max_bytes}"
+            )
+    return batch, _sealed(batch, header, attributes & TRANSACTIONAL | target, time_ms), unfolded
+
+
+def _unfolded(codec: int, packed: Buffer, rules: Rules, workspace: Workspace, unfolded: int) -> memoryview:
+    if codec == LZ4 and not is_one_lz4_frame(packed):
+        raise UnusableBatchError(ErrorCode.CORRUPT_MESSAGE, "lz4: the records are not one frame of independent blocks")
+    limit = max(UNFOLDED_BYTES_MAX, min(UNFOLDED_PER_MESSAGE_BYTE * rules.message_max_bytes, UNFOLDED_BYTES_CAP))
     try:
-        plain = decompress(header.compression, batch[HEADER_BYTES:], max_bytes=max_bytes)
+        return workspace.decompress(codec, packed, max_bytes=limit - unfolded)
     except CorruptionError as error:
-        raise ApiError(ErrorCode.CORRUPT_MESSAGE, str(error)) from error
-    out = bytearray(HEADER_BYTES) + compress(codec, plain)
-    attributes = header.attributes & ~COMPRESSION_MASK | codec
-    HEADER.pack_into(out, 0, *header._replace(batch_length=len(out) - LENGTH_OVERHEAD, attributes=attributes))
-    crc = crc32c(memoryview(out)[CRC_START:])
-    _CRC.pack_into(out, 17, crc)
-    return memoryview(out), header._replace(batch_length=len(out) - LENGTH_OVERHEAD, attributes=attributes, crc=crc)
+        raise UnusableBatchError(ErrorCode.CORRUPT_MESSAGE, str(error)) from None
+
+
+def _sealed(batch: memoryview, header: BatchHeader, attributes: int, largest_ms: int) -> BatchHeader:
+    """Write the corrected header and its checksum into `batch`."""
+    before = header.base_offset, len(batch) - LENGTH_OVERHEAD, header.partition_leader_epoch, header.magic
+    after = attributes, header.last_offset_delta, header.base_timestamp, largest_ms, *header[9:]
+    HEADER.pack_into(batch, 0, *before, 0, *after)
+    crc = crc32c(batch[CRC_START:])
+    _CRC.pack_into(batch, 17, crc)
+    return BatchHeader._make((*before, crc, *after))
+
+
+def _refusal(found: Scan, count: int, earliest_ms: int, latest_ms: int) -> ApiError:
+    flaw, _, flawed, named = found
+    more = f" and {flawed - len(named)} more" if flawed > len(named) else ""
+    if flaw == UNTIMELY:
+        listed = ", ".join(f"record {index} has {time_ms}" for index, time_ms in named)
+        return ApiError(
+            ErrorCode.INVALID_TIMESTAMP,
+            f"the topic takes timestamps from {earliest_ms} to {latest_ms}; of the batch, counted from 0, {listed}{more}",
+        )
+    if flaw == KEYLESS:
+        listed = ", ".join(f"record {index}" for index, _ in named)
+        text = f"compacted topics accept no record without a key: of the batch, counted from 0, {listed}{more}"
+    elif named[0][0] == count:
+        text = f"the batch header announces {count} records, but more bytes follow them"
+    else:
+        text = f"the batch header announces {count} records, but record {named[0][0]} is malformed or missing"
+    return ApiError(ErrorCode.INVALID_RECORD, text)

@@ -63,7 +63,7 @@ def raw_records(section: bytes, header: BatchHeader) -> Iterator[RawRecord]:
     """
     at, end, before = 0, len(section), -1
     try:
-        for _ in range(header.records_count):
+        for number in range(header.records_count):
             start = at
             length, at = decode_varint(section, at, VARINT_BYTES_MAX)
             stop = at + length
@@ -71,7 +71,9 @@ def raw_records(section: bytes, header: BatchHeader) -> Iterator[RawRecord]:
                 raise ValueError(f"a record of {length} bytes")
             time_delta, rest = decode_varint(section, at + 1, VARLONG_BYTES_MAX)
             delta, at = decode_varint(section, rest, VARINT_BYTES_MAX)
-            if not before < delta <= header.last_offset_delta:
+            if header.records_count > header.last_offset_delta:
+                delta = number  # as in `walk`
+            elif not before < delta <= header.last_offset_delta:
                 raise ValueError(f"offset delta {delta} after {before}")
             before = delta
             key_bytes, at = decode_varint(section, at, VARINT_BYTES_MAX)

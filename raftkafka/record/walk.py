@@ -2,6 +2,10 @@
 
 Layer 1, pure. Bounds are checked by arithmetic: every field moves the position forward, and a record that does not end
 exactly where its length says is refused, whatever was read on the way.
+
+Three oddities that Kafka stores are read as well. A header name that is not UTF-8 gets replacement characters. Any
+negative length of a key or value means null. A batch that has a record for each of its offsets is numbered by position,
+whatever its offset deltas say.
 """
 
 from __future__ import annotations
@@ -17,7 +21,7 @@ def walk(section: bytes, at: int, end: int, header: BatchHeader) -> Columns:
     Varints of one and two bytes are decoded inline, because function calls would take two thirds of the time.
 
     Raises:
-        IndexError, ValueError: a record is malformed, or offsets do not ascend within the batch.
+        IndexError, ValueError: a record is malformed, or offsets do not ascend within a compacted batch.
     """
     offsets: list[int] = []
     times: list[int] = []
@@ -25,7 +29,8 @@ def walk(section: bytes, at: int, end: int, header: BatchHeader) -> Columns:
     values: list[bytes | None] = []
     all_headers: list[Headers] = []
     last_delta, previous = header.last_offset_delta, -1
-    for _ in range(header.records_count):
+    is_full = header.records_count > last_delta
+    for number in range(header.records_count):
         if (low := section[at]) < 0x80:
             length = low >> 1
             at += 1
@@ -52,7 +57,9 @@ def walk(section: bytes, at: int, end: int, header: BatchHeader) -> Columns:
             at += 2
         else:
             delta, at = decode_varint(section, at, VARINT_BYTES_MAX)
-        if low & 1 or not previous < delta <= last_delta:
+        if is_full:
+            delta = number
+        elif low & 1 or not previous < delta <= last_delta:
             raise ValueError(f"offset delta {delta} after {previous}, the last is {last_delta}")
         previous = delta
 
@@ -98,8 +105,6 @@ def walk(section: bytes, at: int, end: int, header: BatchHeader) -> Columns:
 def _field(section: bytes, at: int, stop: int) -> tuple[bytes | None, int]:
     length, at = decode_varint(section, at, VARINT_BYTES_MAX)
     if length < 0:
-        if length != -1:
-            raise ValueError(f"a field of {length} bytes")
         return None, at
     if at + length > stop:
         raise ValueError(f"a field of {length} bytes where {stop - at} are left")
@@ -116,5 +121,5 @@ def _headers(section: bytes, at: int, stop: int) -> tuple[Headers, int]:
         if name is None:
             raise ValueError("a header without a name")
         content, at = _field(section, at, stop)
-        headers.append((name.decode(), content))
+        headers.append((name.decode(errors="replace"), content))
     return tuple(headers), at

@@ -9,7 +9,7 @@ Invariants (I14):
 - A tombstone stays for `delete.retention.ms` after the first cleaning that saw it (KIP-534). It stays longer if an
   earlier batch is unreadable.
 - Aborted records are removed. Once a transaction has no batch left, its marker expires like a tombstone (T11).
-- Batches that cannot be decompressed are copied unchanged.
+- Batches that cannot be decoded are copied unchanged.
 - An empty batch stays if it is the last of its segment, the first of a leader epoch or the last of a producer id. This
   preserves segment boundaries, the epoch history and producer sequences.
 """
@@ -26,6 +26,7 @@ from raftkafka.ports.disk import Disk, File
 from raftkafka.record import rewrite
 from raftkafka.record.header import BatchHeader, read_header
 from raftkafka.record.markers import read_marker
+from raftkafka.record.scanning import TIME_MAX, TIME_MIN, scan
 from raftkafka.replica.aborted import AbortedTransactions
 from raftkafka.replica.epochs import EpochHistory
 from raftkafka.storage import swap
@@ -41,7 +42,7 @@ READ_BYTES: Final = 1 << 20
 WRITE_BYTES: Final = 1 << 20
 TIME_MAX_MS: Final = (1 << 62) - 1
 """A batch with a timestamp further from 1970 is kept unchanged, because deltas from a delete horizon could exceed 64
-bits. The broker does not check the timestamp of every produced record.
+bits. A topic may accept any timestamp.
 """
 RECORDS_PER_SLICE: Final = 500
 """Records processed between two pauses. They take one or two milliseconds on the event loop."""
@@ -51,7 +52,7 @@ Pause = Callable[[], Awaitable[None]]
 
 @frozen
 class Cleaned:
-    """The result of one cleaning. `unread_batches` counts batches that could not be decompressed."""
+    """The result of one cleaning. `unread_batches` counts batches that could not be decoded."""
 
     first_dirty: int
     end: int
@@ -449,9 +450,10 @@ class _Copy:
 
 def _readable(header: BatchHeader, batch: bytes) -> bytes | None:
     """The decompressed records, or None if the batch must be kept unchanged."""
+    # The checksum is valid, so records that are too large, malformed or misnumbered were sent that way.
     try:
-        return rewrite.section_of(batch, header)
+        section = rewrite.section_of(batch, header)
     except (ApiError, CorruptionError):
-        # The records exceed the size limit or cannot be decompressed. The checksum is valid, so the producer sent them
-        # this way.
         return None
+    flaw = scan(section, header.records_count, header.last_offset_delta, 0, TIME_MIN, TIME_MAX, False)[0]
+    return None if flaw else section

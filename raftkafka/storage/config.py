@@ -48,19 +48,15 @@ class LogConfig:
     """True when retention by time and size applies (`delete`, `compact,delete`)."""
     roll_ms: int = field(init=False, repr=False, compare=False)
     """The age at which a segment rolls. Even an overdue compaction never touches the active segment."""
-    limits_timestamps: bool = field(init=False, repr=False, compare=False)
-    """True when a producer's timestamps may be refused (KIP-937)."""
     stamps_append_time: bool = field(init=False, repr=False, compare=False)
     """True under `message.timestamp.type=LogAppendTime`: the broker's time replaces the producer's (KIP-32)."""
 
     def __post_init__(self) -> None:
         compacts = "compact" in self.cleanup_policy
-        limits = self.timestamp_before_max_ms < INT64_MAX or self.timestamp_after_max_ms < INT64_MAX
         roll_ms = min(self.segment_ms, self.max_compaction_lag_ms) if compacts else self.segment_ms
         object.__setattr__(self, "compacts", compacts)
         object.__setattr__(self, "deletes", "delete" in self.cleanup_policy)
         object.__setattr__(self, "roll_ms", roll_ms)
-        object.__setattr__(self, "limits_timestamps", limits)
         object.__setattr__(self, "stamps_append_time", self.timestamp_type == LOG_APPEND_TIME)
 
 

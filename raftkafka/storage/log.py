@@ -24,15 +24,14 @@ from raftkafka.model.errors import (
 from raftkafka.model.ids import NO_OFFSET, NO_TIMESTAMP, LeaderEpoch, Offset, TimestampMs, TopicIdPartition
 from raftkafka.ports.disk import Bytes, Disk, File
 from raftkafka.record.build import encode_records
-from raftkafka.record.compression import UNFOLDED_BYTES_MAX
-from raftkafka.record.header import CONTROL, TRANSACTIONAL, read_header, set_attributes, validate_produced
+from raftkafka.record.header import CONTROL, TRANSACTIONAL, BatchHeader, read_header, set_attributes
 from raftkafka.record.layout import RecordFields
 from raftkafka.record.markers import Marker, encode_marker
-from raftkafka.record.produced import check_times, repacked, require_keys
+from raftkafka.record.produced import check_produced
 from raftkafka.replica.aborted import AbortedTransactions
 from raftkafka.replica.epochs import EpochHistory
 from raftkafka.replica.producers import ProducerTable
-from raftkafka.storage import abort_index, lookup, retention
+from raftkafka.storage import abort_index, lookup, retention, times
 from raftkafka.storage.appending import Appended, check_fetched, stamp_produced
 from raftkafka.storage.batches import StoredBatch
 from raftkafka.storage.cleanable import Cleanable
@@ -201,15 +200,25 @@ class Log:
 
     # Appending
 
-    def append_as_leader(self, records: memoryview, *, leader_epoch: LeaderEpoch, now_ms: TimestampMs) -> Appended:
+    def append_as_leader(
+        self,
+        records: memoryview,
+        *,
+        leader_epoch: LeaderEpoch,
+        now_ms: TimestampMs,
+        headers: list[BatchHeader] | None = None,
+    ) -> Appended:
         """Validate what a producer sent, stamp it in place and append it with one write.
 
+        A caller that has run `check_produced` itself passes both results as `records` and `headers`.
+
         Raises:
-            ApiError: the batches were refused, see `record.header.validate_produced` and `ProducerTable.check`.
+            ApiError: the batches were refused, see `record.produced.check_produced` and `ProducerTable.check`.
             DiskFullError: nothing was appended; a later append may succeed.
             StorageError: the disk failed, now or before; the log takes no more appends.
         """
-        headers = validate_produced(records, message_max_bytes=self.config.message_max_bytes)
+        if headers is None:
+            records, headers = check_produced(records, self.config, now_ms)
         if self._failure is not None or self.corruption is not None:
             raise self._refusal()
         self._check_room(records)
@@ -224,26 +233,6 @@ class Log:
                 records=0,
                 bytes=0,
             )
-        config = self.config
-        if config.limits_timestamps and not config.stamps_append_time:
-            check_times(
-                records,
-                headers,
-                earliest_ms=now_ms - config.timestamp_before_max_ms,
-                latest_ms=now_ms + config.timestamp_after_max_ms,
-                max_bytes=UNFOLDED_BYTES_MAX,
-            )
-        if config.compacts:
-            require_keys(records, headers, max_bytes=UNFOLDED_BYTES_MAX)
-        if config.repacks_by is not None:
-            records, headers = repacked(
-                records,
-                headers,
-                config.repacks_by,
-                message_max_bytes=config.message_max_bytes,
-                max_bytes=UNFOLDED_BYTES_MAX,
-            )
-            self._check_room(records)
         if leader_epoch != self.epochs.latest:
             self.begin_epoch(leader_epoch)
         batches, appended = stamp_produced(
@@ -456,28 +445,13 @@ class Log:
         Raises:
             CorruptionError, StorageError: as `read`.
         """
-        for segment in self._segments:
-            if segment.max_timestamp >= timestamp_ms and segment.next_offset > self.log_start_offset:
-                self._segments.touch(segment)
-                found = lookup.offset_for_timestamp(
-                    segment, timestamp_ms, start=self.log_start_offset, end=min(end, self.log_end_offset)
-                )
-                if found is not None:
-                    return found
-        return None
+        return times.first_since(
+            self._segments, timestamp_ms, start=self.log_start_offset, end=min(end, self.log_end_offset)
+        )
 
     def max_timestamp_offset(self, end: Offset) -> lookup.Found | None:
         """The first record below `end` with the largest timestamp (KIP-734), or None."""
-        best: lookup.Found | None = None
-        for segment in self._segments:
-            if best is None or segment.max_timestamp > best[0]:
-                self._segments.touch(segment)
-                found = lookup.max_timestamp_offset(
-                    segment, start=self.log_start_offset, end=min(end, self.log_end_offset)
-                )
-                if found is not None and (best is None or found[0] > best[0]):
-                    best = found
-        return best
+        return times.newest(self._segments, start=self.log_start_offset, end=min(end, self.log_end_offset))
 
     # Durability
 

@@ -1,6 +1,7 @@
 """Finding one batch in a segment: by offset for a truncation, by timestamp for ListOffsets.
 
 Layer 2. These are rare and read little (an index entry, then headers), so they read on the loop, in bounded steps.
+Invariant (I15): only a wrong checksum or header is damage. Records that cannot be decoded were sent that way.
 """
 
 from __future__ import annotations
@@ -9,10 +10,11 @@ from collections.abc import Iterator
 from operator import itemgetter
 from typing import Final
 
-from raftkafka.model.errors import CorruptionError
+from raftkafka.model.errors import ApiError, CorruptionError
 from raftkafka.model.ids import LeaderEpoch, Offset, TimestampMs
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.record.iterate import decode_records
+from raftkafka.record.scanning import TIME_MAX, TIME_MIN
 from raftkafka.storage.batches import StoredBatch, content_ok, shape_at
 from raftkafka.storage.segment import Segment
 
@@ -65,7 +67,7 @@ def first_timestamp(segment: Segment) -> int:
 def cut(segment: Segment, position: int, next_offset: int) -> None:
     """Truncate `segment` at `position`, where `next_offset` begins. Update its indexes and largest timestamp."""
     segment.truncate(position, next_offset)
-    for _, batch in headers_from(segment, _begin(segment, next_offset - 1)):
+    for _, batch in headers_from(segment, search_from(segment, next_offset - 1)):
         segment.note_timestamp(batch)
 
 
@@ -75,7 +77,7 @@ def locate(segment: Segment, offset: int) -> tuple[int, int] | None:
     If compaction has removed that batch, return the position of the next batch and the end offset of the previous one.
     """
     end = segment.base_offset
-    for at, batch in headers_from(segment, _begin(segment, offset)):
+    for at, batch in headers_from(segment, search_from(segment, offset)):
         if batch.last_offset >= offset:
             return at, batch.base_offset if batch.base_offset <= offset else end
         end = batch.last_offset + 1
@@ -91,13 +93,13 @@ def offset_for_timestamp(segment: Segment, timestamp_ms: int, *, start: int, end
         return None
     require_indexes(segment)
     relative = max(_before(segment, timestamp_ms), start - segment.base_offset)
-    for position, batch in headers_from(segment, _begin(segment, segment.base_offset + relative)):
+    for position, batch in headers_from(segment, search_from(segment, segment.base_offset + relative)):
         if batch.base_offset >= end:
             return None
         if batch.max_timestamp >= timestamp_ms and batch.last_offset >= start:
-            found = _first_record(segment, position, batch, timestamp_ms, start)
-            if found is not None:
-                return found if found[1] < end else None
+            for found in records_from(segment, position, batch, start):
+                if found[0] >= timestamp_ms:
+                    return found if found[1] < end else None
     return None
 
 
@@ -112,7 +114,7 @@ def max_timestamp_offset(segment: Segment, *, start: int, end: int) -> Found | N
     best, begin = segment.base_offset + relative, min(end, segment.next_offset) - 1
     if best < start:
         newest, best, begin = -1, -1, start
-    for _, batch in headers_from(segment, _begin(segment, begin)):
+    for _, batch in headers_from(segment, search_from(segment, begin)):
         if batch.base_offset >= end:
             break
         if batch.max_timestamp > newest and batch.last_offset >= start and batch.size > HEADER_BYTES:
@@ -121,10 +123,10 @@ def max_timestamp_offset(segment: Segment, *, start: int, end: int) -> Found | N
     if best < 0 or found is None:
         return None
     position, batch = next(headers_from(segment, found[0]))
+    own = max(records_from(segment, position, batch, start), key=itemgetter(0), default=None)
     if batch.base_offset >= start:
-        return _first_record(segment, position, batch, newest, start)
+        return own
     # The log starts inside this batch, so the batch's largest timestamp may belong to a deleted record.
-    own = max(_records(segment, position, batch, start), key=itemgetter(0), default=None)
     rest = max_timestamp_offset(segment, start=batch.last_offset + 1, end=end)
     return own if rest is None or (own is not None and own[0] >= rest[0]) else rest
 
@@ -145,7 +147,7 @@ def newest_is_true(segment: Segment) -> bool:
     return False
 
 
-def _begin(segment: Segment, offset: int) -> int:
+def search_from(segment: Segment, offset: int) -> int:
     """The position at which to start searching for `offset`, from a verified index entry."""
     found = segment.position_for(offset)
     if found is None or found[1] < 0:
@@ -173,17 +175,16 @@ def _before(segment: Segment, timestamp_ms: int) -> int:
     return segment.time_index.before(timestamp_ms)
 
 
-def _first_record(segment: Segment, position: int, batch: StoredBatch, timestamp_ms: int, start: int) -> Found | None:
-    found = (each for each in _records(segment, position, batch, start) if each[0] >= timestamp_ms)
-    return next(found, None)
-
-
-def _records(segment: Segment, position: int, batch: StoredBatch, start: int) -> Iterator[Found]:
-    """The records of a batch from the offset `start` on."""
+def records_from(segment: Segment, position: int, batch: StoredBatch, start: int) -> Iterator[Found]:
+    """The records of a batch from the offset `start` on. A batch that cannot be decoded counts as one record."""
     content = segment.opened().read(position, batch.size)
     whole = shape_at(content, 0) if len(content) == batch.size else None
     if whole is None or not content_ok(content, whole):
         raise CorruptionError(f"{segment.path} is damaged at position {position}")
-    for record in decode_records(content, check_crc=False):
-        if record.offset >= start:
-            yield TimestampMs(record.timestamp_ms), Offset(record.offset), LeaderEpoch(batch.leader_epoch)
+    try:
+        records = [(each.timestamp_ms, each.offset) for each in decode_records(content, check_crc=False)]
+    except (ApiError, CorruptionError):
+        records = [(batch.max_timestamp, min(max(batch.base_offset, start), batch.last_offset))]
+    for time_ms, offset in records:
+        if offset >= start:
+            yield TimestampMs(max(TIME_MIN, min(time_ms, TIME_MAX))), Offset(offset), LeaderEpoch(batch.leader_epoch)

@@ -1,6 +1,6 @@
 """Decides which of the oldest segments may be deleted.
 
-Layer 2, pure. Only whole segments below the high watermark are deleted, oldest first. A segment qualifies by age, by
+Layer 2. Only whole segments below the high watermark are deleted, oldest first. A segment qualifies by age, by
 the size of the log, or because the log start has passed it (DeleteRecords).
 """
 
@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from itertools import pairwise
 
+from raftkafka.storage import times
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.segment import Segment
 from raftkafka.storage.segments import Segments
@@ -25,18 +26,25 @@ def removable(segments: Segments, config: LogConfig, *, now_ms: int, high_waterm
             return count
         left_bytes -= oldest.size
         passed = following.base_offset <= log_start_offset
-        if not (passed or _exceeds_size(config, left_bytes) or is_expired(oldest, config, now_ms)):
+        if not (passed or _exceeds_size(config, left_bytes) or _is_too_old(segments, oldest, config, now_ms)):
             return count
         count += 1
     active = segments.active
     if active.size and active.next_offset <= high_watermark:
-        count += _exceeds_size(config, 0) or is_expired(active, config, now_ms)
+        count += _exceeds_size(config, 0) or _is_too_old(segments, active, config, now_ms)
     return count
 
 
 def _exceeds_size(config: LogConfig, left_bytes: int) -> bool:
     """Whether the log still holds `retention.bytes` after the candidate segment is deleted."""
     return config.deletes and 0 <= config.retention_bytes <= left_bytes
+
+
+def _is_too_old(segments: Segments, segment: Segment, config: LogConfig, now_ms: int) -> bool:
+    """A batch that an earlier release stored may be newer than its header says."""
+    return is_expired(segment, config, now_ms) and not times.hides_record(
+        segments, segment, since_ms=now_ms - config.retention_ms, until_ms=now_ms
+    )
 
 
 def is_expired(segment: Segment, config: LogConfig, now_ms: int) -> bool:

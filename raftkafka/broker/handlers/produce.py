@@ -11,6 +11,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
+from raftkafka.broker.checking import CheckedPartition, CheckingProduce
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partition import Partition
 from raftkafka.broker.purgatory import WAIT_MAX_S, CommitWait
@@ -85,8 +86,18 @@ class ProduceHandler:
         if partition.is_internal:
             # Only the coordinator may write here, because its state must match the log.
             raise ApiError(ErrorCode.INVALID_TOPIC_EXCEPTION, f"Cannot append to internal topic {partition.topic}")
+        headers = None
+        if type(wanted) is CheckedPartition:
+            if isinstance(wanted.verdict, ApiError):
+                partition.check_leader(wanted.leader_epoch)
+                raise ApiError(wanted.verdict.code, wanted.verdict.message)
+            headers = wanted.verdict
         appended = partition.append(
-            wanted.records, epoch=wanted.leader_epoch, needs_isr=acks == ALL, now_ms=self._clock.now_ms()
+            wanted.records,
+            epoch=wanted.leader_epoch,
+            needs_isr=acks == ALL,
+            now_ms=self._clock.now_ms(),
+            headers=headers,
         )
         return ProducePartitionResponse(
             topic_id=wanted.topic_id,
@@ -197,4 +208,5 @@ def routes(services: Services) -> Routes:
     handler = ProduceHandler(
         replicas=services.replicas, store=services.store, clock=services.clock, has_lease=services.has_lease
     )
-    return {Produce: TransactionalProduce(handler, replicas=services.replicas, verifier=services.verifier)}
+    verified = TransactionalProduce(handler, replicas=services.replicas, verifier=services.verifier)
+    return {Produce: CheckingProduce(verified, replicas=services.replicas, clock=services.clock)}

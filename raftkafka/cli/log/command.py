@@ -54,6 +54,11 @@ def verify(paths: Sequence[str], deep: bool, json: bool) -> int:
 
     checked = [verified(path, deep=deep) for named in paths for path in segments_of(named)]
     problems = [problem for each in checked for problem in each.problems]
+    undecodable = [
+        {"file": each.path, "position": position, "text": text}
+        for each in checked
+        for position, text in each.undecodable
+    ]
     if json:
         as_json(
             {
@@ -62,12 +67,15 @@ def verify(paths: Sequence[str], deep: bool, json: bool) -> int:
                     for each in checked
                 ],
                 "problems": [{"file": file, "position": position, "text": text} for file, position, text in problems],
+                **({"undecodable": undecodable} if undecodable else {}),
             }
         )
         return int(bool(problems))
     for file, position, text in problems:
         line(f"{file}: {text}" if position is None else f"{file}: at {position}: {text}")
     for each in checked:
+        for position, text in each.undecodable:
+            line(f"{each.path}: at {position}: not damaged, but the producer sent records that cannot be read: {text}")
         if not each.problems:
             line(f"{each.path}: sound, {each.batches} batches, {each.records} records, {each.bytes} bytes")
     return int(bool(problems))

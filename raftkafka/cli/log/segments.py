@@ -36,6 +36,8 @@ class Checked:
     records: int = 0
     bytes: int = 0
     problems: list[tuple[str, int | None, str]] = field(default_factory=list)
+    undecodable: list[tuple[int, str]] = field(default_factory=list)
+    """Position and defect of the batches whose checksum is right, so that their producer sent them this way."""
 
 
 def segments_of(path: str) -> list[str]:
@@ -80,8 +82,9 @@ def verified(path: str, *, deep: bool) -> Checked:
                 seen.append(each)
                 checked.batches += 1
                 checked.records += each.header.records_count
-                if problem is None and deep:
-                    problem = inspection.records_problem(content, each)
+                defect = inspection.records_problem(content, each) if problem is None and deep else None
+                if defect is not None and len(checked.undecodable) < PROBLEMS_MAX:
+                    checked.undecodable.append((each.position, defect))
             if problem is not None and len(checked.problems) < PROBLEMS_MAX:
                 checked.problems.append((path, each.position, problem))
     for suffix, problems_of in (
@@ -170,12 +173,12 @@ class Dump:
     def _show_batch(self, content: memoryview, seen: Seen) -> bool:
         records: list[Record] = []
         problem = seen.problem
+        values = _of_batch(seen, valid=problem is None)
         if self.deep and problem is None:
             try:
                 records = decode_records(content, seen.position)
             except (CorruptionError, ApiError) as error:
-                problem = str(error)
-        values = _of_batch(seen, valid=problem is None)
+                values["undecodable"] = str(error)  # not damage: the checksum is right
         if problem is not None:
             values["problem"] = problem
         shown = [self._record(each, seen.header) for each in records]

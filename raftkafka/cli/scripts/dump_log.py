@@ -126,7 +126,6 @@ def _check_index(path: str, *, tells_sound: bool) -> None:
 
 def _dump_log(path: str, parsed: Parsed) -> None:
     from raftkafka.cli.log.segments import base_offset_of, content_of
-    from raftkafka.record.iterate import decode_records
     from raftkafka.storage import inspection
 
     base_offset = base_offset_of(path)
@@ -147,11 +146,23 @@ def _dump_log(path: str, parsed: Parsed) -> None:
                 break
             sys.stdout.write(batch_line(each) + "\n")
             if each.problem is None and (with_data or parsed.has("deep-iteration")):
-                for record in decode_records(content, each.position):
+                for record in _records(content, each):
                     parts = [] if bare else [record_line(record, each.header)]
                     if with_data or each.header.is_control:
                         parts += _data(record, each.header, decodes=decodes)
                     sys.stdout.write(f"| {' '.join(parts)}\n")
+
+
+def _records(content: memoryview, seen: Seen) -> list[Record]:
+    """A batch that its producer sent malformed does not end the dump."""
+    from raftkafka.model.errors import ApiError, CorruptionError
+    from raftkafka.record.iterate import decode_records
+
+    try:
+        return decode_records(content, seen.position)
+    except (ApiError, CorruptionError) as error:
+        sys.stderr.write(f"The records of the batch at offset {seen.header.base_offset} cannot be read: {error}\n")
+        return []
 
 
 def batch_line(seen: Seen) -> str:

@@ -86,9 +86,11 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], P
             given.tags()
             if why_not is not _NONE:
                 refused[index] = why_not
+            elif topic_id is None:
+                pass  # the response says why
             elif version < ZSTD_FROM and len(records) > _ATTRIBUTES_AT and records[_ATTRIBUTES_AT] & 7 == _ZSTD:
                 refused[index] = ErrorCode.UNSUPPORTED_COMPRESSION_TYPE
-            elif topic_id is not None:
+            else:
                 partitions.append(
                     ProducePartition(
                         topic_id=topic_id, partition=PartitionIndex(index), leader_epoch=NO_EPOCH, records=records

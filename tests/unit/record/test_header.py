@@ -138,8 +138,6 @@ def test_garbage_is_refused(garbage: bytes) -> None:
     [
         (patched(">h", 21, 5), ErrorCode.UNSUPPORTED_COMPRESSION_TYPE),
         (patched(">h", 21, 0x20), ErrorCode.INVALID_RECORD),  # control batch
-        (patched(">h", 21, 0x08), ErrorCode.INVALID_RECORD),  # only the broker sets the append time
-        (patched(">h", 21, 0x40), ErrorCode.INVALID_RECORD),  # only the cleaner sets the delete horizon
         (patched(">i", 57, 4), ErrorCode.INVALID_RECORD),
         (patched(">i", 57, 0), ErrorCode.INVALID_RECORD),
         (patched(">i", 23, 5), ErrorCode.INVALID_RECORD),

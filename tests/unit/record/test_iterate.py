@@ -140,24 +140,35 @@ def test_varints_with_needless_bytes_are_read() -> None:
 @pytest.mark.parametrize(
     ("section", "count", "last_delta"),
     [
-        ("0e 00 00 02 01 02 61 00  0e 00 00 02 01 02 62 00", 2, 1),  # the same offset twice
+        ("0e 00 00 02 01 02 61 00  0e 00 00 02 01 02 62 00", 2, 2),  # the same offset twice in a compacted batch
         ("0e 00 00 06 01 02 61 00", 1, 2),  # an offset beyond the last
-        ("0e 00 00 01 01 02 61 00", 1, 0),  # a negative offset delta
+        ("0e 00 00 01 01 02 61 00", 1, 1),  # a negative offset delta
         ("0e 00 00 00 01 02 61 00 00", 1, 0),  # a byte after the last record
         ("10 00 00 00 01 02 61 00 00", 1, 0),  # a byte after the last field
         ("0e 00 00 00 01 04 61 00", 1, 0),  # a value that extends past the end of its record
-        ("0e 00 00 00 03 02 61 00", 1, 0),  # a key of -2 bytes
-        ("0e 00 00 00 01 03 61 00", 1, 0),  # a value of -2 bytes
         ("0f 00 00 00 01 02 61 00", 1, 0),  # a negative record length
         ("ff ff ff ff ff 0f 00 00", 1, 0),  # a varint of six bytes
         ("0e 00 00 00 01 02 61 02", 1, 0),  # a missing header
         ("12 00 00 00 01 02 61 02 01 01", 1, 0),  # a header without a name
-        ("14 00 00 00 01 02 61 02 02 ff 01", 1, 0),  # a header's name that is not UTF-8
     ],
 )
 def test_malformed_records(section: str, count: int, last_delta: int) -> None:
     with pytest.raises(CorruptionError):
         decode_records(rebuilt(bytes.fromhex(section), count, last_delta))
+
+
+@pytest.mark.parametrize(
+    ("section", "expected"),
+    [
+        ("0e 00 00 02 01 02 61 00  0e 00 00 02 01 02 62 00", [(10, None, b"a", ()), (11, None, b"b", ())]),
+        ("0e 00 00 01 01 02 61 00", [(10, None, b"a", ())]),  # a negative offset delta
+        ("0c 00 00 00 03 03 00", [(10, None, None, ())]),  # a key and a value of -2 bytes
+        ("14 00 00 00 01 02 61 02 02 ff 01", [(10, None, b"a", (("\ufffd", None),))]),
+    ],
+)
+def test_odd_records_that_kafka_stores_are_read(section: str, expected: list[tuple[object, ...]]) -> None:
+    records = decode_records(rebuilt(bytes.fromhex(section), len(expected)))
+    assert [(each.offset, each.key, each.value, each.headers) for each in records] == expected
 
 
 def test_a_count_that_cannot_be_is_refused_before_anything_is_made() -> None:

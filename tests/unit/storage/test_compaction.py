@@ -526,7 +526,8 @@ def with_times(batch, base_ms, delta_ms):
 async def test_times_that_cannot_be_are_left_as_they_are(logs, disk, base_ms, delta_ms, value):
     log = await logs.open(disk, **SMALL)
     odd = with_times(encode_records([(b"k1", value, 0, ())]), base_ms, delta_ms)
-    log.append_as_leader(memoryview(odd), leader_epoch=0, now_ms=DAY_MS)
+    stamp(odd, 0, 0, 0)
+    log.append_as_follower(bytes(odd), now_ms=DAY_MS)  # a leader refuses most of these
     for _ in range(12):
         put(log, (3, bytes(60)))
     await logs.flush(log, disk)

@@ -647,14 +647,14 @@ async def test_the_timestamp_of_every_record_is_compared(logs, disk, compression
     assert (log.log_end_offset, log.producers.entries) == (0, {})
 
 
-async def test_a_header_that_tells_a_time_of_no_record_is_refused(logs, disk):
+async def test_a_header_that_tells_a_time_of_no_record_is_corrected(logs, disk):
     log = await logs.open(disk, timestamp_after_max_ms=DAY_MS)
     batch = memoryview(encode_records([(b"k", b"v", NOW_MS, ())]))
     HEADER.pack_into(batch, 0, *read_header(batch)._replace(max_timestamp=NOW_MS + 2 * DAY_MS))
     set_producer(batch, 0, producer_id=-1, producer_epoch=-1, base_sequence=-1)  # recomputes the checksum
-    with pytest.raises(ApiError) as refused:
-        log.append_as_leader(batch, leader_epoch=0, now_ms=NOW_MS)
-    assert refused.value.code is ErrorCode.INVALID_TIMESTAMP
+    assert log.append_as_leader(batch, leader_epoch=0, now_ms=NOW_MS).max_timestamp == NOW_MS
+    (stored,) = await logs.read_all(log)
+    assert read_header(stored).max_timestamp == NOW_MS
 
 
 async def test_the_brokers_own_time_is_never_refused(logs, disk):
@@ -792,10 +792,9 @@ async def test_the_size_counts_after_the_topic_s_codec(logs, disk):
 
 
 @pytest.mark.parametrize("codec", [1, 2, 3, 4], ids=["gzip", "snappy", "lz4", "zstd"])
-async def test_a_bomb_is_refused_where_the_broker_has_to_unpack(logs, disk, codec):
-    """Topics that keep the producer's compression never decompress: there the consumer's limit applies."""
+async def test_a_bomb_is_refused(logs, disk, codec):
     bomb = encode_records([(b"k", bytes(65 << 20), 1, ())], compression=codec)
-    for config in ({"repacks_by": 4 if codec == 3 else 3}, {"cleanup_policy": "compact"}):
+    for config in ({"repacks_by": 4 if codec == 3 else 3}, {"cleanup_policy": "delete"}):
         log = await logs.open(disk, f"/data/{next(iter(config))}-0", message_max_bytes=8 << 20, **config)
         with pytest.raises(ApiError, match="decompresses to more than 67108864 bytes") as refused:
             log.append_as_leader(memoryview(bytearray(bomb)), leader_epoch=0, now_ms=1_000)
