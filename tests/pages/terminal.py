@@ -116,9 +116,13 @@ class Terminal:
         self._type("exit")
 
     def close(self) -> None:
-        try:
-            self._shell.wait(30)
-        except subprocess.TimeoutExpired:
+        for _ in range(30):
+            try:
+                self._shell.wait(1)
+                break
+            except subprocess.TimeoutExpired:
+                self._type("exit")  # the shell drops a line that arrives together with Ctrl-C
+        else:
             os.killpg(self._shell.pid, signal.SIGKILL)
             self._shell.wait()
         os.close(self._screen)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import shutil
+import subprocess
 import sys
 from pathlib import Path
 from typing import Final
@@ -17,7 +18,11 @@ from tests.pages.terminal import Terminal
 from tests.runbooks.pages import Command, _commands, not_printed
 
 PAGE: Final = ROOT / "docs" / "tutorial.md"
-START: Final = "bin/kafka-server-start.sh config/server.properties"
+SERVERS: Final = {
+    "bin/rk up --nodes 3": "try: rk topic create",
+    "bin/kafka-server-start.sh config/server.properties": r"listens on \*:9092",
+}
+"""The commands that keep running, and what they print once they have started."""
 _PARTS: Final = re.compile(
     r"<!-- on servers (?P<servers>[\d ]+) -->\s+```console\n(?P<text>.*?)^```$", re.DOTALL | re.MULTILINE
 )
@@ -41,8 +46,10 @@ class Server:
             each.mkdir(parents=True)
         (self.directory / "bin").symlink_to(Path(sys.executable).parent)
         self.settings = self.directory / "config" / "server.properties"
-        self.settings.write_text(settings.replace("broker.id=1", f"broker.id={number}"), encoding="utf-8")
-        (self.directory / "config" / "zookeeper.properties").write_text("clientPort=2181\n", encoding="utf-8")
+        if settings:
+            own = settings.replace("broker.id=1", f"broker.id={number}")
+            own = own.replace(f"://{hosts.address(1)}", f"://{hosts.address(number)}")
+            self.settings.write_text(own, encoding="utf-8")
         own_logs = f"mkdir -p /tmp/kafka-logs && mount --bind {logs} /tmp/kafka-logs && exec bash --norc --noprofile --noediting +H -i"
         self._command = [*hosts.prefix(number), "unshare", "--mount", "bash", "-c", own_logs]
         self.terminals: list[Terminal] = []
@@ -53,13 +60,17 @@ class Server:
         return self.terminals[-1]
 
 
+def section(title: str) -> str:
+    return PAGE.read_text(encoding="utf-8").split(f"\n## {title}\n")[1].partition("\n## ")[0]
+
+
 @pytest.fixture
-def servers(tmp_path):
+def servers(tmp_path, title):
     if (reason := why_no_hosts()) is not None:
         pytest.skip(reason)
-    settings = re.search(r"^```properties\n(.*?)^```$", PAGE.read_text(encoding="utf-8"), re.DOTALL | re.MULTILINE)
+    settings = re.search(r"^```properties\n(.*?)^```$", section(title), re.DOTALL | re.MULTILINE)
     hosts = Servers(3)
-    found = {number: Server(hosts, number, tmp_path, settings[1]) for number in hosts.nodes}
+    found = {number: Server(hosts, number, tmp_path, settings[1] if settings else "") for number in hosts.nodes}
     yield found
     terminals = [terminal for server in found.values() for terminal in server.terminals]
     for terminal in terminals:
@@ -69,22 +80,40 @@ def servers(tmp_path):
     hosts.close()
 
 
-def test_the_tutorial(servers):
+def test_the_installation(tmp_path):
+    """A fresh copy of the checkout and a fresh home directory give the layout that the other sections assume."""
+    checkout, home, packages = tmp_path / "raftkafka", tmp_path / "home", tmp_path / "packages"
+    home.mkdir()
+    subprocess.run(["git", "checkout-index", "--all", f"--prefix={checkout}/"], cwd=ROOT, check=True)
+    pip = [sys.executable, "-m", "pip", "download", "--quiet", "--dest", packages]
+    subprocess.run([*pip, checkout, "setuptools>=77", "wheel"], check=True)
+    script = re.search(r"^```sh\n(.*?)^```$", section("Install"), re.DOTALL | re.MULTILINE)[1]
+    environment = {**os.environ, "HOME": str(home), "PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(packages)}
+    checks = "test -d config; bin/rk --version; bin/kafka-topics.sh --version"
+    subprocess.run(["bash", "-ec", script + checks], cwd=checkout, env=environment, check=True)
+
+
+@pytest.mark.parametrize(
+    ("title", "commands"), [("One machine", 4), ("Three servers", 4), ("Files from a Kafka tutorial", 11)]
+)
+def test_the_tutorial(servers, title, commands):
     terminals = {number: server.terminal() for number, server in servers.items()}
     ran = []
-    for part in _PARTS.finditer(PAGE.read_text(encoding="utf-8")):
+    for part in _PARTS.finditer(section(title)):
         for command in _commands(part["text"]):
             ran.append(command.text)
             if "lint --fix" in command.text:
                 mend(servers, terminals[1], command)
                 continue
             for number in map(int, part["servers"].split()):
-                if command.text == START:
-                    terminals[number].start(command.text, r"listens on \*:9092")
+                if command.text in SERVERS:
+                    terminals[number].start(command.text, SERVERS[command.text])
                     terminals[number] = servers[number].terminal()
                 else:
                     type_command(terminals[number], command)
-    assert len(ran) == 11
+            if "cluster.secret" in command.text:
+                share_secret(servers)
+    assert len(ran) == commands
 
 
 def mend(servers: dict[int, Server], terminal: Terminal, command: Command) -> None:
@@ -95,8 +124,12 @@ def mend(servers: dict[int, Server], terminal: Terminal, command: Command) -> No
     type_command(terminal, command)
     for number, file in together.items():
         shutil.copy(file, servers[number].settings)
-        if number != 1:
-            shutil.copy(servers[1].directory / "config" / "cluster.secret", servers[number].settings.parent)
+    share_secret(servers)
+
+
+def share_secret(servers: dict[int, Server]) -> None:
+    for number in (2, 3):
+        shutil.copy(servers[1].directory / "config" / "cluster.secret", servers[number].settings.parent)
 
 
 def type_command(terminal: Terminal, command: Command) -> None:
