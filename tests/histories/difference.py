@@ -22,6 +22,16 @@ class Difference:
         return self.history[-1]
 
     @property
+    def before(self) -> list[tuple[Any, Answer]]:
+        """The earlier steps, with Kafka's answers."""
+        return list(zip(self.history[:-1], self.kafkas_answers, strict=False))
+
+    @property
+    def place(self) -> str:
+        """The partition, if the key has one."""
+        return self.key.partition(" ")[0].replace("'", "")
+
+    @property
     def field(self) -> str:
         return self.key.rpartition(" ")[2]
 

@@ -72,6 +72,9 @@ class TransactionalProduce:
             if partition is None or partition.leader is None or not header.is_transactional:
                 continue
             producer = header.producer_id, header.producer_epoch
+            known = partition.log.producers.entries.get(header.producer_id)
+            if known is not None and header.producer_epoch < known.epoch:
+                continue  # the log refuses it, so it must not open a transaction
             if not partition.log.producers.is_open(*producer):
                 # A client that lets the leader add partitions has a new epoch in each transaction, which begins with 0.
                 partition.log.producers.expect(*producer, 0 if request.adds_partitions else header.base_sequence)

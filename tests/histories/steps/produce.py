@@ -46,7 +46,7 @@ class Produce(ProducerStep):
             "repeats": dice.odd(0.1, None, 0, 0, 1, 4, 5),
             "outside": dice.odd(0.03, False, True),
             "id_age": dice.age(),
-            "acks": dice.odd(0.01, dice.choice((-1, -1, 1)), 2),
+            "acks": dice.odd(0.002, dice.choice((-1, -1, 1)), 2),
         }
 
     @property

@@ -170,3 +170,25 @@ class ListTransactions(Step):
             f"{client.symbol(each.transactional_id)} {each.transaction_state}" for each in found.transaction_states
         ]
         return {"error": error(found.error_code), "unknown_states": found.unknown_state_filters, "listed": listed}
+
+
+@step
+class WriteTxnMarkers(ProducerStep):
+    """An operator aborts a transaction in one partition, as `kafka-transactions.sh abort` does."""
+
+    weight = 0.2
+    place: str = "t/0"
+    coordinator_epoch: int = 0
+
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return cls.draw_producer(dice) | {"place": dice.place(), "coordinator_epoch": dice.odd(0.1, 0, -1)}
+
+    async def play(self, client: Client) -> Answer:
+        _, producer_id, epoch = self.identity(client).values()
+        rows = [
+            {"name": client.name(topic), "partition_indexes": each} for topic, each in by_topic([self.place]).items()
+        ]
+        marker = {"producer_id": producer_id, "producer_epoch": epoch, "coordinator_epoch": self.coordinator_epoch}
+        found = await self.ask(client, markers=[marker | {"transaction_result": False, "topics": rows}])
+        return {"error": error(found.markers[0].topics[0].partitions[0].error_code)}

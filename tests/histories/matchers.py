@@ -1,0 +1,187 @@
+"""Recognizes the differences that `known.py` lists."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from tests.histories.difference import Difference
+from tests.histories.steps.lookups import EARLIEST, LARGEST_TIME, LATEST
+
+_NOT_VERIFIED: Final = (
+    "INVALID_TXN_STATE",
+    "TRANSACTION_ABORTABLE",
+    "INVALID_PRODUCER_EPOCH",
+    "INVALID_PRODUCER_ID_MAPPING",
+)
+
+
+def negative_offset(found: Difference) -> bool:
+    is_commit = found.step.api in ("OffsetCommit", "TxnOffsetCommit")
+    return is_commit and found.step.offset < 0 and found.ours == "INVALID_REQUEST"
+
+
+def init_is_held(found: Difference) -> bool:
+    return found.step.api == "InitProducerId" and found.field == "is_retried" and found.ours is False
+
+
+def commit_to_no_group(found: Difference) -> bool:
+    codes = found.ours, found.kafkas
+    return found.step.api == "OffsetCommit" and codes == ("ILLEGAL_GENERATION", "GROUP_ID_NOT_FOUND")
+
+
+def time_of_duplicate(found: Difference) -> bool:
+    """Kafka's time is a number only if it is the time of a record, not of the broker's clock."""
+    return found.field == "append_time" and found.ours == "none" and isinstance(found.kafkas, int)
+
+
+def join_with_late_instance_id(found: Difference) -> bool:
+    return (
+        found.step.api == "JoinGroup"
+        and found.step.instance is not None
+        and found.kafkas == "UNKNOWN_SERVER_ERROR"
+        and found.ours in ("UNKNOWN_MEMBER_ID", "FENCED_INSTANCE_ID")
+    )
+
+
+def first_offset_is_unstable(found: Difference) -> bool:
+    """Every field of the partition differs, because Kafka leaves it out."""
+    return (
+        found.step.api == "OffsetFetch"
+        and found.step.places is None
+        and found.step.stable
+        and found.kafkas is None
+        and found.our_answers[-1].get(f"{found.place} error") == "UNSTABLE_OFFSET_COMMIT"
+    )
+
+
+def stale_init_spares_transaction(found: Difference) -> bool:
+    ours, kafkas = found.our_answers[-1], found.kafkas_answers[-1]
+    return (
+        found.step.api == "InitProducerId"
+        and found.step.resumes
+        and ours.get("error") in ("PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH")
+        and ours.get("transaction") == "Ongoing"
+        and kafkas.get("is_retried") is True
+    )
+
+
+def end_by_fenced_producer(found: Difference) -> bool:
+    """A true retry does not match: it follows the step that both ended a transaction and raised the epoch."""
+    ours, kafkas = found.our_answers[-1], found.kafkas_answers[-1]
+    if found.step.api != "EndTxn" or found.step.version < 5 or ours.get("error") != "PRODUCER_FENCED":
+        return False
+    states = [
+        (answer["transaction"], answer["transaction_epoch"])
+        for step, answer in zip(found.history, found.kafkas_answers, strict=True)
+        if "transaction_epoch" in answer and step.producer == found.step.producer
+    ]
+    in_this_epoch = {state for state, epoch in states if epoch == states[-1][1]}
+    return kafkas.get("error") in ("NONE", "INVALID_TXN_STATE") and "Ongoing" in in_this_epoch
+
+
+def _start_of(found: Difference) -> int:
+    """The log start of the partition after the last DeleteRecords that succeeded."""
+    starts = [
+        answer["start"]
+        for step, answer in found.before
+        if step.api == "DeleteRecords" and step.place == found.place and answer["error"] == "NONE"
+    ]
+    return starts[-1] if starts else 0
+
+
+def _has_stored(found: Difference, *oddities: str) -> bool:
+    """Whether the partition has accepted a write after one of these odd batches was made, which it may repeat."""
+    writes = [(step, answer) for step, answer in found.before if step.api == "Produce" and found.place in step.places]
+    first = next((at for at, (step, _) in enumerate(writes) if step.odd in oddities), len(writes))
+    return any(
+        answer.get(f"{found.place} error") == "NONE" and (step.odd in oddities or step.repeats is not None)
+        for step, answer in writes[first:]
+    )
+
+
+def _only_bytes_of_records_differ(found: Difference) -> bool:
+    if found.field != "batches" or None in (found.ours, found.kafkas):
+        return False
+    ours, kafkas = ([re.sub(r"records \w+", "", line) for line in each] for each in (found.ours, found.kafkas))
+    return ours == kafkas
+
+
+def renumbered_records(found: Difference) -> bool:
+    is_lookup = (
+        found.step.api == "ListOffsets" and found.field == "offset" and found.step.time not in (LATEST, EARLIEST)
+    )
+    is_near = is_lookup and min(found.ours, found.kafkas or 0) >= 0 and abs(found.ours - (found.kafkas or 0)) <= 2
+    return (is_near or _only_bytes_of_records_differ(found)) and _has_stored(
+        found, "offset deltas with a gap", "offset deltas all 0"
+    )
+
+
+def header_name_is_kept(found: Difference) -> bool:
+    return _only_bytes_of_records_differ(found) and _has_stored(found, "header name not UTF-8")
+
+
+def largest_time_of_no_record(found: Difference) -> bool:
+    if found.step.api != "ListOffsets" or found.step.time != LARGEST_TIME or found.field == "error":
+        return False
+    times = [answers[-1][f"{found.place} time"] for answers in (found.our_answers, found.kafkas_answers)]
+    return _start_of(found) > 0 or times == ["none", "none"]
+
+
+def stable_offset_at_log_start(found: Difference) -> bool:
+    is_lookup = found.step.api == "ListOffsets" and found.step.time == LATEST and found.step.committed
+    is_stable_offset = found.field == "stable" or (is_lookup and found.field == "offset")
+    return is_stable_offset and found.kafkas is not None and found.kafkas < found.ours == _start_of(found)
+
+
+def partition_repeated_for_new_epoch(found: Difference) -> bool:
+    """The response has a partition without records that Kafka leaves out."""
+    if (
+        found.step.api != "Fetch"
+        or found.kafkas is not None
+        or found.our_answers[-1].get(found.key.replace(found.field, "batches")) != []
+    ):
+        return False
+    epochs = {
+        step.leader_epoch
+        for step in found.history
+        if step.api == "Fetch" and step.session == found.step.session and found.place in step.places
+    }
+    return found.step.session is not None and found.place in found.step.places and len(epochs) > 1
+
+
+def invalid_request_before_transaction(found: Difference) -> bool:
+    """Kafka has refused the write for its transaction, or has added the partition before it refused the batch."""
+    if found.step.api != "Produce":
+        return False
+    errors = {value for key, value in found.our_answers[-1].items() if key.endswith("error")}
+    is_invalid = "INVALID_RECORD" in errors and (found.step.odd is not None or found.step.repeats is not None)
+    if found.field == "error":
+        return is_invalid and found.ours == "INVALID_RECORD" and found.kafkas in _NOT_VERIFIED
+    return is_invalid and found.step.version >= 12 and found.field.startswith("transaction")
+
+
+def invalid_acks_come_first(found: Difference) -> bool:
+    errors = {value for key, value in found.our_answers[-1].items() if key.endswith("error")}
+    return found.step.api == "Produce" and found.step.acks == 2 and "INVALID_REQUIRED_ACKS" in errors
+
+
+def codec_before_partition(found: Difference) -> bool:
+    codes = found.ours, found.kafkas
+    return found.step.api == "Produce" and codes == ("UNSUPPORTED_COMPRESSION_TYPE", "UNKNOWN_TOPIC_OR_PARTITION")
+
+
+def write_after_late_batch(found: Difference) -> bool:
+    """The partition knows the producer, and has seen a batch of it that was refused or a duplicate."""
+    if (found.step.api, found.ours, found.kafkas) != ("Produce", "NONE", "OUT_OF_ORDER_SEQUENCE_NUMBER"):
+        return False
+    writes = [
+        (step, answer[found.key])
+        for step, answer in found.before
+        if step.api == "Produce" and step.producer == found.step.producer and found.key in answer
+    ]
+    return (
+        "transaction" in found.our_answers[-1]
+        and any(code == "NONE" for _, code in writes)
+        and any(code != "NONE" or step.repeats is not None or step.sequence_shift < 0 for step, code in writes)
+    )
