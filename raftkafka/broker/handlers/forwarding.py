@@ -6,16 +6,20 @@ handler does that wait (`APPLY_WAIT_S`), because only it knows the expected chan
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable
 from typing import Final, TypeVar
 
 from raftkafka.broker.controller_channel import ControllerChannel
 from raftkafka.model.api import Request
 from raftkafka.model.context import RequestContext
-from raftkafka.model.errors import ApiError
+from raftkafka.model.errors import ApiError, ErrorCode
 
 FORWARD_PURPOSE: Final = "forward"
 FORWARD_TIMEOUT_MAX_S: Final = 30.0
+ELECTION_WAIT_S: Final = 15.0
+"""How long a Kafka client's request waits for a new controller. Clients allow 30 s for a response."""
+ELECTION_POLL_S: Final = 0.05
 
 _Answer = TypeVar("_Answer")
 
@@ -29,15 +33,27 @@ async def forward(
     timeout_ms: int,
     refused: Callable[[ApiError], _Answer],
 ) -> _Answer:
-    """The controller's response of type `kind`, or on failure the one that `refused` builds from the error."""
-    try:
-        answer = await channel.ask(
-            request, timeout_s=patience_s(timeout_ms), forward=not context.is_node, purpose=FORWARD_PURPOSE
-        )
-    except ApiError as error:
-        return refused(error)
-    assert isinstance(answer, kind)
-    return answer
+    """The controller's response of type `kind`, or on failure the one that `refused` builds from the error.
+
+    An Apache Kafka broker hides the election of a controller from its clients, and librdkafka does not retry after
+    NOT_CONTROLLER. So the request of a Kafka client is sent again. The native client retries by itself.
+    """
+    now, timeout_s = asyncio.get_running_loop().time, patience_s(timeout_ms)
+    retry_until = now() + (ELECTION_WAIT_S if context.kafka_version >= 0 else 0.0)
+    while True:
+        began = now()
+        try:
+            answer = await channel.ask(
+                request, timeout_s=timeout_s, forward=not context.is_node, purpose=FORWARD_PURPOSE
+            )
+        except ApiError as error:
+            # After a timeout, the controller may still be working on the request.
+            if error.code is not ErrorCode.NOT_CONTROLLER or now() >= min(retry_until, began + timeout_s):
+                return refused(error)
+            await asyncio.sleep(ELECTION_POLL_S)
+        else:
+            assert isinstance(answer, kind)
+            return answer
 
 
 def patience_s(timeout_ms: int) -> float:

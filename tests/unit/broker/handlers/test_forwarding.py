@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 from typing import Any
 
 import pytest
 
+from raftkafka.broker.handlers import forwarding
 from raftkafka.broker.handlers.forwarding import FORWARD_TIMEOUT_MAX_S, patience_s
 from raftkafka.broker.handlers.topics import TopicsHandler
 from raftkafka.broker.metadata_store import MetadataStore
@@ -53,6 +55,43 @@ async def test_a_controller_that_cannot_be_asked_refuses_each_topic(context):
         ("a", ErrorCode.NOT_CONTROLLER, "nobody leads"),
         ("b", ErrorCode.NOT_CONTROLLER, "nobody leads"),
     ]
+
+
+class Electing:
+    """Refuses the first `refusals` requests, each after `delay_s`."""
+
+    def __init__(self, refusals, code=ErrorCode.NOT_CONTROLLER, delay_s=0.0):
+        self.refusals, self.code, self.delay_s, self.asked = refusals, code, delay_s, 0
+
+    async def ask(self, request, **how):
+        self.asked += 1
+        if self.asked > self.refusals:
+            return ErrorCode.NONE
+        await asyncio.sleep(self.delay_s)
+        raise ApiError(self.code, "no")
+
+
+async def forwarded(channel, kafka_version, timeout_ms=30_000):
+    context = RequestContext(listener="PLAINTEXT", client_address="192.0.2.1:1", kafka_version=kafka_version)
+    request = DeleteTopics(topics=())
+    return await forwarding.forward(
+        channel, context, request, ErrorCode, timeout_ms=timeout_ms, refused=lambda error: error.code
+    )
+
+
+async def test_only_a_kafka_client_waits_for_the_next_controller():
+    assert await forwarded(Electing(2), 0) is ErrorCode.NONE
+    assert await forwarded(Electing(1), -1) is ErrorCode.NOT_CONTROLLER
+
+
+async def test_the_wait_for_a_controller_ends(monkeypatch):
+    monkeypatch.setattr(forwarding, "ELECTION_WAIT_S", 0.01)
+    assert await forwarded(Electing(2), 0) is ErrorCode.NOT_CONTROLLER
+
+
+async def test_a_request_that_may_be_in_progress_is_not_repeated():
+    assert await forwarded(Electing(1, ErrorCode.REQUEST_TIMED_OUT), 0) is ErrorCode.REQUEST_TIMED_OUT
+    assert await forwarded(Electing(1, delay_s=0.11), 0, timeout_ms=100) is ErrorCode.NOT_CONTROLLER
 
 
 def test_patience_has_limits():
