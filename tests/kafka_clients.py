@@ -83,11 +83,11 @@ KAFKA_PYTHON: Final = python("kafka-python", "kafka_python.py", once=False)
 AIOKAFKA: Final = python("aiokafka", "aio.py")
 
 
-def java(version: str) -> Client:
+def java(version: str, program: str = "KafkaClient") -> Client:
     jars = BUILT / f"kafka-clients-{version}"
     classes = BUILT / "java"
-    command = ("java", "-XX:TieredStopAtLevel=1", "-cp", f"{classes}:{jars}/*", "KafkaClient")
-    return Client(f"kafka-clients {version}", command, needs=("java", classes, jars))
+    command = ("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{classes}:{jars}/*", program)
+    return Client(f"kafka-clients {version}", command, needs=("java", classes / f"{program}.class", jars))
 
 
 def compiled(name: str, program: str) -> Client:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests import kafka_clients
+from tests.conformance.client_releases import JAVA_SAMPLE
 from tests.kafka_clients import AIOKAFKA, CONFLUENT, KAFKA_PYTHON, KAFKAJS, compiled, java
 
 pytestmark = pytest.mark.timeout(300)
@@ -13,9 +14,7 @@ CLIENTS = (
     CONFLUENT,
     KAFKA_PYTHON,
     AIOKAFKA,
-    java("2.4.1"),
-    java("3.9.2"),
-    java("4.4.0"),
+    *map(java, JAVA_SAMPLE),
     compiled("franz-go", "franz"),
     compiled("sarama", "sarama"),
     KAFKAJS,

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Java's client in the version that `make conformance` names. -->
+<!-- Java's client. client_releases.py makes a child project for each release, which sets `client.version`. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>raftkafka</groupId>
@@ -30,6 +30,10 @@
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-dependency-plugin</artifactId>
         <version>3.6.1</version>
+        <configuration>
+          <includeScope>runtime</includeScope>
+          <outputDirectory>${clients}/kafka-clients-${client.version}</outputDirectory>
+        </configuration>
       </plugin>
     </plugins>
   </build>
