@@ -24,7 +24,7 @@ PIP := $(BIN)/python -m pip --disable-pip-version-check $(shell test -t 2 || ech
 CHROMIUM := $(shell command -v chromium || command -v chromium-browser)
 COMMA := ,
 
-.PHONY: help demo test test-all test-console lint conformance conformance-jars conformance-clients conformance-kazoo bench sim sim-bugs sim-raft fuzz chaos test-alerts test-runbooks test-systemd test-upgrade test-pythons wheels dist clean distclean install
+.PHONY: help demo test test-all test-console lint conformance conformance-jars conformance-clients conformance-programs conformance-kazoo histories bench sim sim-bugs sim-bugs-broker sim-bugs-others sim-raft fuzz chaos test-alerts test-runbooks test-systemd test-upgrade test-pythons wheels dist clean distclean install
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):[^#]*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 26
@@ -69,36 +69,37 @@ lint: $(VENV)/.installed-dev ## style, types and the layers
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports
 
-conformance: $(VENV)/.installed-dev conformance-jars conformance-clients ## Kafka's tools, Kafka clients in five languages and ZooKeeper; needs Java 17, Go and Node
-	$(call pytest,tests/conformance)
+# To run a part, name its tests and what they need: make conformance TESTS=tests/conformance/test_kcat.py NEEDS=
+TESTS := tests/conformance
+NEEDS := conformance-jars conformance-clients conformance-programs
 
-conformance-jars:
-	@mvn --quiet --batch-mode --file tests/conformance/pom.xml dependency:copy-dependencies \
-		-DincludeScope=runtime -DoutputDirectory="$(CURDIR)/.conformance/kafka-4.4"
-	@mvn --quiet --batch-mode --file tests/conformance/zookeeper/pom.xml dependency:copy-dependencies \
-		-DincludeScope=runtime -DoutputDirectory="$(CURDIR)/.conformance/kafka-2.8"
-	@mvn --quiet --batch-mode --file tests/conformance/mirror/pom.xml dependency:copy-dependencies \
-		-DincludeScope=runtime -DoutputDirectory="$(CURDIR)/.conformance/mirror-4.3"
-	@mvn --quiet --batch-mode --file tests/conformance/quickstart/pom.xml dependency:copy-dependencies \
-		-DincludeScope=runtime -DoutputDirectory="$(CURDIR)/.conformance/kafka-2.4"
-	@mvn --quiet --batch-mode --file tests/conformance/streams/pom.xml dependency:copy-dependencies \
-		-DincludeScope=runtime -DoutputDirectory="$(CURDIR)/.conformance/streams-3.9"
+conformance: $(VENV)/.installed-dev $(NEEDS) ## Kafka's tools, clients and programs, and ZooKeeper; needs Java 17, Maven, Go and Node
+	$(call pytest,$(TESTS))
 
-CLIENTS := tests/conformance/clients
-BUILT := $(CURDIR)/.conformance/clients
+MAVEN := mvn --quiet --batch-mode
+# The directories in .conformance, and the projects that list their jars.
+JARS := jars-kafka-4.4 jars-kafka-2.8 jars-kafka-2.4 jars-mirror-4.3 jars-streams-3.9
+jars-kafka-4.4: tests/conformance/pom.xml
+jars-kafka-2.8: tests/conformance/zookeeper/pom.xml
+jars-kafka-2.4: tests/conformance/quickstart/pom.xml
+jars-mirror-4.3: tests/conformance/mirror/pom.xml
+jars-streams-3.9: tests/conformance/streams/pom.xml
+CLIENTS := clients-sample clients-java clients-python clients-go
+.PHONY: $(JARS) $(CLIENTS)
 
-conformance-clients:
-	@for version in 2.4.1 3.9.2 4.4.0; do \
-		mvn --quiet --batch-mode --file $(CLIENTS)/java/pom.xml -Dclient.version=$$version dependency:copy-dependencies \
-			-DincludeScope=runtime -DoutputDirectory="$(BUILT)/kafka-clients-$$version" || exit 1; \
-	done
-	@$$(command -v javac || command -v ecj) -proc:none -source 17 -target 17 -nowarn -d "$(BUILT)/java" \
-		-cp "$(BUILT)/kafka-clients-2.4.1/*" $(CLIENTS)/java/KafkaClient.java
-	@case $$(go env GOVERSION 2>/dev/null) in \
-		""|go1.?|go1.1?*|go1.2[0-3]*) echo "no Go 1.24 here: franz-go and sarama are left out" ;; \
-		*) cd $(CLIENTS)/go && go build -o "$(BUILT)/" ./copier ./franz ./sarama ;; \
-	esac
-	@if command -v npm >/dev/null; then cp -r $(CLIENTS)/node "$(BUILT)/" && npm install --silent --prefix "$(BUILT)/node"; fi
+conformance-jars: $(JARS)
+$(JARS): jars-%:
+	@$(MAVEN) --file $(filter %pom.xml,$^) dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$(CURDIR)/.conformance/$*"
+
+conformance-clients: $(CLIENTS)
+$(CLIENTS): clients-%: $(VENV)/.installed-dev
+	@$(BIN)/python -m tests.conformance.client_releases $*
+
+conformance-programs:
+	@$(MAVEN) --file tests/conformance/programs/pom.xml dependency:copy-dependencies -Djars="$(CURDIR)/.conformance/programs"
+
+histories: $(VENV)/.installed-dev jars-kafka-4.4 ## the same random requests to a node and to Apache Kafka; SEEDS=n, FIRST=n; needs Java 17
+	@$(BIN)/python -m tests.histories --first $(or $(FIRST),1) --count $(or $(SEEDS),200)
 
 # Kazoo's package includes its tests. They need objgraph, which is not one of our requirements. Tests that need
 # other packages are skipped.
@@ -114,8 +115,12 @@ sim: $(VENV)/.installed-dev ## the cluster in a simulator; SEED=n replays one, S
 		$(if $(SECONDS_OF_FAULTS),--seconds $(SECONDS_OF_FAULTS)) $(if $(FAULTS),--faults $(FAULTS)) $(if $(WITHOUT),--without $(WITHOUT)) \
 		$(if $(SCENARIO),--scenario $(SCENARIO)) $(if $(STORY),--story $(STORY)) $(if $(REPORT),--report $(REPORT))
 
-sim-bugs: $(VENV)/.installed-dev ## the simulator finds every deliberate bug; JOBS=m
+sim-bugs: sim-bugs-broker sim-bugs-others ## the simulator finds every deliberate bug; JOBS=m
+
+sim-bugs-broker: $(VENV)/.installed-dev
 	@$(BIN)/python -m tests.simulation.mutation_table --seeds 1000 --jobs $(or $(JOBS),1)
+
+sim-bugs-others: $(VENV)/.installed-dev
 	@$(BIN)/python -m tests.simulation.zookeeper_mutations --jobs $(or $(JOBS),1)
 	@$(BIN)/python -m tests.simulation.transactions.mutations --jobs $(or $(JOBS),1)
 
