@@ -11,10 +11,10 @@ Layer 3. The log checks an ordinary uncompressed batch itself, which takes about
 from __future__ import annotations
 
 import asyncio
+import struct
 from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from struct import Struct
 from typing import Any, Final, NamedTuple
 
 from raftkafka.broker.replicas import ReplicaTable
@@ -27,7 +27,7 @@ from raftkafka.model.ids import TopicIdPartition
 from raftkafka.ports.clock import Clock
 from raftkafka.record.compression import Workspace, WorkspaceFullError
 from raftkafka.record.framing import only_batch
-from raftkafka.record.header import COMPRESSION_MASK, HEADER_BYTES, LENGTH_OVERHEAD, MAGIC, TRANSACTIONAL, BatchHeader
+from raftkafka.record.header import COMPRESSION_MASK, LENGTH_OVERHEAD, MAGIC, TRANSACTIONAL, BatchHeader
 from raftkafka.record.produced import Rules, UnusableBatchError, check_produced
 
 ON_LOOP_BYTES: Final = 256 << 10
@@ -38,7 +38,7 @@ THREADS: Final = 2
 SLICE_BYTES: Final = 4 << 20
 
 _NO_RECORDS: Final = memoryview(b"")
-_start: Final = Struct(">qi4xb4xh").unpack_from  # base offset, length, magic and attributes
+_start: Final = struct.Struct(">qi4xb4xh").unpack_from  # base offset, length, magic and attributes
 
 
 @frozen
@@ -111,13 +111,13 @@ class CheckingProduce:
     def __call__(self, context: RequestContext, request: Produce) -> Outcome:
         unusual = COMPRESSION_MASK if request.transactional_id is not None else COMPRESSION_MASK | TRANSACTIONAL
         for row in request.partitions:
-            size = len(row.records)
-            if size < HEADER_BYTES:
+            try:
+                base_offset, length, magic, attributes = _start(row.records)
+            except struct.error:
                 break
-            base_offset, length, magic, attributes = _start(row.records)
-            if attributes & unusual or length + LENGTH_OVERHEAD != size or base_offset or magic != MAGIC:
+            if attributes & unusual or length + LENGTH_OVERHEAD != len(row.records) or base_offset or magic != MAGIC:
                 break
-            if size >= HEAVY_BYTES and self._is_heavy(row):
+            if length >= HEAVY_BYTES and self._is_heavy(row):
                 break
         else:
             return self._append(context, request)

@@ -17,6 +17,8 @@
 #include <string.h>
 
 #define HEADER_BYTES 61
+#define LENGTH_OVERHEAD 12
+#define TRANSACTIONAL 0x10
 #define RECORD_BYTES_MIN 7
 #define SECTION_BYTES_MAX INT32_MAX /* a batch's length has 31 bits */
 #define FIELD_BYTES_MAX INT32_MAX
@@ -257,16 +259,24 @@ static PyObject *lay_out_records(PyObject *module, PyObject *records)
 
 /* ---- Reading ---- */
 
+static inline int64_t unzigzag(uint64_t rest) { return (int64_t)(rest >> 1) ^ -(int64_t)(rest & 1); }
+
 /* Reads a varint. Returns false if it exceeds `bytes_max`, 64 bits or the end of the record. */
-static inline int get_varint(const uint8_t **from, const uint8_t *stop, int bytes_max, int64_t *value)
+static inline Py_ALWAYS_INLINE int get_varint(const uint8_t **from, const uint8_t *stop, int bytes_max, int64_t *value)
 {
     const uint8_t *at = *from;
     uint64_t rest = 0;
     int shift;
 
-    if (at < stop && *at < 0x80) { /* most numbers in a record take one byte */
-        *value = (int64_t)(*at >> 1) ^ -(int64_t)(*at & 1);
+    /* Nearly all numbers in a record take one or two bytes. */
+    if (at < stop && at[0] < 0x80) {
+        *value = unzigzag(at[0]);
         *from = at + 1;
+        return 1;
+    }
+    if (stop - at >= 2 && at[1] < 0x80) {
+        *value = unzigzag((uint64_t)(at[0] & 0x7f) | (uint64_t)at[1] << 7);
+        *from = at + 2;
         return 1;
     }
     for (shift = 0; shift < 7 * bytes_max; shift += 7) {
@@ -278,7 +288,7 @@ static inline int get_varint(const uint8_t **from, const uint8_t *stop, int byte
             return 0;
         rest |= (uint64_t)(byte & 0x7f) << shift;
         if (byte < 0x80) {
-            *value = (int64_t)(rest >> 1) ^ -(int64_t)(rest & 1);
+            *value = unzigzag(rest);
             *from = at;
             return 1;
         }
@@ -520,7 +530,7 @@ typedef struct {
 } Outline;
 
 /* Moves past a field. Returns 1, or 0 if the field is null, or -1 if it is malformed. */
-static inline int pass_field(const uint8_t **from, const uint8_t *stop)
+static inline Py_ALWAYS_INLINE int pass_field(const uint8_t **from, const uint8_t *stop)
 {
     int64_t length;
 
@@ -533,7 +543,7 @@ static inline int pass_field(const uint8_t **from, const uint8_t *stop)
 }
 
 /* Finds the parts of the record at `at`. Returns false if it is malformed. */
-static inline int outline(const uint8_t *at, const uint8_t *end, Outline *record)
+static inline Py_ALWAYS_INLINE int outline(const uint8_t *at, const uint8_t *end, Outline *record)
 {
     int64_t length, headers;
     const uint8_t *stop;
@@ -637,6 +647,22 @@ static inline void relock(PyThreadState *unlocked)
         PyEval_RestoreThread(unlocked);
 }
 
+/* Takes a buffer and then `count` integers. Returns false with an exception set. */
+static int parse_bytes_and_numbers(PyObject *const *arguments, Py_ssize_t given, Py_buffer *bytes, int64_t *numbers,
+                                   int count)
+{
+    int at;
+
+    if (given != count + 1) {
+        PyErr_Format(PyExc_TypeError, "expected %d arguments, got %zd", count + 1, given);
+        return 0;
+    }
+    for (at = 0; at < count; at++)
+        if ((numbers[at] = PyLong_AsLongLong(arguments[at + 1])) == -1 && PyErr_Occurred())
+            return 0;
+    return PyObject_GetBuffer(arguments[0], bytes, PyBUF_SIMPLE) == 0;
+}
+
 PyDoc_STRVAR(scan_doc, "scan(section, count, last_delta, base_ms, earliest_ms, latest_ms, needs_keys)"
                        " -> (flaw, largest_ms, count, named)");
 
@@ -647,17 +673,9 @@ static PyObject *scan(PyObject *module, PyObject *const *arguments, Py_ssize_t g
     PyThreadState *unlocked;
     Expected expected;
     Scan found;
-    int at;
 
     (void)module;
-    if (given != 7) {
-        PyErr_SetString(PyExc_TypeError, "scan takes 7 arguments");
-        return NULL;
-    }
-    for (at = 0; at < 6; at++)
-        if ((numbers[at] = PyLong_AsLongLong(arguments[at + 1])) == -1 && PyErr_Occurred())
-            return NULL;
-    if (PyObject_GetBuffer(arguments[0], &section, PyBUF_SIMPLE) < 0)
+    if (!parse_bytes_and_numbers(arguments, given, &section, numbers, 6))
         return NULL;
     expected = (Expected){numbers[0], numbers[1], numbers[2], numbers[3], numbers[4], numbers[5]};
     unlocked = unlock_for(&section);
@@ -665,6 +683,78 @@ static PyObject *scan(PyObject *module, PyObject *const *arguments, Py_ssize_t g
     relock(unlocked);
     PyBuffer_Release(&section);
     return scan_result(&found);
+}
+
+enum { BASE_OFFSET, LENGTH, LEADER_EPOCH, MAGIC, CRC, ATTRIBUTES, LAST_DELTA, BASE_TIME, LARGEST_TIME, PRODUCER_ID,
+       PRODUCER_EPOCH, SEQUENCE, COUNT, HEADER_FIELDS };
+
+static void read_header(const uint8_t *at, int64_t *fields)
+{
+    static const int widths[HEADER_FIELDS] = {8, 4, 4, 1, 4, 2, 4, 8, 8, 8, 2, 4, 4};
+    int field, byte;
+
+    for (field = 0; field < HEADER_FIELDS; field++) {
+        uint64_t value = *at >= 0x80 && field != CRC ? UINT64_MAX : 0; /* all but the checksum have a sign */
+        for (byte = 0; byte < widths[field]; byte++)
+            value = value << 8 | *at++;
+        fields[field] = (int64_t)value;
+    }
+}
+
+/* `limits` are the arguments of ordinary_header from `message_max_bytes` to `needs_keys`. */
+static int is_ordinary(const Py_buffer *batch, const int64_t *limits, int64_t *fields)
+{
+    const uint8_t *start = batch->buf;
+    PyThreadState *unlocked;
+    Expected expected;
+    Scan found;
+
+    if (batch->len < HEADER_BYTES || batch->len > limits[0])
+        return 0;
+    read_header(start, fields);
+    if (fields[LENGTH] != batch->len - LENGTH_OVERHEAD || fields[MAGIC] != 2 || (fields[ATTRIBUTES] & ~TRANSACTIONAL) ||
+        fields[COUNT] < 1 || fields[COUNT] != fields[LAST_DELTA] + 1 ||
+        (fields[PRODUCER_ID] >= 0 && (fields[PRODUCER_EPOCH] < 0 || fields[SEQUENCE] < 0)))
+        return 0;
+    expected = (Expected){fields[COUNT], fields[LAST_DELTA], fields[BASE_TIME], 0, 0, limits[4]};
+    if (__builtin_sub_overflow(limits[1], limits[2], &expected.earliest_ms))
+        return 0;
+    if (__builtin_add_overflow(limits[1], limits[3], &expected.latest_ms))
+        expected.latest_ms = INT64_MAX;
+    unlocked = unlock_for(batch);
+    found = scan_section(start + HEADER_BYTES, start + batch->len, &expected);
+    relock(unlocked);
+    return found.flaw == SOUND && found.largest_ms == fields[LARGEST_TIME];
+}
+
+PyDoc_STRVAR(ordinary_header_doc,
+             "ordinary_header(batch, message_max_bytes, now_ms, before_max_ms, after_max_ms, needs_keys)"
+             " -> tuple[int, ...] | None\n\n"
+             "The header's fields, if this is one uncompressed batch that needs no correction. Ignores the checksum.");
+
+static PyObject *ordinary_header(PyObject *module, PyObject *const *arguments, Py_ssize_t given)
+{
+    int64_t limits[5], fields[HEADER_FIELDS];
+    Py_buffer batch;
+    PyObject *header;
+    int ordinary, at;
+
+    (void)module;
+    if (!parse_bytes_and_numbers(arguments, given, &batch, limits, 5))
+        return NULL;
+    ordinary = is_ordinary(&batch, limits, fields);
+    PyBuffer_Release(&batch);
+    if (!ordinary)
+        Py_RETURN_NONE;
+    header = PyTuple_New(HEADER_FIELDS);
+    for (at = 0; header != NULL && at < HEADER_FIELDS; at++) {
+        PyObject *field = PyLong_FromLongLong(fields[at]);
+        if (field == NULL)
+            Py_CLEAR(header);
+        else
+            PyTuple_SET_ITEM(header, at, field);
+    }
+    return header;
 }
 
 /* Returns the size of the renumbered records, or -1 if one is malformed or they exceed `room`. Writes them unless `to`
@@ -733,6 +823,7 @@ static PyMethodDef functions[] = {
     {"read_values", read_values, METH_VARARGS, read_values_doc},
     {"read_records", read_records, METH_VARARGS, read_records_doc},
     {"scan", (PyCFunction)(void (*)(void))scan, METH_FASTCALL, scan_doc},
+    {"ordinary_header", (PyCFunction)(void (*)(void))ordinary_header, METH_FASTCALL, ordinary_header_doc},
     {"renumber", renumber, METH_O, renumber_doc},
     {NULL, NULL, 0, NULL},
 };

@@ -19,7 +19,7 @@ _Record = TypeVar("_Record", bound=tuple[object, ...])
 
 try:
     require_suitable()
-    from raftkafka.record._codec import lay_out_records, lay_out_values, read_records, read_values
+    from raftkafka.record._codec import lay_out_records, lay_out_values, ordinary_header, read_records, read_values
 
     IS_COMPILED: Final = True
 except ImportError:  # the module was not compiled for this interpreter
@@ -31,6 +31,18 @@ except ImportError:  # the module was not compiled for this interpreter
 
     def lay_out_records(records: Sequence[RecordFields], /) -> tuple[bytearray, int, int] | None:
         """Encode the records after space for the header. Also return the first and the largest timestamp."""
+        return None
+
+    def ordinary_header(  # noqa: PLR0917 - matches the compiled signature
+        batch: memoryview,
+        message_max_bytes: int,
+        now_ms: int,
+        before_max_ms: int,
+        after_max_ms: int,
+        needs_keys: bool,
+        /,
+    ) -> tuple[int, ...] | None:
+        """The header's fields, if this is one uncompressed batch that a log may store as it is. Ignores the checksum."""
         return None
 
     def read_values(
@@ -55,4 +67,4 @@ except ImportError:  # the module was not compiled for this interpreter
         return None
 
 
-__all__ = ["IS_COMPILED", "lay_out_records", "lay_out_values", "read_records", "read_values"]
+__all__ = ["IS_COMPILED", "lay_out_records", "lay_out_values", "ordinary_header", "read_records", "read_values"]

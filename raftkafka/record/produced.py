@@ -14,6 +14,7 @@ from crc32c import crc32c
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.ids import NO_TIMESTAMP
 from raftkafka.record.codecs import is_one_lz4_frame
+from raftkafka.record.compiled import ordinary_header
 from raftkafka.record.compression import UNFOLDED_BYTES_MAX, Workspace, compress
 from raftkafka.record.header import (
     COMPRESSION_MASK,
@@ -36,6 +37,8 @@ UNFOLDED_BYTES_CAP: Final = 1 << 30
 
 _KEPT_ATTRIBUTES: Final = COMPRESSION_MASK | TRANSACTIONAL
 _CRC: Final = Struct(">I")
+_CRC_FIELD: Final = BatchHeader._fields.index("crc")
+_new_tuple: Final = tuple.__new__
 
 
 class Rules(Protocol):
@@ -71,6 +74,16 @@ def check_produced(
             decompressed, and RECORD_LIST_TOO_LARGE if all batches together decompress to too many bytes.
         WorkspaceFullError: see `Workspace`.
     """
+    fields = ordinary_header(
+        records,
+        rules.message_max_bytes,
+        now_ms,
+        rules.timestamp_before_max_ms,
+        rules.timestamp_after_max_ms,
+        rules.compacts,
+    )
+    if fields is not None and not rules.repacks_by and crc32c(records[CRC_START:]) == fields[_CRC_FIELD]:
+        return records, [_new_tuple(BatchHeader, fields)]
     headers = validate_produced(records, message_max_bytes=rules.message_max_bytes)
     if len(headers) == 1:
         records, headers[0], _ = _checked(records, headers[0], rules, now_ms, workspace, 0)

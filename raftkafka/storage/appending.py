@@ -5,15 +5,17 @@ Layer 2, pure. This module never touches the log, so one invalid batch rejects t
 
 from __future__ import annotations
 
+from struct import Struct
 from typing import Final
 
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_TIMESTAMP, Offset, TimestampMs
-from raftkafka.record.header import LENGTH_OVERHEAD, BatchHeader, set_log_append_time, stamp
+from raftkafka.record.header import LENGTH_OVERHEAD, BatchHeader, set_log_append_time
 from raftkafka.storage.batches import StoredBatch, content_ok, walk
 
 NO_TIME: Final = int(NO_TIMESTAMP)
+_stamp: Final = Struct(">qii").pack_into  # base offset, length and leader epoch: the checksum does not cover them
 
 
 @frozen
@@ -39,45 +41,33 @@ def stamp_produced(
 
     `append_time_ms` >= 0 replaces the producer's timestamps (KIP-32).
     """
-    first, position, count = offset, 0, 0
+    first, position, total = offset, 0, 0
     largest = NO_TIME
     batches: list[StoredBatch] = []
-    for header in headers:
-        stamp(records, position, offset, leader_epoch)
-        timestamp = header.max_timestamp
+    for _, length, _, _, crc, attributes, last_delta, _, timestamp, producer_id, epoch, sequence, count in headers:
+        _stamp(records, position, offset, length, leader_epoch)
         if append_time_ms >= 0:
-            timestamp = append_time_ms
+            timestamp = append_time_ms  # noqa: PLW2901 - replaced in the batch, too
             set_log_append_time(records, position, append_time_ms)
-        size = header.batch_length + LENGTH_OVERHEAD
-        last_offset = offset + header.last_offset_delta
-        producer_id = header.producer_id
-        if producer_id < 0:
-            batch = StoredBatch(position, size, offset, last_offset, leader_epoch, timestamp, header.crc)
-        else:
-            batch = StoredBatch(
-                position,
-                size,
-                offset,
-                last_offset,
-                leader_epoch,
-                timestamp,
-                header.crc,
-                producer_id,
-                header.producer_epoch,
-                header.base_sequence,
-                header.attributes,
+        size, last = length + LENGTH_OVERHEAD, offset + last_delta
+        batches.append(
+            StoredBatch(position, size, offset, last, leader_epoch, timestamp, crc)
+            if producer_id < 0
+            else StoredBatch(
+                position, size, offset, last, leader_epoch, timestamp, crc, producer_id, epoch, sequence, attributes
             )
-        batches.append(batch)
-        largest = max(largest, timestamp)
-        count += header.records_count
+        )
+        if timestamp > largest:  # noqa: PLR1730 - max() takes five times as long
+            largest = timestamp
+        total += count
         position += size
-        offset = last_offset + 1
+        offset = last + 1
     appended = Appended(
         first_offset=Offset(first),
         last_offset=Offset(offset - 1),
         log_append_time_ms=TimestampMs(append_time_ms),
         max_timestamp=TimestampMs(largest),
-        records=count,
+        records=total,
         bytes=position,
     )
     return batches, appended

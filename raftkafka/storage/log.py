@@ -221,7 +221,11 @@ class Log:
             records, headers = check_produced(records, self.config, now_ms)
         if self._failure is not None or self.corruption is not None:
             raise self._refusal()
-        self._check_room(records)
+        if len(records) > self.config.segment_bytes:
+            raise ApiError(
+                ErrorCode.RECORD_LIST_TOO_LARGE,
+                f"{len(records)} bytes in one append exceed segment.bytes={self.config.segment_bytes}",
+            )
         duplicate = self._producers.table.check(headers)
         if duplicate is not None:
             stamped = duplicate.timestamp_ms if self.config.stamps_append_time else NO_TIMESTAMP
@@ -307,13 +311,6 @@ class Log:
         )
         self._append(records, batches, now_ms)
         return appended
-
-    def _check_room(self, records: memoryview) -> None:
-        if len(records) > self.config.segment_bytes:
-            raise ApiError(
-                ErrorCode.RECORD_LIST_TOO_LARGE,
-                f"{len(records)} bytes in one append exceed segment.bytes={self.config.segment_bytes}",
-            )
 
     def append_as_follower(self, records: memoryview | bytes, *, now_ms: TimestampMs) -> Appended:
         """Append the leader's batches with their offsets and epochs. One invalid batch rejects the whole append.

@@ -10,9 +10,15 @@ import ctypes
 import random
 from collections import Counter
 
+from crc32c import crc32c
+
 from raftkafka.record import scanning
+from raftkafka.record.compiled import ordinary_header
+from raftkafka.record.header import HEADER_BYTES
 from raftkafka.record.iterate import decode_records
+from raftkafka.record.produced import check_produced
 from raftkafka.record.scanning import MALFORMED, TIME_MAX, TIME_MIN
+from raftkafka.storage.config import LogConfig
 from tests.odd_batches import batch, record
 
 TIMES = (-1, 0, 1, 5, 1_000, TIME_MIN, TIME_MAX)
@@ -21,13 +27,33 @@ BYTES = (0, 1, 2, 3, 0x7F, 0x80, 0xFE, 0xFF)
 
 def compare(section, count, *rules):
     """Return the flaw. `rules` are the arguments of `scan` after the count."""
-    exact = memoryview((ctypes.c_char * len(section)).from_buffer_copy(section)).cast("B") if section else b""
+    exact = _exact(section)
     found = scanning.scan(exact, count, *rules)
     assert found == scanning.scan_in_python(section, count, *rules), (section.hex(), count, rules)
     assert _renumbered(scanning.renumber, exact) == _renumbered(scanning.renumber_in_python, section), section.hex()
+    _compare_shortcut(batch(section, count, first_ms=rules[1], largest_ms=found[1]), rules[-1])
     if found[0] != MALFORMED and count:
         assert len(decode_records(batch(section, count, first_ms=0))) == count, section.hex()
     return found[0]
+
+
+def _exact(content):
+    return memoryview((ctypes.c_char * len(content)).from_buffer_copy(content)).cast("B") if content else b""
+
+
+def _compare_shortcut(content, compacts):
+    """The shortcut for ordinary batches takes nothing that the general code refuses or changes."""
+    config = LogConfig(cleanup_policy="compact" if compacts else "delete", timestamp_after_max_ms=500)
+    flipped = bytearray(content)
+    flipped[crc32c(content) % HEADER_BYTES] ^= 1 << len(content) % 8
+    flipped[17:21] = crc32c(flipped[21:]).to_bytes(4)
+    for each in (content, bytes(flipped), content[: crc32c(content) % len(content)]):
+        fields = ordinary_header(
+            _exact(each), config.message_max_bytes, 3, config.timestamp_before_max_ms, 500, compacts
+        )
+        if fields is not None:
+            # Two batches never take the shortcut.
+            assert check_produced(memoryview(bytearray(each * 2)), config, 3) == (each * 2, [fields] * 2), each.hex()
 
 
 def _renumbered(renumber, section):

@@ -4,9 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.record import build, compiled, iterate
+from raftkafka.record import build, compiled, iterate, produced
 
-NAMES = {build: ("lay_out_values", "lay_out_records"), iterate: ("read_values", "read_records")}
+NAMES = {
+    build: ("lay_out_values", "lay_out_records"),
+    iterate: ("read_values", "read_records"),
+    produced: ("ordinary_header",),
+}
 
 
 @pytest.fixture(
