@@ -63,6 +63,10 @@ class Group:
     present: dict[str, str | None] = field(default_factory=dict)
     """The instance id by member id, as the broker has last described the group."""
 
+    def abandon(self, api: str, member_id: str) -> None:
+        if waiting := self.waiting.pop((api, member_id), None):
+            waiting[1].close()
+
 
 @dataclass
 class FetchSession:

@@ -37,7 +37,7 @@ KNOWN: Final = (
     ),
     Known(
         "SASL PLAIN",
-        "This mechanism requires TLS, except on loopback and under `allow.insecure.listeners`.",
+        "Without TLS, a node offers this mechanism only on loopback or with `allow.insecure.listeners=true`.",
         "PLAIN sends the password as it is.",
     ),
     Known(
@@ -135,10 +135,10 @@ KNOWN: Final = (
     ),
     Known(
         "invalid batch in a transaction",
-        "A batch with an invalid header fails with INVALID_RECORD before its transaction is checked, and adds no partition to "
-        "the transaction. Kafka checks the transaction first.",
+        "An invalid batch may get its own error where Kafka reports a stale epoch or a missing transaction. It may also "
+        "leave its partition out of the transaction.",
         "No retry of such a batch can succeed.",
-        matchers.invalid_request_before_transaction,
+        matchers.invalid_batch_before_transaction,
         diverges=True,
     ),
     Known(
@@ -165,6 +165,7 @@ KNOWN: Final = (
         "refused. Attributes that only a broker may set are cleared. Some malformed batches get another error code "
         "([ADR 36](adr/0036-checking-produced-records.md)).",
         "Kafka stores some batches that no consumer can read.",
+        matchers.append_time_attribute,
     ),
     Known(
         "transactional batch without a transactional id",
@@ -179,15 +180,47 @@ KNOWN: Final = (
     ),
     Known(
         "fetch sessions",
-        "When a client changes the leader epoch of a partition, the next response has that partition even if nothing is new.",
-        "A client discards responses for an older epoch, including their high watermark.",
-        matchers.partition_repeated_for_new_epoch,
+        "The next response has a partition even if nothing is new, after the client has changed its leader epoch or the topic "
+        "was created again.",
+        "The high watermark that the client knows is from another epoch or topic.",
+        matchers.partition_without_news,
+    ),
+    Known(
+        "isolation level in a fetch session",
+        "If a session changes to `read_uncommitted`, a partition is read again only when it changes or the request names it.",
+        "A session examines only changed partitions, and a consumer's isolation level is fixed.",
+        matchers.isolation_changed_in_session,
+    ),
+    Known(
+        "first batch of a producer",
+        "The version of the request decides whether the first transactional batch must have sequence 0. Kafka goes by the "
+        "version of an earlier request that it has refused.",
+        "A refused request should not change the rules for a client of the other transaction protocol.",
+        matchers.first_sequence_after_refusal,
+        diverges=True,
     ),
     Known(
         "ListOffsets for the largest timestamp",
-        "The lookup ignores deleted records and records without a timestamp. Kafka can return them.",
-        "A consumer cannot read from an offset below the log start.",
+        "The lookup considers only records that have a timestamp and that the client may read. Kafka can return a deleted "
+        "record, and returns nothing to a `read_committed` client if the newest record is above the last stable offset.",
+        "The client can fetch the offset that it gets.",
         matchers.largest_time_of_no_record,
+    ),
+    Known(
+        "AddPartitionsToTxn",
+        "Versions 4 and later are not supported. Tools that guess a Kafka version from ApiVersions therefore show 3.5.",
+        "Only Kafka's brokers send these versions.",
+    ),
+    Known(
+        "broker loggers",
+        "The [loggers](cli.md#log-levels) have raftkafka's names, such as `root` and `raftkafka.groups`.",
+        "Kafka's loggers are named after its classes.",
+    ),
+    Known(
+        "DescribeConfigs of a broker",
+        "Keys of missing features are left out. `log.retention.ms` and `log.roll.ms` show the value in force where Kafka "
+        "shows null. Some numbers have the type LONG instead of INT, and `compression.gzip.level` is 1.",
+        "The response describes the settings that the node uses.",
     ),
     Known(
         "AlterReplicaLogDirs",

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import re
-from typing import Final
+from typing import Any, Final
 
 from tests.histories.difference import Difference
 from tests.histories.steps.lookups import EARLIEST, LARGEST_TIME, LATEST
 
+_INVALID_BATCH: Final = ("INVALID_RECORD", "CORRUPT_MESSAGE", "INVALID_TIMESTAMP", "UNKNOWN_SERVER_ERROR")
 _NOT_VERIFIED: Final = (
     "INVALID_TXN_STATE",
     "TRANSACTION_ABORTABLE",
@@ -125,7 +126,8 @@ def largest_time_of_no_record(found: Difference) -> bool:
     if found.step.api != "ListOffsets" or found.step.time != LARGEST_TIME or found.field == "error":
         return False
     times = [answers[-1][f"{found.place} time"] for answers in (found.our_answers, found.kafkas_answers)]
-    return _start_of(found) > 0 or times == ["none", "none"]
+    is_beyond_stable_offset = found.step.committed and found.kafkas_answers[-1].get(f"{found.place} offset") == -1
+    return _start_of(found) > 0 or times == ["none", "none"] or is_beyond_stable_offset
 
 
 def stable_offset_at_log_start(found: Difference) -> bool:
@@ -134,31 +136,46 @@ def stable_offset_at_log_start(found: Difference) -> bool:
     return is_stable_offset and found.kafkas is not None and found.kafkas < found.ours == _start_of(found)
 
 
-def partition_repeated_for_new_epoch(found: Difference) -> bool:
+def _session_steps(found: Difference) -> list[Any]:
+    in_session = found.step.api == "Fetch" and found.step.session is not None
+    return [step for step in found.history if in_session and step.api == "Fetch" and step.session == found.step.session]
+
+
+def partition_without_news(found: Difference) -> bool:
     """The response has a partition without records that Kafka leaves out."""
+    steps = _session_steps(found)
     if (
-        found.step.api != "Fetch"
+        not steps
         or found.kafkas is not None
         or found.our_answers[-1].get(found.key.replace(found.field, "batches")) != []
     ):
         return False
-    epochs = {
-        step.leader_epoch
-        for step in found.history
-        if step.api == "Fetch" and step.session == found.step.session and found.place in step.places
-    }
-    return found.step.session is not None and found.place in found.step.places and len(epochs) > 1
+    epochs = {step.leader_epoch for step in steps if found.place in step.places}
+    creations = [
+        step
+        for step, answer in found.before
+        if step.api == "CreateTopics" and found.place.startswith(step.topic) and answer["error"] == "NONE"
+    ]
+    return (found.place in found.step.places and len(epochs) > 1) or (len(creations) > 1 and found.step.version < 13)
 
 
-def invalid_request_before_transaction(found: Difference) -> bool:
+def isolation_changed_in_session(found: Difference) -> bool:
+    was_committed = any(step.committed for step in _session_steps(found))
+    return was_committed and not found.step.committed and found.ours is None and found.place not in found.step.places
+
+
+def invalid_batch_before_transaction(found: Difference) -> bool:
     """Kafka has refused the write for its transaction, or has added the partition before it refused the batch."""
-    if found.step.api != "Produce":
+    if found.step.api != "Produce" or (found.step.odd is None and found.step.repeats is None):
         return False
-    errors = {value for key, value in found.our_answers[-1].items() if key.endswith("error")}
-    is_invalid = "INVALID_RECORD" in errors and (found.step.odd is not None or found.step.repeats is not None)
     if found.field == "error":
-        return is_invalid and found.ours == "INVALID_RECORD" and found.kafkas in _NOT_VERIFIED
+        return found.ours in _INVALID_BATCH and found.kafkas in _NOT_VERIFIED
+    is_invalid = "INVALID_RECORD" in found.our_answers[-1].values()
     return is_invalid and found.step.version >= 12 and found.field.startswith("transaction")
+
+
+def append_time_attribute(found: Difference) -> bool:
+    return _only_bytes_of_records_differ(found) and _has_stored(found, "log append time")
 
 
 def invalid_acks_come_first(found: Difference) -> bool:
@@ -171,17 +188,29 @@ def codec_before_partition(found: Difference) -> bool:
     return found.step.api == "Produce" and codes == ("UNSUPPORTED_COMPRESSION_TYPE", "UNKNOWN_TOPIC_OR_PARTITION")
 
 
-def write_after_late_batch(found: Difference) -> bool:
-    """The partition knows the producer, and has seen a batch of it that was refused or a duplicate."""
-    if (found.step.api, found.ours, found.kafkas) != ("Produce", "NONE", "OUT_OF_ORDER_SEQUENCE_NUMBER"):
-        return False
-    writes = [
+def _earlier_writes(found: Difference) -> list[tuple[Any, str]]:
+    """Those of the same transactional producer to the same partition, with their errors."""
+    if found.step.api != "Produce" or "transaction" not in found.our_answers[-1]:
+        return []
+    return [
         (step, answer[found.key])
         for step, answer in found.before
         if step.api == "Produce" and step.producer == found.step.producer and found.key in answer
     ]
-    return (
-        "transaction" in found.our_answers[-1]
-        and any(code == "NONE" for _, code in writes)
-        and any(code != "NONE" or step.repeats is not None or step.sequence_shift < 0 for step, code in writes)
+
+
+def write_after_late_batch(found: Difference) -> bool:
+    """The partition knows the producer, and has seen a batch of it that was refused or a duplicate."""
+    if (found.ours, found.kafkas) != ("NONE", "OUT_OF_ORDER_SEQUENCE_NUMBER"):
+        return False
+    writes = _earlier_writes(found)
+    return any(code == "NONE" for _, code in writes) and any(
+        code != "NONE" or step.repeats is not None or step.sequence_shift < 0 for step, code in writes
+    )
+
+
+def first_sequence_after_refusal(found: Difference) -> bool:
+    """A refused write of the producer has used the other transaction protocol."""
+    return {str(found.ours), str(found.kafkas)} == {"NONE", "OUT_OF_ORDER_SEQUENCE_NUMBER"} and any(
+        code != "NONE" and (step.version >= 12) != (found.step.version >= 12) for step, code in _earlier_writes(found)
     )

@@ -3,21 +3,26 @@
 from __future__ import annotations
 
 import dataclasses
+import time
 from collections.abc import Awaitable, Callable, Iterator
+from typing import Final
 
 from tests.histories.difference import Difference
 from tests.histories.step import Step
+
+_BUDGET_S: Final = 90
+"""Each trial of a history that makes a broker hang takes a long time."""
 
 Trial = Callable[[list[Step]], Awaitable[Difference | None]]
 
 
 async def shrunk(difference: Difference, trial: Trial) -> Difference:
     """`trial` plays a history against both brokers."""
-    best = difference
+    best, deadline_s = difference, time.monotonic() + _BUDGET_S
 
     async def improves(history: list[Step]) -> bool:
         nonlocal best
-        found = await trial(history)
+        found = await trial(history) if time.monotonic() < deadline_s else None
         if found is None or found.kind != difference.kind:
             return False
         best = found

@@ -19,7 +19,7 @@ BEAT = Heartbeat(version=3)
 
 
 def test_a_seed_determines_a_history_that_survives_json():
-    histories = [history_of(seed, VERSIONS) for seed in range(30)]
+    histories = [history_of(seed, VERSIONS) for seed in range(100)]
     assert histories[7] == history_of(7, VERSIONS) != histories[8]
     assert all(STEPS_MIN <= len(each) <= STEPS_MAX for each in histories)
     steps = [step for each in histories for step in each]

@@ -13,6 +13,8 @@ from raftkafka.model.api.transactions import (
     AddPartitionsToTxnResponse,
     EndTxn,
     EndTxnResponse,
+    MarkedPartition,
+    TxnMarkerResult,
     TxnPartitionResult,
     TxnTopicResult,
     WriteTxnMarkers,
@@ -21,6 +23,7 @@ from raftkafka.model.api.transactions import (
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
+from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.transaction.decide import next_producer
 
@@ -106,8 +109,21 @@ class TransactionsHandler:
         producer_id, epoch = next_producer(transaction)
         return EndTxnResponse(producer_id=producer_id, producer_epoch=epoch)
 
-    async def write_markers(self, _: RequestContext, request: WriteTxnMarkers) -> WriteTxnMarkersResponse:
-        return await self._transactions.writer.write(request)
+    async def write_markers(self, context: RequestContext, request: WriteTxnMarkers) -> WriteTxnMarkersResponse:
+        response = await self._transactions.writer.write(request)
+        if context.kafka_version < 0:
+            return response
+
+        def told(wanted: MarkedPartition, code: ErrorCode) -> ErrorCode:
+            """An operator's tool would keep looking for the leader of a partition that does not exist."""
+            exists = self._store.image.partition(TopicIdPartition(wanted.topic_id, wanted.partition)) is not None
+            return code if exists or code is _NONE else ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+
+        results = [
+            TxnMarkerResult(error_codes=tuple(map(told, marker.partitions, result.error_codes)))
+            for marker, result in zip(request.markers, response.markers, strict=True)
+        ]
+        return WriteTxnMarkersResponse(markers=tuple(results))
 
 
 def routes(services: Services) -> Routes:

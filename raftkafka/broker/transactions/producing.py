@@ -7,7 +7,7 @@ in which they came.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import replace
 from typing import Final, cast
 
@@ -21,13 +21,14 @@ from raftkafka.model.api.produce import Produce, ProducePartitionResponse, Produ
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import CorruptionError, ErrorCode
 from raftkafka.model.ids import TopicIdPartition
-from raftkafka.record.header import read_header
+from raftkafka.record.header import BatchHeader, read_header
 
 _NONE: Final = ErrorCode.NONE
 _WHY: Final = {
     ErrorCode.NOT_ENOUGH_REPLICAS: "the transaction's coordinator is unavailable or still completes the previous transaction",
     ErrorCode.CONCURRENT_TRANSACTIONS: "the producer's previous transaction is not complete yet",
     ErrorCode.TRANSACTION_ABORTABLE: "the producer has no open transaction with this partition",
+    ErrorCode.INVALID_PRODUCER_ID_MAPPING: "the transactional id has another producer id, or the request mixes ids or epochs",
 }
 Appends = Callable[[RequestContext, Produce], Outcome]
 
@@ -45,9 +46,7 @@ class TransactionalProduce:
 
     def __call__(self, context: RequestContext, request: Produce) -> Outcome:
         name = request.transactional_id
-        if name is not None and len(request.partitions) > 1 and len(_producers(request)) > 1:
-            return _refused_as_mixed(context, request)
-        if name is None or (name not in self._last and not self._opening(request)):
+        if name is None or not (name in self._last or self._mixed(request) or self._opening(request)):
             return self._append(context, request)
         # The views of the records are valid only until this returns.
         kept = tuple([replace(each, records=memoryview(bytearray(each.records))) for each in request.partitions])
@@ -57,20 +56,30 @@ class TransactionalProduce:
             return None
         return self._verified(context, request, name)
 
-    def _opening(self, request: Produce) -> dict[tuple[int, int], dict[int, Partition]]:
-        """The partitions in which this request opens a transaction, by producer (id and epoch) and index in the
-        request.
-        """
-        found: dict[tuple[int, int], dict[int, Partition]] = {}
+    def _transactional(self, request: Produce) -> Iterator[tuple[int, Partition, BatchHeader]]:
+        """The transactional batches for partitions that this broker leads, with their indexes in the request."""
         for at, wanted in enumerate(request.partitions):
             partition = self._replicas.get(TopicIdPartition(wanted.topic_id, wanted.partition))
             try:
                 header = read_header(wanted.records)
             except CorruptionError:
                 continue  # the log refuses it
-            # A partition that this broker does not lead is rejected without verification.
-            if partition is None or partition.leader is None or not header.is_transactional:
-                continue
+            if partition is not None and partition.leader is not None and header.is_transactional:
+                yield at, partition, header
+
+    def _mixed(self, request: Produce) -> list[int]:
+        """The indexes of all transactional batches if their producer ids or epochs differ, or else none."""
+        if len(request.partitions) == 1:
+            return []
+        producers = {at: (each.producer_id, each.producer_epoch) for at, _, each in self._transactional(request)}
+        return list(producers) if len(set(producers.values())) > 1 else []
+
+    def _opening(self, request: Produce) -> dict[tuple[int, int], dict[int, Partition]]:
+        """The partitions in which this request opens a transaction, by producer (id and epoch) and index in the
+        request.
+        """
+        found: dict[tuple[int, int], dict[int, Partition]] = {}
+        for at, partition, header in self._transactional(request):
             producer = header.producer_id, header.producer_epoch
             known = partition.log.producers.entries.get(header.producer_id)
             if known is not None and header.producer_epoch < known.epoch:
@@ -104,12 +113,19 @@ class TransactionalProduce:
     async def _appended(
         self, context: RequestContext, request: Produce, name: str
     ) -> tuple[dict[int, ErrorCode], Outcome]:
-        refused: dict[int, ErrorCode] = {}
-        opening = self._opening(request)
+        refused = dict.fromkeys(self._mixed(request), ErrorCode.INVALID_PRODUCER_ID_MAPPING)
+        opening = {} if refused else self._opening(request)
         try:
             for producer, places in opening.items():
                 code = await self._verifier.admit(list(places.values()), name, producer, adds=request.adds_partitions)
-                if code is not _NONE:
+                if code is ErrorCode.TRANSACTION_ABORTABLE and len(places) > 1:
+                    # Some of the partitions may be in the transaction.
+                    for at, partition in places.items():
+                        if code := await self._verifier.admit(
+                            [partition], name, producer, adds=request.adds_partitions
+                        ):
+                            refused[at] = code
+                elif code is not _NONE:
                     refused |= dict.fromkeys(places, code)
             left = tuple([each for at, each in enumerate(request.partitions) if at not in refused])
             return refused, self._append(context, replace(request, partitions=left)) if left else None
@@ -131,34 +147,3 @@ class TransactionalProduce:
             own.set_result(None)
             if self._last.get(name) is own:
                 del self._last[name]
-
-
-def _producers(request: Produce) -> set[tuple[int, int]]:
-    """The ids and epochs of the transactional batches."""
-    found = set()
-    for each in request.partitions:
-        try:
-            header = read_header(each.records)
-        except CorruptionError:
-            continue  # the log refuses it
-        if header.is_transactional:
-            found.add((header.producer_id, header.producer_epoch))
-    return found
-
-
-def _refused_as_mixed(context: RequestContext, request: Produce) -> ProduceResponse | None:
-    code = ErrorCode.INVALID_PRODUCER_ID_MAPPING
-    if request.acks == 0:
-        context.unanswered = code
-        return None
-    why = "the transactional batches of one request must have the same producer id and epoch"
-    return ProduceResponse(
-        partitions=tuple(
-            [
-                ProducePartitionResponse(
-                    topic_id=each.topic_id, partition=each.partition, error_code=code, error_message=why
-                )
-                for each in request.partitions
-            ]
-        )
-    )

@@ -134,6 +134,10 @@ class LeaveGroup(MemberStep):
         )
         if may_lead and len(group.present) > 2:
             return {"skipped": "Kafka would choose the next leader by chance"}
+        for member_id, instance in group.present.items():
+            # A client that leaves has given up its SyncGroup. Kafka never responds to it.
+            if member_id == leaving["member_id"] or (instance is not None and instance == self.instance):
+                group.abandon("SyncGroup", member_id)
         found = await self.ask(client, group_id=values["group_id"], member_id=values["member_id"], members=[leaving])
         errors = [error(each.error_code) for each in found.members or ()]
         return {"error": error(found.error_code), "member_errors": errors} | await group_at_rest(client, self.group)

@@ -56,12 +56,10 @@ class WaitingStep(MemberStep):
     async def start(self, client: Client, **values: Any) -> Answer:
         group = client.groups[self.group]
         # A client closes the connection of a request before it repeats it. Kafka never responds to the first.
-        repeated = self.api, values["member_id"] or object()
-        if repeated in group.waiting:
-            group.waiting.pop(repeated)[1].close()
+        group.abandon(self.api, values["member_id"])
         link = await client.broker.borrow()
         link.send(self.api, self.version, **values)
-        group.waiting[repeated] = self, link
+        group.waiting[self.api, values["member_id"] or object()] = self, link
         # A broker that reads two connections at once may serve either first, but not a request that is sent later.
         await _round_trip(client, self.group)
         return await group_at_rest(client, self.group)

@@ -36,7 +36,7 @@ class Produce(ProducerStep):
 
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
-        return cls.draw_producer(dice) | {
+        drawn = cls.draw_producer(dice) | {
             "producer": dice.choice((PLAIN, PLAIN, *IDEMPOTENT_PRODUCERS, dice.transactional_id())),
             "places": dice.places() if dice.chance(0.2) else [dice.place()],
             "times": [dice.randrange(TIME_MAX_MS) for _ in range(dice.choice((1, 2, 3)))],
@@ -48,6 +48,8 @@ class Produce(ProducerStep):
             "id_age": dice.age(),
             "acks": dice.odd(0.002, dice.choice((-1, -1, 1)), 2),
         }
+        # Nothing verifies the epoch of such a batch, and a later one would keep Kafka from ending the transaction.
+        return drawn | ({"epoch_shift": 0} if drawn["outside"] else {})
 
     @property
     def _has_transactions(self) -> bool:

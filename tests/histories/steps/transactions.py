@@ -182,7 +182,9 @@ class WriteTxnMarkers(ProducerStep):
 
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
-        return cls.draw_producer(dice) | {"place": dice.place(), "coordinator_epoch": dice.odd(0.1, 0, -1)}
+        # Kafka cannot end a transaction in a partition that has seen a later epoch than the coordinator.
+        more = {"place": dice.place(), "coordinator_epoch": dice.odd(0.1, 0, -1), "epoch_shift": 0}
+        return cls.draw_producer(dice) | more
 
     async def play(self, client: Client) -> Answer:
         _, producer_id, epoch = self.identity(client).values()
