@@ -1,4 +1,4 @@
-"""The program that `scenarios/kafka.py` runs against both brokers: one measurement, one number on standard output."""
+"""The program that `comparison.py` runs against both brokers: one measurement, one number on standard output."""
 
 from __future__ import annotations
 
@@ -8,9 +8,11 @@ import socket
 import ssl
 import sys
 import time
+from itertools import cycle, islice
+from random import Random
 
 from confluent_kafka import Consumer, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
 
 from benchmarks.figures import percentile
 
@@ -21,6 +23,11 @@ QUIET = {"log_level": 3, **json.loads(os.environ.get("BENCH_CLIENT", "{}"))}
 def create(servers: str, topic: str, partitions: int) -> None:
     admin = AdminClient({"bootstrap.servers": servers, **QUIET})
     admin.create_topics([NewTopic(topic, partitions, 1)])[topic].result()
+
+
+def delete(servers: str, topic: str) -> None:
+    admin = AdminClient({"bootstrap.servers": servers, **QUIET})
+    admin.delete_topics([topic])[topic].result()
 
 
 def producer(servers: str, **settings: object) -> Producer:
@@ -44,6 +51,32 @@ def produce(servers: str, topic: str, count: int, size: int) -> float:
             client.poll(0)
     client.flush()
     return count / (time.perf_counter() - began)
+
+
+def documents(servers: str, topic: str, count: int, batch_bytes: int) -> float:
+    """Records per second in full batches. The values are JSON of about 100 bytes, which gzip reduces to a quarter."""
+    random, states = Random(1), ("new", "paid", "sent")
+    values = [
+        f'{{"id":{random.getrandbits(40)},"customer":"customer-{random.randrange(10_000)}",'
+        f'"state":"{random.choice(states)}","amount":{random.random():.12f},"unit":"EUR"}}'.encode()
+        for _ in range(20_000)
+    ]
+    client, before = producer(servers, linger_ms=100, batch_size=batch_bytes), _end_offset(servers, topic)
+    client.list_topics(topic)
+    began = time.perf_counter()
+    for value in islice(cycle(values), count):
+        client.produce(topic, value, partition=0)
+    client.flush()
+    took_s = time.perf_counter() - began
+    if (stored := _end_offset(servers, topic) - before) != count:
+        raise SystemExit(f"{servers} has stored {stored} of {count} records")
+    return count / took_s
+
+
+def _end_offset(servers: str, topic: str) -> int:
+    admin = AdminClient({"bootstrap.servers": servers, **QUIET})
+    (found,) = admin.list_offsets({TopicPartition(topic, 0): OffsetSpec.latest()}).values()
+    return int(found.result().offset)
 
 
 def consume(servers: str, topic: str, count: int, backoff_ms: int = 1_000) -> float:
@@ -97,9 +130,9 @@ def latency(servers: str, topic: str, count: int) -> float:
     client = producer(servers, linger_ms=0)
     settings = {"bootstrap.servers": servers, "group.id": "bench", "fetch.wait.max.ms": 100, **QUIET}
     reader = Consumer(settings)
-    reader.assign([TopicPartition(topic, 0, 0)])
     client.produce(topic, b"0", partition=0)
     client.flush()
+    reader.assign([TopicPartition(topic, 0, _end_offset(servers, topic) - 1)])
     while reader.poll(1.0) is None:
         pass
     began, sent, found = time.perf_counter(), 0, []
@@ -188,7 +221,20 @@ def handshakes(servers: str, topic: str, count: int) -> float:
 
 ACTIONS = {
     each.__name__: each
-    for each in (create, produce, consume, one_by_one, requests, latency, transactions, consume_all, spread, handshakes)
+    for each in (
+        create,
+        delete,
+        produce,
+        documents,
+        consume,
+        one_by_one,
+        requests,
+        latency,
+        transactions,
+        consume_all,
+        spread,
+        handshakes,
+    )
 }
 
 

@@ -95,6 +95,10 @@ def _machine() -> dict[str, object]:
 
 def _line(figure: Figure) -> str:
     verdict = "" if figure.target is None else ", target met" if figure.met else f", TARGET MISSED ({figure.target:g})"
+    if "settled" in figure.remarks:
+        verdict += (
+            f", warm-up runs {figure.remarks['warm_up_runs']}{'' if figure.remarks['settled'] else ', NOT SETTLED'}"
+        )
     return f"  {figure.name}: {rounded(figure.median):,g} {figure.unit}{verdict}"
 
 

@@ -12,8 +12,8 @@ import time
 from collections import defaultdict
 from typing import Final
 
+from benchmarks.comparison import ROOT
 from benchmarks.figures import Figure
-from benchmarks.scenarios.kafka import ROOT
 from benchmarks.scenarios.plan import Plan
 from benchmarks.small_tests import produce
 from tests.conformance.apache_kafka import MISSING, ApacheKafka

@@ -9,9 +9,10 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
+from benchmarks.comparison import Broker
 from benchmarks.figures import Figure
 from benchmarks.nodes import all_ready, bootstrap, cluster
-from benchmarks.scenarios.kafka import Broker, Measure, measure
+from benchmarks.scenarios.kafka import DELETES_AT_ONCE, Measure, measure
 from benchmarks.scenarios.plan import Plan
 from raftkafka.cli.certs import issue_into
 from tests.conformance.apache_kafka import MISSING, ApacheKafka
@@ -23,8 +24,8 @@ async def run(plan: Plan) -> list[Figure]:
     certificate = issue_into(plan.directory / "certs", "node", hosts=["127.0.0.1"])
     authority = certificate.with_name("ca.pem")
     stores = {"ssl.keystore.location": str(certificate), "ssl.truststore.location": str(authority)}
-    of_kafka = {**stores, "ssl.keystore.type": "PEM", "ssl.truststore.type": "PEM"}
-    kafka = ApacheKafka(plan.directory / "apache-kafka", protocol="SSL", more=of_kafka)
+    of_kafka = {**stores, **DELETES_AT_ONCE, "ssl.keystore.type": "PEM", "ssl.truststore.type": "PEM"}
+    kafka = ApacheKafka(plan.directory / "apache-kafka-tls", protocol="SSL", more=of_kafka)
     more = {key.replace(".", "_"): value for key, value in stores.items()}
     with (
         kafka.running() as process,
@@ -41,7 +42,7 @@ def _client(authority: Path) -> dict[str, str]:
 
 
 def _measures(plan: Plan) -> tuple[Measure, ...]:
-    small, large, few = plan.number(1_000_000), plan.number(300_000), plan.number(1_000)
+    small, large, few = plan.number(500_000), plan.number(150_000), plan.number(300)
     return (
         Measure("produce 100 B", "records/s", "produce", (small, 100), 0.8),
         Measure("consume 100 B", "records/s", "consume", (small,), 0.8),

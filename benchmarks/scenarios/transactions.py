@@ -7,11 +7,12 @@ Each figure is the ratio of raftkafka to Apache Kafka, as in `kafka`; the last o
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from typing import Final
 
+from benchmarks.comparison import Broker, compare, program, quotient, results
 from benchmarks.figures import Figure
 from benchmarks.nodes import all_ready, bootstrap, cluster
-from benchmarks.scenarios.kafka import Broker, program, quotient
 from benchmarks.scenarios.plan import Plan
 from tests.conformance.apache_kafka import MISSING, ApacheKafka
 
@@ -22,7 +23,7 @@ RECORDS: Final = 1_000
 async def run(plan: Plan) -> list[Figure]:
     if MISSING is not None:
         raise SystemExit(f"the scenario `transactions` {MISSING}")
-    kafka = ApacheKafka(plan.directory / "apache-kafka")
+    kafka = ApacheKafka(plan.directory / "apache-kafka-transactions")
     with kafka.running() as process, cluster(1, parent=plan.directory, log_flush_policy="os") as nodes:
         await all_ready(nodes)
         brokers = (Broker(bootstrap(nodes), nodes[0].pid), Broker(kafka.bootstrap, process.pid))
@@ -30,20 +31,18 @@ async def run(plan: Plan) -> list[Figure]:
 
 
 def _measure(plan: Plan, brokers: tuple[Broker, Broker]) -> list[Figure]:
-    small, large = plan.number(2_000), plan.number(500)
-    one: list[list[float]] = [[], []]
-    many: list[list[float]] = [[], []]
-    read: list[list[float]] = [[], []]
-    for turn in range(plan.runs):
-        for side, broker in enumerate(brokers):
-            for topic in (f"one-{turn}", f"many-{turn}"):
-                program(broker, "create", topic, 1)
-            one[side].append(program(broker, "transactions", f"one-{turn}", small, 1))
-            many[side].append(program(broker, "transactions", f"many-{turn}", large, RECORDS))
-        for committed in (1, 0):
-            read[1 - committed].append(program(brokers[0], "consume_all", f"many-{turn}", large * RECORDS, committed))
-    return [
-        quotient("transactions: one record each", "transactions/s", one, 1.0, False),
-        quotient(f"transactions: {RECORDS:,} records each", "transactions/s", many, 1.0, False),
-        quotient("transactions: read_committed beside read_uncommitted", "records/s", read, 0.95, False),
+    small, large = plan.number(1_000), plan.number(200)
+    figures = []
+    for topic, name, numbers in (("one", "one record", (small, 1)), ("many", f"{RECORDS:,} records", (large, RECORDS))):
+        for broker in brokers:
+            program(broker, "create", topic, 1)
+        sides = compare([partial(program, each, "transactions", topic, *numbers) for each in brokers], runs=plan.runs)
+        figures.append(
+            quotient(f"transactions: {name} each", "transactions/s", results(sides), target=1.0, sides=sides)
+        )
+    readers = [
+        partial(program, brokers[0], "consume_all", "many", 2 * large * RECORDS, committed) for committed in (1, 0)
     ]
+    sides = compare(readers, runs=plan.runs)
+    name, levels = "transactions: read_committed beside read_uncommitted", ("read_committed", "read_uncommitted")
+    return [*figures, quotient(name, "records/s", results(sides), target=0.95, sides=sides, names=levels)]
