@@ -26,6 +26,8 @@ def first_difference(
 ) -> Difference | None:
     """`tally` counts the known differences."""
     for difference in _differences(history, ours, kafkas):
+        if difference.key == "failure":
+            return difference
         known = next((each for each in KNOWN if each.matches and each.matches(difference)), None)
         if known is None:
             return difference

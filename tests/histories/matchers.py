@@ -125,7 +125,7 @@ def header_name_is_kept(found: Difference) -> bool:
 def largest_time_of_no_record(found: Difference) -> bool:
     if found.step.api != "ListOffsets" or found.step.time != LARGEST_TIME or found.field == "error":
         return False
-    times = [answers[-1][f"{found.place} time"] for answers in (found.our_answers, found.kafkas_answers)]
+    times = [answers[-1].get(f"{found.place} time") for answers in (found.our_answers, found.kafkas_answers)]
     is_beyond_stable_offset = found.step.committed and found.kafkas_answers[-1].get(f"{found.place} offset") == -1
     return _start_of(found) > 0 or times == ["none", "none"] or is_beyond_stable_offset
 
@@ -133,7 +133,7 @@ def largest_time_of_no_record(found: Difference) -> bool:
 def stable_offset_at_log_start(found: Difference) -> bool:
     is_lookup = found.step.api == "ListOffsets" and found.step.time == LATEST and found.step.committed
     is_stable_offset = found.field == "stable" or (is_lookup and found.field == "offset")
-    return is_stable_offset and found.kafkas is not None and found.kafkas < found.ours == _start_of(found)
+    return is_stable_offset and None not in (found.ours, found.kafkas) and found.kafkas < found.ours == _start_of(found)
 
 
 def _session_steps(found: Difference) -> list[Any]:
