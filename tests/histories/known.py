@@ -192,11 +192,11 @@ KNOWN: Final = (
         matchers.isolation_changed_in_session,
     ),
     Known(
-        "first batch of a producer",
-        "The version of the request decides whether the first transactional batch must have sequence 0. Kafka goes by the "
-        "version of an earlier request that it has refused.",
-        "A refused request should not change the rules for a client of the other transaction protocol.",
-        matchers.first_sequence_after_refusal,
+        "sequence numbers after a refused batch",
+        "A transactional batch that was invalid, had a wrong epoch or used the other transaction protocol does not affect "
+        "which sequence number may come next. In Kafka it can.",
+        "A refused batch is not in the log, and its producer does not send it again.",
+        matchers.sequence_after_refusal,
         diverges=True,
     ),
     Known(

@@ -209,8 +209,13 @@ def write_after_late_batch(found: Difference) -> bool:
     )
 
 
-def first_sequence_after_refusal(found: Difference) -> bool:
-    """A refused write of the producer has used the other transaction protocol."""
-    return {str(found.ours), str(found.kafkas)} == {"NONE", "OUT_OF_ORDER_SEQUENCE_NUMBER"} and any(
-        code != "NONE" and (step.version >= 12) != (found.step.version >= 12) for step, code in _earlier_writes(found)
+def sequence_after_refusal(found: Difference) -> bool:
+    """An earlier write was invalid, or was refused for its epoch or under the other transaction protocol."""
+    codes = {str(found.ours), str(found.kafkas)}
+    if codes not in ({"NONE", "OUT_OF_ORDER_SEQUENCE_NUMBER"}, {"INVALID_TXN_STATE", "OUT_OF_ORDER_SEQUENCE_NUMBER"}):
+        return False
+    return any(
+        code in ("INVALID_RECORD", "INVALID_PRODUCER_EPOCH")
+        or (code != "NONE" and (step.version >= 12) != (found.step.version >= 12))
+        for step, code in _earlier_writes(found)
     )

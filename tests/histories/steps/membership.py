@@ -6,6 +6,7 @@ released it.
 
 from __future__ import annotations
 
+import uuid
 from typing import Any, ClassVar
 
 from tests.histories.client import Answer, Client, about, error, latest
@@ -68,6 +69,14 @@ class WaitingStep(MemberStep):
 async def _round_trip(client: Client, group: str) -> None:
     """A request without effect. Kafka responds to it once the group's earlier changes are stored."""
     await client.ask("Heartbeat", 0, group_id=client.name(group), generation_id=0, member_id="none")
+
+
+async def store_a_record(client: Client) -> None:
+    """A join without protocols is refused, but its new group is stored."""
+    name = uuid.uuid4().hex
+    values = {"member_id": "", "protocol_type": "", "protocols": [], "session_timeout_ms": 60_000}
+    await client.ask("JoinGroup", 0, group_id=client.name(name), **values)
+    await _round_trip(client, name)
 
 
 async def group_at_rest(client: Client, name: str) -> Answer:

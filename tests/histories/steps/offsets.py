@@ -7,7 +7,7 @@ from typing import Any, Final
 from tests.histories.client import Answer, Client, about, by_topic, error
 from tests.histories.dice import Dice
 from tests.histories.step import Step, step
-from tests.histories.steps.membership import MemberStep
+from tests.histories.steps.membership import MemberStep, store_a_record
 from tests.histories.steps.transactions import ProducerStep, transaction_at_rest, write_error
 
 _METADATA: Final = {"empty": "", "null": None, "short": "note", "accented": "é" * 3_000, "too long": "x" * 4_097}
@@ -44,6 +44,11 @@ class CommitStep(MemberStep):
             }
         )
 
+    async def until_group_shows(self, client: Client) -> None:
+        """A refused commit can create a group without a record. Kafka shows it after the next record of any group."""
+        if self.metadata == "too long":
+            await store_a_record(client)
+
     def rows(self, client: Client) -> dict[str, dict[str, Any]]:
         committed = {
             "committed_offset": self.offset,
@@ -72,7 +77,9 @@ class OffsetCommit(CommitStep):
         values = self.membership(client)
         values["generation_id_or_member_epoch"] = values.pop("generation_id")
         rows = [row | {"topic_id": client.topic_id(topic, self.id_age)} for topic, row in self.rows(client).items()]
-        return _errors(client, (await self.ask(client, topics=rows, retention_time_ms=-1, **values)).topics)
+        answer = _errors(client, (await self.ask(client, topics=rows, retention_time_ms=-1, **values)).topics)
+        await self.until_group_shows(client)
+        return answer
 
 
 @step
@@ -86,6 +93,7 @@ class TxnOffsetCommit(ProducerStep, CommitStep):
     async def play(self, client: Client) -> Answer:
         rows = list(self.rows(client).values())
         found = await self.ask(client, topics=rows, **self.identity(client), **self.membership(client))
+        await self.until_group_shows(client)
         return {
             f"{client.symbol(row.name)}/{each.partition_index} error": write_error(
                 client, each.error_code, knows_abortable=self.version >= 4
