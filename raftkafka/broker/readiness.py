@@ -3,6 +3,10 @@
 Layer 3. A request waits for up to three things, in this order: the start of this node, metadata that other nodes already
 have, and the logs of partitions that this node is about to lead. Invariants: every wait is bounded; requests of nodes
 never wait, because they bring about what the others wait for; a request for partitions that this node leads never waits.
+
+A node without a lease refuses writes, and its metadata may still name it as their leader. librdkafka asks the node that it
+used last for metadata, so it would never find the new leader. Such a node therefore closes the connection of a Kafka
+producer that asks for metadata. Other clients keep their connections, so that reads go on while there is no quorum.
 """
 
 from __future__ import annotations
@@ -42,6 +46,8 @@ METADATA_WAIT_S: Final = 0.25
 LOGS_WAIT_S: Final = 5.0
 LOGS_REST_S: Final = 10.0
 """After a log was not opened in time no request waits for this long, so a slow disk does not stall other partitions."""
+REFUSED_MAX: Final = 10_000
+"""How many connections with a refused write are remembered."""
 
 _STARTED: Final = 1
 _CAUGHT_UP: Final = 2
@@ -68,6 +74,7 @@ class Readiness:
         replicas: ReplicaTable,
         reconciler: Reconciler,
         catch_up: CatchUp,
+        has_lease: Callable[[], bool],
         groups: InternalTopic,
         transactions: InternalTopic,
     ) -> None:
@@ -76,6 +83,9 @@ class Readiness:
         self._leads_all = replicas.leads_all
         self._reconciler = reconciler
         self._catch_up = catch_up
+        self._has_lease = has_lease
+        self._refused: set[str] = set()
+        """The addresses of Kafka clients that have sent a write while this node had no lease."""
         self._now = asyncio.get_running_loop().time
         self._start = asyncio.Event()
         self._logs_rest_until = float("-inf")
@@ -104,12 +114,16 @@ class Readiness:
     ) -> Wait | None:
         """The next wait of `request`, if any. `passed` is the result of its previous wait."""
         kind = type(request)
+        if kind is Produce and is_kafka and not self._has_lease():
+            self._note_refused(context.client_address)
         if kind in _FOR_LEADERS and self.has_started and not names_unknown and self._leads_all(request.partitions):
             return None
         if context.is_node:
             return None
         if not self.has_started:
             return self._at_start(request, is_kafka) if passed < _STARTED else None
+        if kind is Metadata and self._is_misled(context.client_address):
+            return self._sent_away()
         if kind is Metadata or kind is DescribeCluster:
             return self._for_metadata(request, is_kafka, names_unknown, passed)
         if kind is AlterConfigs or kind is DescribeConfigs:
@@ -158,6 +172,18 @@ class Readiness:
         lacks = isinstance(request, AlterConfigs) or any(each not in known for each in topics)
         return self._caught_up() if lacks else None
 
+    def _note_refused(self, address: str) -> None:
+        if len(self._refused) >= REFUSED_MAX:
+            self._refused.clear()
+        self._refused.add(address)
+
+    def _is_misled(self, address: str) -> bool:
+        if self._has_lease():
+            self._refused.clear()
+        is_misled = address in self._refused
+        self._refused.discard(address)
+        return is_misled
+
     def _is_to_lead(self, key: TopicIdPartition) -> bool:
         state = self._store.image.partition(key)
         return state is not None and state.leader == self._node_id
@@ -172,6 +198,9 @@ class Readiness:
         if not await self._starts_within(START_WAIT_S):
             raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, "this node has not joined its cluster yet")
         return _STARTED
+
+    async def _sent_away(self) -> int:
+        raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, "this node has lost touch with the controller")
 
     async def _users_known(self) -> int:
         await self._starts_within(LOGIN_WAIT_S)

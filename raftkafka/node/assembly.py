@@ -203,6 +203,7 @@ def assemble(
         replicas=replicas,
         reconciler=replication.reconciler,
         catch_up=CatchUp(consensus=raft.consensus, store=store, channel=raft.channel),
+        has_lease=registration.has_lease,
         groups=groups.topic,
         transactions=transactions.topic,
     )

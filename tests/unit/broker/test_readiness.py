@@ -29,6 +29,7 @@ async def starting(world):
     world.start_brokers(1, 2)
     world.consensus.leader_id = 2
     world.committed = 0
+    world.is_in_touch = True
     world.peers.answer = lambda node, request: DescribeQuorumResponse(
         leader_id=2, term=1, commit_index=world.committed, voters=()
     )
@@ -39,6 +40,7 @@ async def starting(world):
         replicas=world.replicas,
         reconciler=world.reconciler,
         catch_up=CatchUp(consensus=world.consensus, store=world.store, channel=world.channel),
+        has_lease=lambda: world.is_in_touch,
         groups=world.groups.topic,
         transactions=world.transactions.topic,
     )
@@ -150,6 +152,27 @@ async def test_nothing_waits_for_a_dead_controller(world, readiness):
     world.peers.answer = None
     assert await waited_s(readiness, Metadata(topics=("orders",))) == 0
     assert await waited_s(readiness, write(ORDERS)) == 0
+
+
+async def test_a_node_without_a_lease_sends_only_kafka_producers_elsewhere_for_metadata(world, readiness):
+    await world.leading()
+    world.is_in_touch = False
+    reader = RequestContext(listener="PLAINTEXT", client_address="reader")
+    native = RequestContext(listener="PLAINTEXT", client_address="native")
+    assert await waited_s(readiness, write(ORDERS)) == 0
+    assert await waited_s(readiness, write(ORDERS), context=native, is_kafka=False) == 0
+    assert await waited_s(readiness, Metadata(), context=reader) == 0
+    assert await waited_s(readiness, Metadata(), context=native, is_kafka=False) == 0
+    with pytest.raises(ApiError, match="lost touch"):
+        await waited_s(readiness, Metadata())
+
+
+async def test_a_producer_keeps_its_connection_if_the_lease_is_back(world, readiness):
+    await world.leading()
+    world.is_in_touch = False
+    assert await waited_s(readiness, write(ORDERS)) == 0
+    world.is_in_touch = True
+    assert await waited_s(readiness, Metadata()) == 0
 
 
 async def test_configs_are_replaced_against_current_metadata(world, readiness):
