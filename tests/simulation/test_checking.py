@@ -23,7 +23,7 @@ def history(seed: int) -> list[tuple[int, float]]:
             world.bootstrap, compression_type="zstd", batch_size=1, random=Random(2), busy_poll_us=0
         ) as producer:
             for sent in [producer.send("t", bytes(size), timestamp_ms=1) for size in SIZES]:
-                found.append(((await sent).offset, asyncio.get_running_loop().time()))  # noqa: PERF401
+                found.append(((await sent).offset, asyncio.get_running_loop().time()))
 
     async def scenario() -> None:
         for node_id in world.nodes:
