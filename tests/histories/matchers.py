@@ -112,7 +112,8 @@ def renumbered_records(found: Difference) -> bool:
     is_lookup = (
         found.step.api == "ListOffsets" and found.field == "offset" and found.step.time not in (LATEST, EARLIEST)
     )
-    is_near = is_lookup and min(found.ours, found.kafkas or 0) >= 0 and abs(found.ours - (found.kafkas or 0)) <= 2
+    offsets = found.ours, found.kafkas
+    is_near = is_lookup and None not in offsets and min(offsets) >= 0 and max(offsets) - min(offsets) <= 2
     return (is_near or _only_bytes_of_records_differ(found)) and _has_stored(
         found, "offset deltas with a gap", "offset deltas all 0"
     )
