@@ -142,6 +142,14 @@ KNOWN: Final = (
         diverges=True,
     ),
     Known(
+        "two epochs in one Produce request",
+        "An invalid batch, or one for an unknown partition, gets its own error and does not count. Kafka fails the whole "
+        "request with INVALID_PRODUCER_ID_MAPPING.",
+        "Such a batch is refused before its producer is looked at.",
+        matchers.mixed_epochs_beside_other_error,
+        diverges=True,
+    ),
+    Known(
         "zstd before Produce version 7",
         "The batch fails with UNSUPPORTED_COMPRESSION_TYPE even if the topic has no such partition.",
         "No retry of such a batch can succeed.",
@@ -194,7 +202,7 @@ KNOWN: Final = (
     Known(
         "sequence numbers after a refused batch",
         "A transactional batch that was invalid, had a wrong epoch or used the other transaction protocol does not affect "
-        "which sequence number may come next. In Kafka it can.",
+        "which sequence number may come next, and no refused batch affects one outside a transaction. In Kafka they can.",
         "A refused batch is not in the log, and its producer does not send it again.",
         matchers.sequence_after_refusal,
         diverges=True,

@@ -175,6 +175,18 @@ def invalid_batch_before_transaction(found: Difference) -> bool:
     return is_invalid and found.step.version >= 12 and found.field.startswith("transaction")
 
 
+def mixed_epochs_beside_other_error(found: Difference) -> bool:
+    """Only a repeat can put batches of two epochs into one request."""
+    if found.step.api != "Produce" or found.step.repeats is None or len(found.step.places) < 2:
+        return False
+    ours, kafkas = (
+        {answers[-1].get(f"{place} error") for place in found.step.places}
+        for answers in (found.our_answers, found.kafkas_answers)
+    )
+    own_errors = {"INVALID_RECORD", "UNKNOWN_TOPIC_OR_PARTITION", "UNKNOWN_TOPIC_ID", "UNSUPPORTED_COMPRESSION_TYPE"}
+    return kafkas == {"INVALID_PRODUCER_ID_MAPPING"} and bool(ours & own_errors)
+
+
 def append_time_attribute(found: Difference) -> bool:
     return _only_bytes_of_records_differ(found) and _has_stored(found, "log append time")
 
@@ -211,12 +223,15 @@ def write_after_late_batch(found: Difference) -> bool:
 
 
 def sequence_after_refusal(found: Difference) -> bool:
-    """An earlier write was invalid, or was refused for its epoch or under the other transaction protocol."""
+    """An earlier write was invalid, or was refused for its epoch or under the other transaction protocol.
+
+    Before a batch that is not transactional, any refusal counts.
+    """
     codes = {str(found.ours), str(found.kafkas)}
     if codes not in ({"NONE", "OUT_OF_ORDER_SEQUENCE_NUMBER"}, {"INVALID_TXN_STATE", "OUT_OF_ORDER_SEQUENCE_NUMBER"}):
         return False
     return any(
         code in ("INVALID_RECORD", "INVALID_PRODUCER_EPOCH")
-        or (code != "NONE" and (step.version >= 12) != (found.step.version >= 12))
+        or (code != "NONE" and (found.step.outside or (step.version >= 12) != (found.step.version >= 12)))
         for step, code in _earlier_writes(found)
     )
