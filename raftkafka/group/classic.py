@@ -336,7 +336,7 @@ class ClassicMembership:
         else:
             supported = request.protocol_type == self.protocol_type and self.members.support_all(request.protocols)
             if not self.members:  # all have left while it was being prepared
-                supported = bool(request.protocol_type and request.protocols)
+                supported = request.protocol_type == self.protocol_type and bool(request.protocols)
         return _E.NONE if supported else _E.INCONSISTENT_GROUP_PROTOCOL
 
     def _has_room_for(self, member_id: MemberId) -> bool:

@@ -215,6 +215,11 @@ KNOWN: Final = (
         matchers.largest_time_of_no_record,
     ),
     Known(
+        "OffsetCommit version 1, DescribeConfigs version 0",
+        "These versions are supported, although Kafka 4 has removed them.",
+        "sarama 1.3x and the Java clients 0.11 and 1.0 need them.",
+    ),
+    Known(
         "AddPartitionsToTxn",
         "Versions 4 and later are not supported. Tools that guess a Kafka version from ApiVersions therefore show 3.5.",
         "Only Kafka's brokers send these versions.",

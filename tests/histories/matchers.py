@@ -109,12 +109,9 @@ def _only_bytes_of_records_differ(found: Difference) -> bool:
 
 
 def renumbered_records(found: Difference) -> bool:
-    is_lookup = (
-        found.step.api == "ListOffsets" and found.field == "offset" and found.step.time not in (LATEST, EARLIEST)
-    )
-    offsets = found.ours, found.kafkas
-    is_near = is_lookup and None not in offsets and min(offsets) >= 0 and max(offsets) - min(offsets) <= 2
-    return (is_near or _only_bytes_of_records_differ(found)) and _has_stored(
+    """Kafka's lookups by time go by the wrong offsets."""
+    is_lookup = found.step.api == "ListOffsets" and found.field != "error" and found.step.time not in (LATEST, EARLIEST)
+    return (is_lookup or _only_bytes_of_records_differ(found)) and _has_stored(
         found, "offset deltas with a gap", "offset deltas all 0"
     )
 

@@ -45,6 +45,11 @@ ANSWER_MAX_CHARS: Final = 8 << 20
 """Maximum characters of metadata and names in an OffsetFetch response: at most 32 MB, the limit of a frame header."""
 
 _NONE = ErrorCode.NONE
+_FOR_GROUP_CLIENTS: Final = {
+    ErrorCode.NOT_ENOUGH_REPLICAS: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
+    ErrorCode.NOT_LEADER_OR_FOLLOWER: ErrorCode.NOT_COORDINATOR,
+}
+"""The retriable errors of Produce, and those that make a group's client do the same."""
 _Refused = dict[tuple[int, int], ErrorCode]
 """Errors by the position of the topic in the request, and of the partition in the topic."""
 
@@ -81,9 +86,7 @@ class CommittedOffsetsHandler:
             [place], request.transactional_id, producer, adds=request.transaction_version >= EPOCH_PER_TRANSACTION
         )
         if code is not _NONE:
-            # Translate the retriable error of Produce into the one that group clients retry on.
-            code = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS if code is ErrorCode.NOT_ENOUGH_REPLICAS else code
-            return self._refused_in_transaction(plain, refused, code)
+            return self._refused_in_transaction(plain, refused, _FOR_GROUP_CLIENTS.get(code, code))
         try:
             outcome = self._commit(plain, producer)
         finally:

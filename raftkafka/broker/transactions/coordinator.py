@@ -33,7 +33,7 @@ class TransactionCoordinator:
         self.writer = writer
         self.settings = settings
         self._clock = clock
-        self._has_lease = has_lease
+        self.has_lease = has_lease
         self._sender = sender
         self._take_id = take_id
         self._shards: dict[TopicIdPartition, TransactionShard] = {}
@@ -60,7 +60,7 @@ class TransactionCoordinator:
                 partition=partition,
                 epoch=partition.leader_epoch,
                 clock=self._clock,
-                has_lease=self._has_lease,
+                has_lease=self.has_lease,
                 encode=encode,
             )
             shard = TransactionShard(

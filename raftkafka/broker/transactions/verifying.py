@@ -54,6 +54,9 @@ class Verifier:
             closed = [each for each in partitions if not each.log.producers.is_open(producer_id, epoch)]
             before = [each.log.producers.entries.get(producer_id) for each in closed]
             code = await self._ask(closed, transactional_id, producer, adds=adds) if closed else _NONE
+            if code is not _NONE and not self._transactions.has_lease():
+                # Another node may lead by now, and only this error makes the client look for it.
+                return ErrorCode.NOT_LEADER_OR_FOLLOWER
             if code is not _NONE:
                 return code if adds and code is _BUSY else _TOLD.get(code, code)
             if all(

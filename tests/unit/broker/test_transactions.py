@@ -190,3 +190,9 @@ async def test_replicas_forget_ended_transactions(shop):
     assert len(decided) == 1, "on the leader"
     shop.orders.set_follower_watermark(shop.orders.log.log_end_offset)
     assert not decided, "on a follower"
+
+
+async def test_a_leader_without_a_lease_sends_a_new_transaction_elsewhere(shop):
+    """NOT_ENOUGH_REPLICAS would make the client retry here for ever."""
+    shop.world.lease = False
+    assert await shop.write() is E.NOT_LEADER_OR_FOLLOWER
