@@ -31,6 +31,8 @@ from raftkafka.record.header import (
 )
 from raftkafka.record.scanning import KEYLESS, MISNUMBERED, TIME_MAX, TIME_MIN, UNTIMELY, Scan, renumber, scan
 
+UNFOLDED_KEPT_BYTES_MAX: Final = 256 << 20
+"""The limit for a batch that is only checked. Compaction and recompression take more memory, so their limit is lower."""
 UNFOLDED_PER_MESSAGE_BYTE: Final = 8
 UNFOLDED_BYTES_CAP: Final = 1 << 30
 """A topic with a large `max.message.bytes` takes batches that decompress to 8 times that size, up to this cap."""
@@ -146,7 +148,8 @@ def _checked(  # noqa: PLR0917 - positional, because it is called for every batc
 def _unfolded(codec: int, packed: Buffer, rules: Rules, workspace: Workspace, unfolded: int) -> memoryview:
     if codec == LZ4 and not is_one_lz4_frame(packed):
         raise UnusableBatchError(ErrorCode.CORRUPT_MESSAGE, "lz4: the records are not one frame of independent blocks")
-    limit = max(UNFOLDED_BYTES_MAX, min(UNFOLDED_PER_MESSAGE_BYTE * rules.message_max_bytes, UNFOLDED_BYTES_CAP))
+    least = UNFOLDED_BYTES_MAX if rules.compacts or rules.repacks_by not in (None, codec) else UNFOLDED_KEPT_BYTES_MAX
+    limit = max(least, min(UNFOLDED_PER_MESSAGE_BYTE * rules.message_max_bytes, UNFOLDED_BYTES_CAP))
     try:
         return workspace.decompress(codec, packed, max_bytes=limit - unfolded)
     except CorruptionError as error:

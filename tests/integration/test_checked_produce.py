@@ -75,7 +75,7 @@ def test_pipelined_requests_keep_their_order_and_their_bytes(node, link):
 def test_each_partition_of_a_request_gets_its_own_answer_in_every_slice(link):
     link.create("slices", {}, partitions=6)
     heavy, cut = of(bytes(3 << 20), ZSTD), batch(record(value=bytes(1 << 20))[:-1], first_ms=now_ms(), codec=ZSTD)
-    link.send(produce_frame("slices", of(b"small", LZ4), heavy, heavy, cut, of(bytes(65 << 20), ZSTD), heavy))
+    link.send(produce_frame("slices", of(b"small", LZ4), heavy, heavy, cut, of(bytes(257 << 20), ZSTD), heavy))
     refused = [(ErrorCode.INVALID_RECORD, -1), (ErrorCode.RECORD_LIST_TOO_LARGE, -1)]
     assert link.produced() == [(0, 0)] * 3 + refused + [(0, 0)]
 

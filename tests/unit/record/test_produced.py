@@ -45,7 +45,7 @@ def test_one_rebuilt_batch_among_several_leaves_the_others_as_they_are():
 
 
 def test_the_batches_of_one_append_share_the_limit(monkeypatch):
-    monkeypatch.setattr("raftkafka.record.produced.UNFOLDED_BYTES_MAX", 10_000)
+    monkeypatch.setattr("raftkafka.record.produced.UNFOLDED_KEPT_BYTES_MAX", 10_000)
     one = batch(record(value=bytes(6_000)), first_ms=NOW, codec=ZSTD)
     checked(one, LogConfig(message_max_bytes=1_000))
     with pytest.raises(ApiError) as refused:
