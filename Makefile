@@ -129,6 +129,7 @@ sim-raft: $(VENV)/.installed-dev ## Raft alone in a simulator; SEEDS=n, and half
 
 fuzz: $(VENV)/.installed-dev ## mutated frames of Kafka's and ZooKeeper's protocols; FRAMES=n of each, SEED=n
 	@$(BIN)/python -m tests.fuzz.kafka --frames $(or $(FRAMES),1000000) --seed $(or $(SEED),1)
+	@$(BIN)/python -m tests.fuzz.records --sections 200000 --seed $(or $(SEED),1)
 	@$(BIN)/python -m tests.fuzz.zookeeper --frames $(or $(FRAMES),1000000) --seed $(or $(SEED),1)
 
 chaos: $(VENV)/.installed-dev ## real processes under faults; SECONDS_OF_FAULTS=n each, ROUNDS=n per kind; some kinds need root

@@ -7,6 +7,7 @@ handler does that wait (`APPLY_WAIT_S`), because only it knows the expected chan
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from collections.abc import Callable
 from typing import Final, TypeVar
 
@@ -50,7 +51,7 @@ async def forward(
             # After a timeout, the controller may still be working on the request.
             if error.code is not ErrorCode.NOT_CONTROLLER or now() >= min(retry_until, began + timeout_s):
                 return refused(error)
-            await asyncio.sleep(ELECTION_POLL_S)
+            await sleep(ELECTION_POLL_S)
         else:
             assert isinstance(answer, kind)
             return answer

@@ -59,7 +59,7 @@ async def test_nobody_gets_an_id_while_the_controller_gives_none(ids, channel):
 
 
 async def test_the_answer_to_a_producer(ids, channel):
-    handler = ProducersHandler(ids=ids, transactions=None, replicas=None)
+    handler = ProducersHandler(ids=ids, transactions=None, replicas=None, store=None)
     answer = await handler.init_producer_id(CONTEXT, InitProducerId())
     assert (answer.error_code, answer.producer_id, answer.producer_epoch) == (ErrorCode.NONE, 7_010, 0)
     channel.error = ApiError(ErrorCode.NOT_CONTROLLER)
