@@ -341,12 +341,12 @@ class ProducerTable:
         entry = self.entries.get(producer_id)
         if entry is None:
             return
+        self.check_epoch(producer_id, epoch - (raises_epoch and entry.open_from >= 0))
         if coordinator_epoch < entry.coordinator_epoch:
             raise ApiError(
                 ErrorCode.TRANSACTION_COORDINATOR_FENCED,
                 f"a marker of coordinator epoch {coordinator_epoch} after one of {entry.coordinator_epoch}",
             )
-        self.check_epoch(producer_id, epoch - (raises_epoch and entry.open_from >= 0))
 
     def check_epoch(self, producer_id: int, epoch: int) -> None:
         """Raise ApiError (INVALID_PRODUCER_EPOCH) if the producer has written here with a newer epoch."""

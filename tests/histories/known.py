@@ -143,7 +143,7 @@ KNOWN: Final = (
     ),
     Known(
         "two epochs in one Produce request",
-        "An invalid batch, or one for an unknown partition, gets its own error and does not count. Kafka fails the whole "
+        "An invalid batch, or one for an unknown topic, gets its own error and does not count. Kafka fails the whole "
         "request with INVALID_PRODUCER_ID_MAPPING.",
         "Such a batch is refused before its producer is looked at.",
         matchers.mixed_epochs_beside_other_error,

@@ -46,7 +46,7 @@ class TransactionalProduce:
 
     def __call__(self, context: RequestContext, request: Produce) -> Outcome:
         name = request.transactional_id
-        if name is None or not (name in self._last or self._mixed(request) or self._opening(request)):
+        if name is None or not (name in self._last or self._is_mixed(request) or self._opening(request)):
             return self._append(context, request)
         # The views of the records are valid only until this returns.
         kept = tuple([replace(each, records=memoryview(bytearray(each.records))) for each in request.partitions])
@@ -67,12 +67,11 @@ class TransactionalProduce:
             if partition is not None and partition.leader is not None and header.is_transactional:
                 yield at, partition, header
 
-    def _mixed(self, request: Produce) -> list[int]:
-        """The indexes of all transactional batches if their producer ids or epochs differ, or else none."""
+    def _is_mixed(self, request: Produce) -> bool:
+        """Whether the transactional batches differ in producer id or epoch. Then all batches are refused."""
         if len(request.partitions) == 1:
-            return []
-        producers = {at: (each.producer_id, each.producer_epoch) for at, _, each in self._transactional(request)}
-        return list(producers) if len(set(producers.values())) > 1 else []
+            return False
+        return len({(each.producer_id, each.producer_epoch) for _, _, each in self._transactional(request)}) > 1
 
     def _opening(self, request: Produce) -> dict[tuple[int, int], dict[int, Partition]]:
         """The partitions in which this request opens a transaction, by producer (id and epoch) and index in the
@@ -113,8 +112,10 @@ class TransactionalProduce:
     async def _appended(
         self, context: RequestContext, request: Produce, name: str
     ) -> tuple[dict[int, ErrorCode], Outcome]:
-        refused = dict.fromkeys(self._mixed(request), ErrorCode.INVALID_PRODUCER_ID_MAPPING)
-        opening = {} if refused else self._opening(request)
+        if self._is_mixed(request):
+            return dict.fromkeys(range(len(request.partitions)), ErrorCode.INVALID_PRODUCER_ID_MAPPING), None
+        refused: dict[int, ErrorCode] = {}
+        opening = self._opening(request)
         try:
             for producer, places in opening.items():
                 code = await self._verifier.admit(list(places.values()), name, producer, adds=request.adds_partitions)
