@@ -176,6 +176,17 @@ KNOWN: Final = (
         matchers.append_time_attribute,
     ),
     Known(
+        "very large compressed batches",
+        "A batch that decompresses to more than 256 MiB fails with RECORD_LIST_TOO_LARGE. The limit is 64 MiB on topics that "
+        "compact or compress again, and 8 times `max.message.bytes` if that is more.",
+        "Checking a batch takes that much memory.",
+    ),
+    Known(
+        "errors of single records (KIP-467)",
+        "A Produce response has one error for the batch, and does not list the invalid records.",
+        "The list is not implemented.",
+    ),
+    Known(
         "transactional batch without a transactional id",
         "Only its partition fails with TRANSACTIONAL_ID_AUTHORIZATION_FAILED. Kafka refuses the whole request.",
         "The other batches are valid.",
