@@ -115,6 +115,7 @@ class FetchSession:
         "epoch",
         "hurries",
         "is_follower",
+        "isolation_level",
         "last_used_at",
         "looked_at",
         "replica_id",
@@ -129,6 +130,7 @@ class FetchSession:
         self.replica_id = replica_id
         self.is_follower = replica_id != NO_NODE
         self.hurries = hurries and self.is_follower
+        self.isolation_level = 0
         self.epoch = next_epoch(INITIAL_EPOCH)
         self.created_at = self.last_used_at = self.looked_at = now
         self.rows: dict[tuple[TopicId, PartitionIndex], FetchRow] = {}
@@ -227,6 +229,9 @@ class FetchSessions:
             raise ApiError(ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR)
         if session.delayed is not None:
             session.delayed.answer_now()
+        if session.isolation_level != request.isolation_level:
+            session.isolation_level = request.isolation_level
+            session.due.update(dict.fromkeys(session.rows.values()))  # other records may be visible now
         before = len(session.rows)
         # A partition in both lists leaves a Kafka client's session, and starts afresh in a native one.
         if topics is not Topics.NATIVE_IDS:
@@ -260,6 +265,7 @@ class FetchSessions:
             hurries=self._hurries,
             topics=topics,
         )
+        session.isolation_level = request.isolation_level
         session.ask(request.partitions)
         if kept:
             self._sessions[session.session_id] = session

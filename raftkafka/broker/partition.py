@@ -423,8 +423,9 @@ class Partition:
         if not 0 <= wanted <= self.high_watermark:
             raise ApiError(ErrorCode.OFFSET_OUT_OF_RANGE, f"{wanted} is not in [0, {self.high_watermark}] of {self}")
         if self.log.advance_log_start(wanted):
-            # Notify followers now instead of at the end of their long poll.
+            # Followers need the new start now, and a consumer's fetch offset may be out of range.
             self.waiting_fetches.log_end_moved()
+            self.waiting_fetches.watermark_moved()
         return wanted
 
     def low_watermark(self, is_active: Callable[[NodeId], bool]) -> Offset:

@@ -205,12 +205,6 @@ KNOWN: Final = (
         matchers.partition_without_news,
     ),
     Known(
-        "isolation level in a fetch session",
-        "If a session changes to `read_uncommitted`, a partition is read again only when it changes or the request names it.",
-        "A session examines only changed partitions, and a consumer's isolation level is fixed.",
-        matchers.isolation_changed_in_session,
-    ),
-    Known(
         "sequence numbers after a refused batch",
         "A transactional batch that was invalid, had a wrong epoch or used the other transaction protocol does not affect "
         "which sequence number may come next, and no refused batch affects one outside a transaction. In Kafka they can.",

@@ -157,11 +157,6 @@ def partition_without_news(found: Difference) -> bool:
     return (found.place in found.step.places and len(epochs) > 1) or (len(creations) > 1 and found.step.version < 13)
 
 
-def isolation_changed_in_session(found: Difference) -> bool:
-    was_committed = any(step.committed for step in _session_steps(found))
-    return was_committed and not found.step.committed and found.ours is None and found.place not in found.step.places
-
-
 def invalid_batch_before_transaction(found: Difference) -> bool:
     """Kafka has refused the write for its transaction, or has added the partition before it refused the batch."""
     if found.step.api != "Produce" or (found.step.odd is None and found.step.repeats is None):
