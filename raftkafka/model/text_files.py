@@ -53,6 +53,11 @@ def decode(content: bytes) -> TextFile:
     return TextFile(text=content.decode("utf-8", "surrogateescape"))
 
 
+def text_of(content: bytes) -> str:
+    """The text of a file that Java would read. Bytes that are not UTF-8 are ISO 8859-1. Raises as `decode` does."""
+    return as_latin_1(decode(content).text)
+
+
 def has_foreign_bytes(text: str) -> bool:
     """True for text with bytes that are not UTF-8."""
     return _FOREIGN.search(text) is not None
