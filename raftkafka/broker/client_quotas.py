@@ -20,6 +20,7 @@ from raftkafka.metadata.quotas import CONSUMER_BYTE_RATE, PRODUCER_BYTE_RATE, RE
 from raftkafka.model.api.fetch import Fetch, FetchResponse
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.context import RequestContext
+from raftkafka.model.users import spellings_of
 from raftkafka.ports.probe import Probe
 
 CLIENTS_MAX: Final = 10_000
@@ -89,7 +90,7 @@ class ClientQuotas:
         self._num = window_num
         self._size_s = window_size_s
         self._quotas = store.image.client_quotas
-        self._limits: dict[tuple[str, str], _Limits] = {}
+        self._limits: dict[tuple[tuple[str, ...], str], _Limits] = {}
         self._rates: dict[tuple[str, QuotaEntity], ByteRate] = {}
         self.active = bool(self._quotas)
         store.subscribe(self._on_change)
@@ -104,15 +105,15 @@ class ClientQuotas:
 
     def limits(self, context: RequestContext) -> _Limits:
         """The limits of this connection's client, cached until a quota changes."""
-        client = (context.principal, context.client_id)
+        client = (spellings_of(context.principal), context.client_id)
         limits = self._limits.get(client)
         if limits is None:
             if len(self._limits) >= CLIENTS_MAX:
                 self._limits.clear()
             limits = self._limits[client] = _Limits(
-                quota_of(self._quotas, PRODUCER_BYTE_RATE, *client),
-                quota_of(self._quotas, CONSUMER_BYTE_RATE, *client),
-                quota_of(self._quotas, REQUEST_PERCENTAGE, *client),
+                quota_of(self._quotas, PRODUCER_BYTE_RATE, context.principal, context.client_id),
+                quota_of(self._quotas, CONSUMER_BYTE_RATE, context.principal, context.client_id),
+                quota_of(self._quotas, REQUEST_PERCENTAGE, context.principal, context.client_id),
             )
         return limits
 

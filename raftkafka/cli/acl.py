@@ -38,7 +38,7 @@ def _resources(command: Command) -> Command:
         click.option("--group", metavar="GROUP", help="A consumer group."),
         click.option("--topic", metavar="TOPIC", help="A topic; * is every topic."),
         click.option("--prefixed", is_flag=True, help="Treat the given names as prefixes."),
-        click.option("--host", metavar="ADDRESS", help="Only from this address."),
+        click.option("--host", metavar="ADDRESS", help="Only from this IP address, or this network in CIDR notation."),
         click.option("--user", metavar="NAME", help="The user; * is every user, CN=NAME the owner of a certificate."),
     ):
         command = option(command)

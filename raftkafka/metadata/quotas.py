@@ -16,6 +16,7 @@ from raftkafka.metadata.image import ANY_NAME, NO_NAME, QuotaEntity
 from raftkafka.metadata.znodes import kafka_znodes
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import RaftIndex
+from raftkafka.model.users import spellings_of
 
 PRODUCER_BYTE_RATE: Final = "producer_byte_rate"
 CONSUMER_BYTE_RATE: Final = "consumer_byte_rate"
@@ -79,11 +80,12 @@ def alter(draft: Draft, _: RaftIndex, command: AlterClientQuotas) -> ErrorCode:
 
 
 def quota_of(quotas: Mapping[QuotaEntity, Mapping[str, float]], key: str, user: str, client_id: str) -> QuotaOf | None:
-    """The quota `key` that applies to this client, or None."""
-    for entity, shares in _candidates(user, client_id):
-        rate = quotas.get(entity, {}).get(key)
-        if rate is not None:
-            return QuotaOf(rate, shares)
+    """The quota `key` that applies to this client under any spelling of its user, or None."""
+    for equals in zip(*[_candidates(each, client_id) for each in spellings_of(user)], strict=True):
+        for entity, shares in equals:
+            rate = quotas.get(entity, {}).get(key)
+            if rate is not None:
+                return QuotaOf(rate, shares)
     return None
 
 

@@ -83,7 +83,7 @@ OPERATIONS_OF: Final = {
 
 @frozen
 class AclBinding:
-    """One line of an access control list. `principal` is `User:name`, `host` an address or `*`."""
+    """One line of an access control list. `principal` is `User:name`, `host` an address, a network or `*`."""
 
     resource_type: Int8
     resource_name: str

@@ -20,6 +20,7 @@ from raftkafka.model.api.group_members import (
 )
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.hosts import as_java_writes
 from raftkafka.model.kafka_types import STRING_MAX_BYTES
 
 JOIN_EXPECTS_ID_FROM: Final = 4
@@ -105,7 +106,7 @@ def _check_names(request: JoinGroup) -> None:
 
 def _host(context: RequestContext) -> str:
     """The client's address as Kafka shows it: Java's format, without a host name."""
-    return f"/{context.client_address.rpartition(':')[0] or context.client_address}"
+    return f"/{as_java_writes(context.client_address.rpartition(':')[0] or context.client_address)}"
 
 
 def routes(services: Services) -> Routes:

@@ -9,6 +9,7 @@ from typing import Final
 
 from raftkafka.metadata.commands import AddAcl, RemoveAcl
 from raftkafka.metadata.decide import Decision
+from raftkafka.metadata.idle_acls import why_idle
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.rights import ACLS_MAX, why_not_acl
 from raftkafka.model.api.acls import (
@@ -40,7 +41,7 @@ def decide_create_acls(image: Image, request: CreateAcls) -> Decision:
     results: list[AclCreation] = []
     created: dict[AclBinding, None] = {}
     for acl in request.creations:
-        wrong = why_not_acl(acl)
+        wrong = why_not_acl(acl) or why_idle(acl)
         if len(request.creations) > CREATIONS_MAX:
             wrong = f"One request may create at most {CREATIONS_MAX} ACLs."
         if wrong is not None:
