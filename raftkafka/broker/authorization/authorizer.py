@@ -15,6 +15,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NodeId, TopicId
 from raftkafka.model.rights import CLUSTER_NAME, OPERATIONS_OF, USER_PREFIX, AclOperation, AclResourceType
 from raftkafka.model.settings.values import AuthorizerSettings
+from raftkafka.model.users import spellings_of
 from raftkafka.security.acls import Caller, Rights
 
 DECISIONS_MAX: Final = 10_000
@@ -48,7 +49,7 @@ class Authorizer:
         self._settings = settings
         self._now = now
         self._refusals = Refusals()
-        self._decisions: dict[tuple[str, str, int, int, str], bool] = {}
+        self._decisions: dict[tuple[tuple[str, ...], str, int, int, str], bool] = {}
         self.generation = 0
         self.fetch_sessions = FetchSessionOwners()
         self._rights = self._of(store.image)
@@ -71,21 +72,21 @@ class Authorizer:
         """Nodes of the cluster may do everything."""
         if context.is_node:
             return True
-        key = (context.principal, context.client_host, operation, resource_type, name)
+        key = (spellings_of(context.principal), context.client_host, operation, resource_type, name)
         decision = self._decisions.get(key)
         if decision is None:
             if len(self._decisions) >= DECISIONS_MAX:
                 self._decisions.clear()
-            decision = self._rights.allows(_caller(context), operation, resource_type, name)
+            decision = self._rights.allows(caller_of(context), operation, resource_type, name)
             self._decisions[key] = decision
         return decision
 
     def is_super_user(self, context: RequestContext) -> bool:
         """Depends only on the settings, not on the metadata."""
-        return f"{USER_PREFIX}{context.principal}" in self._settings.super_users
+        return self._rights.is_super_user(caller_of(context))
 
     def allows_on_any(self, context: RequestContext, operation: int, resource_type: int) -> bool:
-        return context.is_node or self._rights.allows_on_any(_caller(context), operation, resource_type)
+        return context.is_node or self._rights.allows_on_any(caller_of(context), operation, resource_type)
 
     def refused(self, context: RequestContext, operation: int, resource_type: int, name: str, *, api: str) -> None:
         """Write the refusal to the audit log."""
@@ -99,8 +100,9 @@ class Authorizer:
         )
 
 
-def _caller(context: RequestContext) -> Caller:
-    return Caller(principal=f"{USER_PREFIX}{context.principal}", host=context.client_host)
+def caller_of(context: RequestContext) -> Caller:
+    principal, *aliases = [f"{USER_PREFIX}{each}" for each in spellings_of(context.principal)]
+    return Caller(principal=principal, host=context.client_host, aliases=tuple(aliases))
 
 
 class Latched:
