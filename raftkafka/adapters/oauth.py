@@ -1,84 +1,107 @@
-"""Verifies OAUTHBEARER tokens with the issuer's keys (KIP-768). Layer 4.
+"""Keeps the keys of the token issuer current, and verifies OAUTHBEARER tokens with them (KIP-768). Layer 4.
 
-A thread reads the keys from the configured file or URL. Only asymmetric signatures are accepted: unsigned tokens and
-tokens signed with a shared secret could be forged.
+A login makes a thread read the keys if they are older than the refresh interval, if their file has changed, or if none
+of them fits its token. Invariants: one read runs at a time. Reads that fail or find nothing new are ever further apart,
+so forged tokens cannot flood the issuer. After a failed read the previous keys stay in use.
 """
 
 from __future__ import annotations
 
 import asyncio
-import json
 import logging
+import os
+import ssl
 import time
 import urllib.request
+from collections.abc import Callable
+from http.client import HTTPException
+from math import inf
 from typing import Any, Final
+from urllib.parse import urlsplit
 
-import jwt
-
-from raftkafka.broker.logins import Token
-from raftkafka.model.errors import LoginRefusedError
+from raftkafka.client.connection.tls import client_context
 from raftkafka.model.settings.sasl import OAuthSettings
+from raftkafka.security.key_sets import IssuerKey, read_key_set
+from raftkafka.security.tokens import SignedToken, Token
 
 _log = logging.getLogger("raftkafka.network")
 
-ALGORITHMS: Final = ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA")
 KEYS_MAX_BYTES: Final = 1 << 20
-_TIMEOUT_S: Final = 10.0
-_RETRY_S: Final = 10.0
-"""A token with an unknown key makes the node fetch the keys again, at most this often."""
+READ_TIMEOUT_S: Final = 10.0
+REFRESH_WAIT_S: Final = 2.0
+"""A token that fits an old key waits this long for a refresh, which may withdraw that key."""
 
 
 class TokenCheck:
-    def __init__(self, settings: OAuthSettings) -> None:
+    """`now` is a steady clock in seconds. Raises ConfigurationError if the stores for an https URL cannot be used."""
+
+    def __init__(self, settings: OAuthSettings, *, now: Callable[[], float] = time.monotonic) -> None:
         self._settings = settings
-        self._keys: dict[str | None, Any] = {}
-        self._read_at = float("-inf")
-        self._reading = asyncio.Lock()
+        self._now = now
+        url = urlsplit(settings.jwks_url)
+        self._path = urllib.request.url2pathname(url.path) if url.scheme == "file" else None
+        context: ssl.SSLContext | None = None if settings.tls is None else client_context(settings.tls)
+        self._opener = urllib.request.build_opener(urllib.request.HTTPSHandler(context=context), _SafeRedirects)
+        self._keys: tuple[IssuerKey, ...] = ()
+        self._stamp: tuple[int, int, int] | None = None
+        self._reading: asyncio.Task[None] | None = None
+        self._has_failed = False
+        self._refresh_at = self._retry_at = -inf
+        self._backoff_ms = 0
 
     async def __call__(self, text: str) -> Token:
         """Raises LoginRefusedError."""
-        settings = self._settings
+        token = SignedToken(text)
+        fits, now, stamp = token.is_signed_by(self._keys), self._now(), self._file_stamp()
+        is_old = now >= self._refresh_at or stamp != self._stamp
+        if self._reading is None and (is_old or (not fits and now >= self._retry_at)):
+            self._reading = asyncio.create_task(self._refresh(stamp))
+        if self._reading is not None:
+            if not fits:
+                await asyncio.wait([self._reading], timeout=READ_TIMEOUT_S)
+            elif is_old and (self._path is not None or not self._has_failed):  # an issuer that is down delays no login
+                await asyncio.wait([self._reading], timeout=REFRESH_WAIT_S)
+        return token.verified(self._keys, self._settings, time.time())
+
+    async def _refresh(self, stamp: tuple[int, int, int] | None) -> None:
+        settings, before = self._settings, self._keys
         try:
-            key_id = jwt.get_unverified_header(text).get("kid")
-            claims = jwt.decode(
-                text,
-                await self._key(key_id),
-                algorithms=ALGORITHMS,
-                audience=settings.audiences or None,
-                issuer=settings.issuer or None,
-                leeway=settings.clock_skew_s,
-                options={"require": ["exp", "iat"], "verify_aud": bool(settings.audiences)},
-            )
-        except (jwt.PyJWTError, ValueError) as error:
-            raise LoginRefusedError(f"invalid token: {error}") from error
-        user = claims.get(settings.sub_claim)
-        if not isinstance(user, str) or not user.strip():
-            raise LoginRefusedError(f"invalid token: no claim {settings.sub_claim!r} names the user")
-        return Token(user=user, lifetime_s=max(0.0, claims["exp"] - time.time()))
+            self._keys, self._has_failed = await asyncio.to_thread(self._read), False
+        except (OSError, ValueError, HTTPException) as error:
+            _log.warning("sasl.oauthbearer.jwks.endpoint.url: the keys cannot be read: %s", error)
+            self._has_failed = True
+        finally:
+            self._reading = None
+        if not self._keys and not self._has_failed:
+            _log.warning("sasl.oauthbearer.jwks.endpoint.url: the key set has no key that can verify a token")
+        doubled_ms = 2 * self._backoff_ms if self._keys == before else 0
+        self._backoff_ms = min(max(doubled_ms, settings.retry_backoff_ms, 1), settings.retry_backoff_max_ms)
+        self._stamp, self._retry_at = stamp, self._now() + self._backoff_ms / 1000
+        self._refresh_at = self._retry_at if self._has_failed else self._now() + settings.refresh_ms / 1000
 
-    async def _key(self, key_id: str | None) -> Any:
-        async with self._reading:
-            age_s = time.monotonic() - self._read_at
-            if age_s > self._settings.refresh_ms / 1000 or (key_id not in self._keys and age_s > _RETRY_S):
-                try:
-                    self._keys = _parsed(await asyncio.to_thread(self._read))
-                except (OSError, ValueError, jwt.PyJWTError) as error:
-                    _log.warning("sasl.oauthbearer.jwks.endpoint.url: the keys cannot be read: %s", error)
-                self._read_at = time.monotonic()
-        if key_id not in self._keys:
-            raise LoginRefusedError("invalid token: it was signed with an unknown key")
-        return self._keys[key_id]
+    def _file_stamp(self) -> tuple[int, int, int] | None:
+        if self._path is None:
+            return None
+        try:
+            status = os.stat(self._path)
+        except (OSError, ValueError):
+            return None  # the read reports the cause
+        return status.st_ino, status.st_mtime_ns, status.st_size
 
-    def _read(self) -> bytes:
-        with urllib.request.urlopen(self._settings.jwks_url, timeout=_TIMEOUT_S) as answer:  # noqa: S310 - the scheme is checked with the settings
+    def _read(self) -> tuple[IssuerKey, ...]:
+        with self._opener.open(self._settings.jwks_url, timeout=READ_TIMEOUT_S) as answer:
             content: bytes = answer.read(KEYS_MAX_BYTES + 1)
         if len(content) > KEYS_MAX_BYTES:
             raise ValueError(f"more than {KEYS_MAX_BYTES} bytes")
-        return content
+        return read_key_set(content)
 
 
-def _parsed(content: bytes) -> dict[str | None, Any]:
-    """Return the keys by id. If there is only one key, it also applies to tokens without a key id."""
-    keys = jwt.PyJWKSet.from_dict(json.loads(content)).keys
-    found: dict[str | None, Any] = {each.key_id: each for each in keys}
-    return found | ({None: keys[0]} if len(keys) == 1 else {})
+class _SafeRedirects(urllib.request.HTTPRedirectHandler):
+    """Keys that were requested with TLS must not arrive without it."""
+
+    def redirect_request(  # noqa: PLR0917 - the signature of the base class
+        self, req: urllib.request.Request, fp: Any, code: int, msg: str, headers: Any, newurl: str
+    ) -> urllib.request.Request | None:
+        if urlsplit(newurl).scheme not in (req.type, "https"):
+            return None
+        return super().redirect_request(req, fp, code, msg, headers, newurl)

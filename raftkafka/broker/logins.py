@@ -8,45 +8,44 @@ from __future__ import annotations
 import re
 import secrets
 from collections.abc import Awaitable, Callable
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.passwords import Passwords
 from raftkafka.model.errors import LoginRefusedError, ProtocolError
-from raftkafka.model.frozen import frozen
-from raftkafka.model.rights import SCRAM_MECHANISMS, CredentialKey, ScramMechanism
+from raftkafka.model.rights import SCRAM_MECHANISMS, ScramMechanism
 from raftkafka.model.settings.sasl import OAUTHBEARER, PLAIN, SaslSettings
 from raftkafka.ports.logins import Login, Step
 from raftkafka.security.scram import ScramServer
 
+if TYPE_CHECKING:
+    from raftkafka.security.tokens import Token
+
 _NONCE_BYTES: Final = 18
-_BEARER: Final = re.compile(r"n,(?:a=[^,]*)?,\x01(?:[A-Za-z]+=[^\x01]*\x01)*?auth=Bearer +(?P<token>[\w.~+/=-]+)\x01(?:[A-Za-z]+=[^\x01]*\x01)*\x01?", re.IGNORECASE)  # fmt: skip
+_GS2_HEADER: Final = re.compile(r"n,(?:a=(?P<authorized>[^,]*))?,")
+_PAIR: Final = re.compile(r"(?P<key>[A-Za-z]+)=(?P<value>.*)", re.DOTALL)
+_BEARER: Final = re.compile(r"Bearer +(?P<token>[\w.~+/=-]+)", re.IGNORECASE | re.ASCII)
 _INVALID_TOKEN: Final = b'{"status":"invalid_token"}'
 
 
-@frozen
-class Token:
-    """The claims of a valid token. `lifetime_s` is its remaining lifetime."""
-
-    user: str
-    lifetime_s: float
-
-
-CheckToken = Callable[[str], Awaitable[Token]]
+CheckToken = Callable[[str], Awaitable["Token"]]
 """Raises LoginRefusedError."""
 
 
 class ClientLogins:
-    """The login mechanisms of one listener. `cover` is a secret of the cluster, see `ScramServer`."""
+    """The login mechanisms of one listener. `cover` gives a secret of the cluster, see `Passwords`."""
 
     def __init__(
-        self, settings: SaslSettings, *, store: MetadataStore, cover: bytes, check_token: CheckToken | None = None
+        self,
+        settings: SaslSettings,
+        *,
+        store: MetadataStore,
+        cover: Callable[[], bytes],
+        check_token: CheckToken | None = None,
     ) -> None:
-        self.mechanisms = settings.mechanisms
-        self._store = store
-        self._cover = cover
+        self.settings = settings
         self._check_token = check_token
-        self.passwords = Passwords(store, dict(settings.plain_users))
+        self.passwords = Passwords(store, dict(settings.plain_users), cover=cover)
 
     def begin(self, mechanism: str) -> Login:
         if mechanism == PLAIN:
@@ -54,18 +53,16 @@ class ClientLogins:
         if mechanism == OAUTHBEARER:
             assert self._check_token is not None, "the settings must name the issuer's keys"
             return TokenLogin(self._check_token)
-        kind = SCRAM_MECHANISMS[mechanism]
-        return ScramLogin(kind, store=self._store, cover=self._cover)
+        return ScramLogin(SCRAM_MECHANISMS[mechanism], self.passwords)
 
 
 class ScramLogin:
-    def __init__(self, mechanism: ScramMechanism, *, store: MetadataStore, cover: bytes) -> None:
+    def __init__(self, mechanism: ScramMechanism, passwords: Passwords) -> None:
         self._begun = False
         self._server = ScramServer(
             mechanism,
-            find=lambda user: store.image.credentials.get(CredentialKey(user, mechanism)),
+            find=lambda user: passwords.credential(user, mechanism),
             nonce=secrets.token_urlsafe(_NONCE_BYTES),
-            cover=cover,
         )
 
     @property
@@ -106,18 +103,25 @@ class TokenLogin:
     def __init__(self, check: CheckToken) -> None:
         self.user = ""
         self._check = check
-        self._refusal: LoginRefusedError | None = None
 
     async def step(self, message: bytes) -> Step:
-        if self._refusal is not None:
-            raise self._refusal
-        found = _BEARER.fullmatch(message.decode("utf-8", "replace"))
-        if found is None:
-            raise ProtocolError("malformed OAUTHBEARER message")
+        authorized, text = _bearer_message(message)
         try:
-            token = await self._check(found["token"])
+            token = await self._check(text)
         except LoginRefusedError as error:
-            self._refusal = error
-            return Step(answer=_INVALID_TOKEN)
+            return Step(answer=_INVALID_TOKEN, refusal=str(error))
         self.user = token.user
+        if authorized and token.user not in (authorized, authorized.replace("=2C", ",").replace("=3D", "=")):
+            raise LoginRefusedError("an OAUTHBEARER login for another user is not supported")
         return Step(user=token.user, lifetime_s=token.lifetime_s)
+
+
+def _bearer_message(message: bytes) -> tuple[str | None, str]:
+    """The user that the client wants to act as, and its token. Extensions are ignored, as in Kafka."""
+    first, *rest = message.decode("utf-8", "replace").removesuffix("\x01").removesuffix("\x01").split("\x01")
+    header, pairs = _GS2_HEADER.fullmatch(first), [_PAIR.fullmatch(each) for each in rest]
+    values = {each["key"].lower(): each["value"] for each in pairs if each is not None}
+    bearer = _BEARER.fullmatch(values.get("auth", ""))
+    if header is None or bearer is None or None in pairs or not message.endswith(b"\x01"):
+        raise ProtocolError("malformed OAUTHBEARER message")
+    return header["authorized"], bearer["token"]

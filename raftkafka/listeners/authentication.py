@@ -1,15 +1,23 @@
 """Authenticates one connection: it answers SaslHandshake and SaslAuthenticate in place of the dispatch.
 
-Layer 4. Nodes prove that they know the cluster secret, and clients log in with a mechanism of the listener. Invariants:
-`context.node_id` and `context.principal` are set only after the proof. A second login cannot change them (KIP-368).
+Layer 4. Nodes prove that they know the cluster secret, and clients log in with a mechanism of the listener. Both drive
+one `LoginState`. Invariants: `context.node_id` and `context.principal` are set only when a login completes. A failure
+reaches the audit log at once, even if the client does not wait for the answer.
 """
 
 from __future__ import annotations
 
+import asyncio
+import logging
 import secrets
+import sys
+from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
-from typing import Final, cast
+from typing import TYPE_CHECKING, Final
 
+from raftkafka.listeners.surroundings import ConnectionSurroundings
+from raftkafka.model.api import Response
+from raftkafka.model.api.cluster import ApiVersions
 from raftkafka.model.api.sasl import (
     CLUSTER_SECRET,
     SaslAuthenticate,
@@ -18,151 +26,195 @@ from raftkafka.model.api.sasl import (
     SaslHandshakeResponse,
 )
 from raftkafka.model.context import RequestContext
-from raftkafka.model.errors import ErrorCode, LoginRefusedError, ProtocolError
-from raftkafka.model.ids import NodeId
-from raftkafka.ports.logins import Login, Logins, Step
+from raftkafka.model.errors import ApiError, ErrorCode, LoginRefusedError, ProtocolError
+from raftkafka.model.ids import NO_NODE
+from raftkafka.ports.logins import Login, Step
+from raftkafka.security.login import LoginState, Phase
 from raftkafka.wire.node_auth import NONCE_BYTES, NodeAuthServer, NodeIdentity
+from raftkafka.wire.session import Incoming, ServerSession, api_name
+
+if TYPE_CHECKING:
+    from raftkafka.wire.kafka.session import KafkaSession
 
 REFUSED: Final = "Authentication failed: invalid credentials"
 """The same text for every cause."""
 
+SASL_APIS: Final = frozenset({SaslHandshake.api_key, SaslAuthenticate.api_key})
+
 
 class ConnectionAuthentication:
-    """One per connection. After an answer with `failed` set, the answer is sent and the connection closed.
-
-    `logins` None: clients do not log in at this listener. `lifetime_s` is how long a login counts, 0 for ever.
-    """
+    """One per connection. `complain` logs why the connection closes."""
 
     def __init__(
-        self,
-        *,
-        context: RequestContext,
-        node_id: NodeId,
-        cluster_secret: bytes,
-        cluster_id: Callable[[], str] = lambda: "",
-        logins: Logins | None = None,
-        lifetime_s: float = 0.0,
+        self, around: ConnectionSurroundings, context: RequestContext, complain: Callable[[int, object], None]
     ) -> None:
+        self.state = LoginState(required=around.authentication_required)
+        self.must_close = False
+        """Set with an answer that is the connection's last."""
+        self._around = around
         self._context = context
-        self._node_id = node_id
-        self._secret = cluster_secret
-        self._cluster_id = cluster_id
-        self._logins = logins
-        self._lifetime_s = lifetime_s
-        self._server: NodeAuthServer | None = None
-        self._challenged = False
+        self._complain = complain
+        self._now = asyncio.get_running_loop().time
         self._login: Login | None = None
-        self._mechanism = ""
-        self.session_s: float | None = None
-        """The lifetime of the current login, or None if it does not expire."""
-        self.logged_in = False
-        self.failed = False
-        self.why = "authentication out of order"
 
-    @property
-    def claimed(self) -> str:
-        """The user name that a refused client claimed."""
-        return "" if self._login is None else self._login.user
+    # Requests outside a session
 
-    @property
-    def mechanism(self) -> str:
-        return self._mechanism
+    def needs_no_session(self, incoming: Incoming) -> bool:
+        """SASL needs none. Before its first login a client may also ask which requests the node knows."""
+        if incoming.api_key in SASL_APIS:
+            return True
+        state = self.state
+        is_early = state.phase is Phase.OUT or (
+            state.phase is Phase.EXCHANGING and state.user is None and incoming.kafka_version < 0
+        )
+        return is_early and (incoming.api_key == ApiVersions.api_key or incoming.request is None)
 
-    def handshake(self, request: SaslHandshake, *, of_node: bool = True) -> SaslHandshakeResponse:
-        """Offers the mechanisms of the listener; to the native protocol also CLUSTER-SECRET-SHA-256 where this cluster has a secret."""
-        for_clients = () if self._logins is None else self._logins.mechanisms
-        mechanisms = (*for_clients, *((CLUSTER_SECRET,) if self._secret and of_node else ()))
-        underway = self._server is not None or self._login is not None
-        if underway or self._context.is_node or (of_node is False and self._logins is None):
-            self.failed = underway or self._context.is_node
-            return SaslHandshakeResponse(error_code=ErrorCode.ILLEGAL_SASL_STATE, mechanisms=mechanisms)
-        if request.mechanism not in mechanisms or (self.logged_in and request.mechanism != self._mechanism):
-            return SaslHandshakeResponse(error_code=ErrorCode.UNSUPPORTED_SASL_MECHANISM, mechanisms=mechanisms)
-        self._mechanism = request.mechanism
-        if request.mechanism != CLUSTER_SECRET:
-            assert self._logins is not None
-            self._login = self._logins.begin(request.mechanism)
-            return SaslHandshakeResponse(mechanisms=mechanisms)
+    def refuse(self, incoming: Incoming) -> ApiError | None:
+        """Note a request outside a session. Return the answer to send before the connection closes, if there is one."""
+        state, api = self.state, api_name(incoming.api_key)
+        if state.phase is Phase.IN:
+            level, why = logging.INFO, "its login has expired"
+        else:
+            level, why = logging.WARNING, f"{api} {'before' if state.phase is Phase.OUT else 'during'} a login"
+        state.fail(why)
+        self._complain(level, why)
+        self._around.refusals.note(self._context, self._now(), api=api, reason=why)
+        # Kafka's protocol has no such answer: Apache Kafka closes the connection, too.
+        if incoming.kafka_version >= 0 or state.user is not None:
+            return None
+        return ApiError(ErrorCode.ILLEGAL_SASL_STATE, "this listener demands authentication")
+
+    def refuse_certificate(self, why: str) -> None:
+        self.state.fail(why)
+        self._complain(logging.WARNING, why)
+        self._around.refusals.login(self._context, self._now(), user="", mechanism="TLS", reason=why)
+
+    # SASL
+
+    async def answer(self, incoming: Incoming, session: ServerSession | KafkaSession) -> Response:
+        """Answer a SASL request, and adjust the framing of `session`. The caller reads no other request meanwhile."""
+        request, state, had_failed = incoming.request, self.state, self.state.phase is Phase.FAILED
+        response: Response
+        if isinstance(request, SaslHandshake):
+            response = self._handshake(request.mechanism, is_kafka=incoming.kafka_version >= 0)
+            if response.error_code is ErrorCode.NONE and incoming.kafka_version >= 0:
+                session.request_max_bytes = self._around.first_request_max_bytes
+                # Up to Kafka 1.0 the messages of the login follow without headers.
+                session.bare_tokens = incoming.kafka_version == 0
+        else:
+            assert isinstance(request, SaslAuthenticate)
+            response = await self._authenticate(request.auth_bytes, is_kafka=incoming.kafka_version >= 0)
+        if state.phase is Phase.IN:
+            session.request_max_bytes, session.bare_tokens = self._around.settings.request_max_bytes, False
+            if self._context.is_node:
+                session.rows_max = sys.maxsize  # a node asks for every partition that it follows
+        elif state.phase is Phase.FAILED:
+            if not had_failed:
+                self._report_failure()
+            # A mechanism may explain its refusal in a challenge, and then the client's reply gets the error.
+            if response.error_code is not ErrorCode.NONE:
+                self.must_close = True
+                await sleep(self._around.settings.failed_authentication_delay_ms / 1000)  # slows down guessing
+        return response
+
+    def _handshake(self, mechanism: str, *, is_kafka: bool) -> SaslHandshakeResponse:
+        around, state = self._around, self.state
+        offered = () if around.logins is None else around.logins.settings.mechanisms
+        if around.cluster_secret and not is_kafka:
+            offered = (*offered, CLUSTER_SECRET)
+        code = ErrorCode.NONE
+        if is_kafka and state.serves(self._now()) and not state.expires:
+            code = ErrorCode.ILLEGAL_SASL_STATE  # there is nothing to renew, and the session goes on
+        elif state.phase is Phase.OUT and mechanism not in offered:
+            code = ErrorCode.UNSUPPORTED_SASL_MECHANISM
+            if is_kafka:
+                state.fail(f"the listener does not offer the mechanism {mechanism[:40]!r}")
+        elif state.mechanism == CLUSTER_SECRET:
+            code = ErrorCode.ILLEGAL_SASL_STATE
+            state.fail("a node authenticates only once")
+        else:
+            is_other = state.phase is Phase.IN and mechanism != state.mechanism
+            try:
+                # Native clients keep sending requests while they renew their login.
+                state.begin(mechanism, self._now(), overlaps=not is_kafka)
+                self._login = self._begin(mechanism)
+            except LoginRefusedError:
+                code = ErrorCode.UNSUPPORTED_SASL_MECHANISM if is_other else ErrorCode.ILLEGAL_SASL_STATE
+        return SaslHandshakeResponse(error_code=code, mechanisms=offered)
+
+    def _begin(self, mechanism: str) -> Login:
+        if mechanism == CLUSTER_SECRET:
+            return _NodeLogin(self._around)
+        assert self._around.logins is not None
+        return self._around.logins.begin(mechanism)
+
+    async def _authenticate(self, message: bytes, *, is_kafka: bool) -> SaslAuthenticateResponse:
+        state, login = self.state, self._login
+        if login is None:
+            text = "SaslHandshake comes before SaslAuthenticate"
+            if not (is_kafka and state.serves(self._now())):
+                state.fail(text)
+            return SaslAuthenticateResponse(error_code=ErrorCode.ILLEGAL_SASL_STATE, error_message=text)
+        try:
+            state.check()
+            outcome = login.step(message)
+            return self._answered(login, await outcome if isinstance(outcome, Awaitable) else outcome)
+        except (LoginRefusedError, ProtocolError) as error:
+            state.fail(str(error))
+            text = f"{REFUSED} with SASL mechanism {state.mechanism}"
+            return SaslAuthenticateResponse(error_code=ErrorCode.SASL_AUTHENTICATION_FAILED, error_message=text)
+
+    def _answered(self, login: Login, step: Step) -> SaslAuthenticateResponse:
+        state, now = self.state, self._now()
+        if step.refusal is not None:
+            state.fail(step.refusal)
+        elif step.user is None:
+            state.challenge()
+        else:
+            state.complete(step.user, now, step.lifetime_s, self._around.session_max_s(state.mechanism))
+            self._login = None
+            if isinstance(login, _NodeLogin):
+                login.identify(self._context)
+            else:
+                self._context.principal = step.user
+            return SaslAuthenticateResponse(auth_bytes=step.answer, session_lifetime_ms=state.left_ms(now) or 0)
+        return SaslAuthenticateResponse(auth_bytes=step.answer)
+
+    def _report_failure(self) -> None:
+        around, state = self._around, self.state
+        self._complain(logging.WARNING, f"authentication failed: {state.why}")
+        around.probe.login_refused(around.listener)
+        claimed = "" if self._login is None else self._login.user
+        around.refusals.login(self._context, self._now(), user=claimed, mechanism=state.mechanism, reason=state.why)
+
+
+class _NodeLogin:
+    """The mechanism of the cluster secret. The first message gets a challenge, and the second one is the proof."""
+
+    user = ""
+
+    def __init__(self, around: ConnectionSurroundings) -> None:
         self._server = NodeAuthServer(
-            secret=self._secret,
-            node_id=self._node_id,
+            secret=around.cluster_secret,
+            node_id=around.node_id,
             nonce=secrets.token_bytes(NONCE_BYTES),
-            identity=NodeIdentity(cluster_id=self._cluster_id()),
+            identity=NodeIdentity(cluster_id=around.cluster_id()),
             for_users=True,
         )
-        return SaslHandshakeResponse(mechanisms=mechanisms)
+        self._challenged = False
+        self._node_id = NO_NODE
 
-    def authenticate(self, request: SaslAuthenticate) -> SaslAuthenticateResponse | Awaitable[SaslAuthenticateResponse]:
-        if self._login is not None:
-            return self._step(self._login, request.auth_bytes)
-        if self._server is None:
-            self.failed = True
-            return SaslAuthenticateResponse(
-                error_code=ErrorCode.ILLEGAL_SASL_STATE, error_message="SaslHandshake comes before SaslAuthenticate"
-            )
-        return self._prove_node(self._server, request)
+    def step(self, message: bytes) -> Step:
+        if not self._challenged:
+            self._challenged = True
+            return Step(answer=self._server.on_first(message))
+        self._node_id = self._server.on_proof(message)
+        return Step(user=f"node {self._node_id}")
 
-    # Nodes
-
-    def _prove_node(self, server: NodeAuthServer, request: SaslAuthenticate) -> SaslAuthenticateResponse:
-        """First message: the challenge goes back. Second: the proof is checked and the connection belongs to a node."""
-        try:
-            if not self._challenged:
-                challenge = server.on_first(request.auth_bytes)
-                self._challenged = True
-                return SaslAuthenticateResponse(auth_bytes=challenge)
-            node_id = server.on_proof(request.auth_bytes)
-        except ProtocolError as error:
-            self.failed = True
-            self.why = str(error)
-            return SaslAuthenticateResponse(
-                error_code=ErrorCode.SASL_AUTHENTICATION_FAILED, error_message="authentication failed"
-            )
-        self._server = None
-        if server.acting is None:
-            self._context.node_id = node_id
+    def identify(self, context: RequestContext) -> None:
+        """The connection belongs to the node, or to the user that the node acts for."""
+        acting = self._server.acting
+        if acting is None:
+            context.node_id = self._node_id
         else:
-            self.logged_in = True
-            self._context.principal, self._context.client_host = server.acting.user, server.acting.host
-        return SaslAuthenticateResponse()
-
-    # Clients
-
-    def _step(self, login: Login, message: bytes) -> SaslAuthenticateResponse | Awaitable[SaslAuthenticateResponse]:
-        try:
-            outcome = login.step(message)
-        except (LoginRefusedError, ProtocolError) as error:
-            return self._refused(error)
-        if hasattr(outcome, "__await__"):
-            return self._step_later(cast(Awaitable[Step], outcome))
-        return self._answered(outcome)
-
-    async def _step_later(self, outcome: Awaitable[Step]) -> SaslAuthenticateResponse:
-        try:
-            return self._answered(await outcome)
-        except (LoginRefusedError, ProtocolError) as error:
-            return self._refused(error)
-
-    def _answered(self, step: Step) -> SaslAuthenticateResponse:
-        if step.user is None:
-            return SaslAuthenticateResponse(auth_bytes=step.answer)
-        if self.logged_in and step.user != self._context.principal:
-            return self._refused(
-                LoginRefusedError(f"logged in as {self._context.principal!r}, and now as another user")
-            )
-        self._login = None
-        self.logged_in = True
-        self._context.principal = step.user
-        lifetimes = [each for each in (self._lifetime_s, step.lifetime_s) if each]
-        self.session_s = min(lifetimes) if lifetimes else None
-        return SaslAuthenticateResponse(
-            auth_bytes=step.answer, session_lifetime_ms=0 if self.session_s is None else int(self.session_s * 1000)
-        )
-
-    def _refused(self, error: Exception) -> SaslAuthenticateResponse:
-        self.failed = True
-        self.why = str(error)
-        return SaslAuthenticateResponse(
-            error_code=ErrorCode.SASL_AUTHENTICATION_FAILED,
-            error_message=f"{REFUSED} with SASL mechanism {self._mechanism}",
-        )
+            context.principal, context.client_host = acting.user, acting.host

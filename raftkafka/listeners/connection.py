@@ -8,14 +8,12 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import sys
-from asyncio.tasks import sleep
 from collections import deque
 from collections.abc import Awaitable
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast
 
-from raftkafka.listeners.authentication import ConnectionAuthentication
+from raftkafka.listeners.authentication import SASL_APIS, ConnectionAuthentication
 from raftkafka.listeners.held_bytes import LIGHT_BYTES
 from raftkafka.listeners.hold import Hold
 from raftkafka.listeners.receive_ring import ReceiveRing
@@ -23,9 +21,9 @@ from raftkafka.listeners.request_order import WRITES, is_same_api
 from raftkafka.listeners.surroundings import ConnectionSurroundings
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import ApiVersions
-from raftkafka.model.api.sasl import SaslAuthenticate, SaslAuthenticateResponse, SaslHandshake
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
+from raftkafka.model.hosts import host_of
 from raftkafka.wire.native.codec import Buffer
 from raftkafka.wire.native.versions import API_VERSIONS_RESPONSE
 from raftkafka.wire.opening import speaks_kafka
@@ -47,7 +45,7 @@ PARTS_WAITING_MAX: Final = 20_000
 more memory than on the wire.
 """
 
-_ANSWERED_HERE: Final = frozenset({ApiVersions.api_key, SaslHandshake.api_key, SaslAuthenticate.api_key})
+_ANSWERED_HERE: Final = SASL_APIS | {ApiVersions.api_key}
 
 
 class _Slot:
@@ -74,20 +72,13 @@ class ServerConnection(asyncio.BufferedProtocol):
             request_max_bytes=surroundings.first_request_max_bytes
         )
         self._context = RequestContext(listener=surroundings.listener, client_address="")
-        self._authentication = ConnectionAuthentication(
-            context=self._context,
-            node_id=surroundings.node_id,
-            cluster_secret=surroundings.cluster_secret,
-            cluster_id=surroundings.cluster_id,
-            logins=surroundings.logins,
-            lifetime_s=self._settings.reauth_max_ms / 1000,
-        )
+        self._authentication = ConnectionAuthentication(surroundings, self._context, self._complain)
+        self._login = self._authentication.state
         self._hold = Hold(surroundings.gate, self._context, resume=self._schedule_turn, give_up=self.close)
         self._appending: asyncio.Future[object] | None = None  # see `RequestContext.appending`
         self._appending_bytes = 0
         self._is_lost = False  # the client has left, but its last writes are not appended yet
         self._logging_in = False
-        self._login_ends_at = 0.0  # 0: never
         self._transport: asyncio.Transport | None = None
         self._address = ""
         self._complaint = ""
@@ -117,14 +108,14 @@ class ServerConnection(asyncio.BufferedProtocol):
         transport = cast(asyncio.Transport, transport)
         self._transport = transport
         peer = transport.get_extra_info("peername")
-        self._address = peer[0] if isinstance(peer, tuple) else ""
+        self._address = host_of(peer)
         self._context.client_host = self._address
         self._context.client_address = f"{peer[0]}:{peer[1]}" if isinstance(peer, tuple) else ""
         principal_of = self._around.principal_of
         if principal_of is not None:
             principal = principal_of(transport)
             if principal is None:
-                self._complain(logging.WARNING, "no rule of ssl.principal.mapping.rules fits its certificate")
+                self._authentication.refuse_certificate("no rule of ssl.principal.mapping.rules fits its certificate")
                 self._closing = True
                 transport.abort()
                 return
@@ -268,10 +259,15 @@ class ServerConnection(asyncio.BufferedProtocol):
             except ProtocolError as error:
                 self._refuse(error)
                 return
-            if received.requests and self._hold.keeps(received.requests[0]):
-                stalled = True
-                break
-            for incoming in received.requests:
+            if received.requests:
+                incoming = received.requests[0]
+                # First the session: even the wait of a held request would tell a stranger which topics exist.
+                self._active_at = self._loop.time()
+                if self._active_at >= self._login.served_until and not self._admits_without_session(incoming):
+                    return
+                if self._hold.keeps(incoming):
+                    stalled = True
+                    break
                 # Dispatch before consuming the bytes: a Produce request holds views of them.
                 left -= incoming.parts
                 self._answer(incoming)
@@ -369,7 +365,6 @@ class ServerConnection(asyncio.BufferedProtocol):
 
     def _answer(self, incoming: Incoming) -> None:
         around = self._around
-        self._active_at = self._loop.time()
         if incoming.client_id != self._context.client_id:
             self._context.client_id = incoming.client_id
         self._context.kafka_version = incoming.kafka_version
@@ -383,8 +378,6 @@ class ServerConnection(asyncio.BufferedProtocol):
             return
         if incoming.api_key in _ANSWERED_HERE:
             self._answer_here(incoming, request)
-            return
-        if around.authentication_required and self._lacks_login(incoming):
             return
         try:
             response = around.dispatch(self._context, request)
@@ -401,22 +394,15 @@ class ServerConnection(asyncio.BufferedProtocol):
             if self._context.throttled_s:
                 self._mute()
 
-    def _lacks_login(self, incoming: Incoming) -> bool:
-        """Refuse a client that has not logged in, or did so too long ago."""
-        if self._context.is_node:
-            return False
-        if self._authentication.logged_in:
-            if not self._login_ends_at or self._active_at < self._login_ends_at:
-                return False
-            self._complain(logging.INFO, "its login has expired")
-        else:
-            self._complain(logging.WARNING, f"{api_name(incoming.api_key)} before a login")
-            if not self._speaks_kafka:
-                # Kafka's protocol has no such answer: Apache Kafka closes the connection, too.
-                text = "this listener demands authentication"
-                self._ready(incoming, ApiError(ErrorCode.ILLEGAL_SASL_STATE, text))
+    def _admits_without_session(self, incoming: Incoming) -> bool:
+        """Otherwise the connection closes."""
+        if self._authentication.needs_no_session(incoming):
+            return True
+        self._context.client_id = incoming.client_id
+        if (error := self._authentication.refuse(incoming)) is not None:
+            self._ready(incoming, error)
         self.close()
-        return True
+        return False
 
     def _mute(self) -> None:
         """Stop reading for the throttle time. Requests in flight are still answered."""
@@ -435,73 +421,22 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._schedule_turn()
 
     def _answer_here(self, incoming: Incoming, request: Request) -> None:
-        if isinstance(request, SaslHandshake):
-            response = self._authentication.handshake(request, of_node=not self._speaks_kafka)
-            self._ready(incoming, response)
-            if incoming.kafka_version == 0 and response.error_code is ErrorCode.NONE:
-                # Up to Kafka 1.0 the messages of the login follow without headers.
-                self._session.bare_tokens = True
-        elif isinstance(request, SaslAuthenticate):
-            self._authenticate(incoming, request)
-            return
-        else:
-            assert isinstance(request, ApiVersions)
+        if isinstance(request, ApiVersions):
             if request.client_software_name:
                 self._context.software = request.client_software_name, request.client_software_version
             self._ready(incoming, API_VERSIONS_RESPONSE)
-        if self._authentication.failed:
-            self._login_failed()
-
-    def _authenticate(self, incoming: Incoming, request: SaslAuthenticate) -> None:
-        outcome = self._authentication.authenticate(request)
-        if not hasattr(outcome, "__await__") and not self._authentication.failed:
-            self._ready(incoming, cast(Response, outcome))
-            self._note_login()
             return
         self._logging_in = True  # no other request is read meanwhile
-        future = asyncio.ensure_future(self._login_answer(outcome), loop=self._loop)
-        slot = _Slot(incoming, future)
-        self._append(slot)
-        future.add_done_callback(partial(self._on_done, slot))
-        future.add_done_callback(self._on_login)
+        answer = self._loop.create_task(self._authentication.answer(incoming, self._session))
+        self._on_response(incoming, answer)
+        answer.add_done_callback(self._on_login_step)
 
-    async def _login_answer(
-        self, outcome: SaslAuthenticateResponse | Awaitable[SaslAuthenticateResponse]
-    ) -> SaslAuthenticateResponse:
-        response = await outcome if isinstance(outcome, Awaitable) else outcome
-        if self._authentication.failed:
-            # Slow down password guessing.
-            await sleep(self._settings.failed_authentication_delay_ms / 1000)
-        return response
-
-    def _on_login(self, done: asyncio.Future[SaslAuthenticateResponse]) -> None:
+    def _on_login_step(self, done: asyncio.Future[Response]) -> None:
         self._logging_in = False
-        if self._closing:
-            return
-        if self._authentication.failed:
-            self._login_failed()
+        if self._authentication.must_close:
+            self.close()
         else:
-            self._note_login()
             self._schedule_turn()
-
-    def _login_failed(self) -> None:
-        authentication = self._authentication
-        self._complain(logging.WARNING, f"authentication failed: {authentication.why}")
-        if self._around.logins is not None:
-            self._around.on_refused_login(self._context, authentication.claimed, authentication.mechanism)
-        self.close()
-
-    def _note_login(self) -> None:
-        if not self._context.is_node and not self._authentication.logged_in:
-            return
-        self._established = True
-        self._session.request_max_bytes = self._settings.request_max_bytes
-        self._session.bare_tokens = False
-        if self._context.is_node:
-            # A node asks for every partition that it follows.
-            self._session.rows_max = sys.maxsize
-        session_s = self._authentication.session_s
-        self._login_ends_at = 0.0 if session_s is None else self._loop.time() + session_s
 
     # Responses
 
@@ -626,7 +561,7 @@ class ServerConnection(asyncio.BufferedProtocol):
     def _on_timer(self) -> None:
         self._timer = None
         idle_s = self._settings.idle_timeout_ms / 1000
-        if not self._established:
+        if not self._established and self._login.user is None:
             self._complain(logging.INFO, "no request within the time for a handshake")
             self.abort()
             return

@@ -14,6 +14,8 @@ from collections.abc import Callable, Iterator
 from typing import Final, Generic, Protocol, TypeVar
 
 from raftkafka._accepting import stop_accepting
+from raftkafka.broker.audit import Refusals
+from raftkafka.broker.audit import visitor as context_of
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.model.errors import StartupError
 from raftkafka.model.settings.values import Listener
@@ -49,6 +51,7 @@ class ListeningSocket(Generic[V]):
         self._limits = limits
         self._log = log
         self._complaints = LimitedLog(log)
+        self._refusals = Refusals()
         self._said_first = f"{setting}: " if setting else ""
         self._inside: dict[V, None] = {}
         self._per_address: Counter[str] = Counter()
@@ -100,6 +103,7 @@ class ListeningSocket(Generic[V]):
     def _refused(self, address: str, why: str) -> None:
         now = asyncio.get_running_loop().time()
         self._complaints.say(logging.WARNING, f"refusing {address} on {self._listener}: {why}", now=now)
+        self._refusals.login(context_of(self._listener.name, address), now, user="", mechanism="TLS", reason=why)
 
     @property
     def port(self) -> int:

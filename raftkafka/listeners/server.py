@@ -9,6 +9,7 @@ import logging
 from collections.abc import Callable
 from typing import Final
 
+from raftkafka.broker.audit import Refusals
 from raftkafka.listeners.arrivals import Arrivals
 from raftkafka.listeners.connection import ServerConnection
 from raftkafka.listeners.held_bytes import HELD_MAX_BYTES, HeldBytes
@@ -47,7 +48,6 @@ class BrokerServer:
         names: TopicNames | None = None,
         tls: Tls | None = None,
         logins: Logins | None = None,
-        on_refused_login: Callable[[RequestContext, str, str], None] = lambda context, user, mechanism: None,
         names_for: Callable[[RequestContext], TopicNames] | None = None,
         arrivals: Arrivals | None = None,
         on_closed: Callable[[RequestContext, str], None] | None = None,
@@ -75,7 +75,7 @@ class BrokerServer:
             busy_poll=busy_poll,
             principal_of=None if tls is None else tls.principal_of,
             logins=logins,
-            on_refused_login=on_refused_login,
+            refusals=Refusals(),
             names_for=names_for,
             on_closed=on_closed,
             merges_produce=merges_produce,

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Protocol
 
+from raftkafka.broker.audit import Refusals
 from raftkafka.listeners.arrivals import Arrivals
 from raftkafka.listeners.held_bytes import HeldBytes
 from raftkafka.listeners.hold import Gate
@@ -58,8 +59,7 @@ class ConnectionSurroundings:
     """With TLS: the user that the certificate of a client names; None refuses the connection."""
     logins: Logins | None
     """None where clients do not log in."""
-    on_refused_login: Callable[[RequestContext, str, str], None]
-    """Called with the claimed user name and the mechanism."""
+    refusals: Refusals
     names_for: Callable[[RequestContext], TopicNames] | None
     """Restricts `names` to the topics that a client may see. None without an authorizer."""
     arrivals: Arrivals | None
@@ -75,7 +75,15 @@ class ConnectionSurroundings:
         """The largest request before a login, where one is needed."""
         settings = self.settings
         if self.logins is not None:
-            return min(settings.sasl_receive_max_bytes, settings.request_max_bytes)
+            own = self.logins.settings.receive_max_bytes
+            return min(settings.sasl_receive_max_bytes if own is None else own, settings.request_max_bytes)
         if self.authentication_required:
             return settings.unauthenticated_request_max_bytes
         return settings.request_max_bytes
+
+    def session_max_s(self, mechanism: str) -> float | None:
+        """How long a login with this mechanism lasts at most. None sets no limit, which the settings write as 0."""
+        if self.logins is None or mechanism not in self.logins.settings.mechanisms:
+            return None
+        limit_ms = dict(self.logins.settings.reauth_max_ms).get(mechanism, self.settings.reauth_max_ms)
+        return limit_ms / 1000 if limit_ms > 0 else None

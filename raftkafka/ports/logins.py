@@ -6,17 +6,19 @@ from collections.abc import Awaitable
 from typing import Protocol
 
 from raftkafka.model.frozen import frozen
+from raftkafka.model.settings.sasl import SaslSettings
 
 
 @frozen
 class Step:
     """A response to the client. `user` is set after a successful login, which is valid for `lifetime_s` (None:
-    forever).
+    forever). `refusal` is the cause of a failure that `answer` explains to the client.
     """
 
     answer: bytes = b""
     user: str | None = None
     lifetime_s: float | None = None
+    refusal: str | None = None
 
 
 class Login(Protocol):
@@ -34,7 +36,7 @@ class Login(Protocol):
 
 class Logins(Protocol):
     @property
-    def mechanisms(self) -> tuple[str, ...]: ...
+    def settings(self) -> SaslSettings: ...
 
     def begin(self, mechanism: str) -> Login:
         """`mechanism` is one of `mechanisms`."""

@@ -23,6 +23,11 @@ class ZooKeeperLink(Protocol):
         """The client's address without the port, which is its identity in the `ip` scheme."""
         ...
 
+    @property
+    def user(self) -> str:
+        """The client's user name, without `User:`. ANONYMOUS without a certificate or a login."""
+        ...
+
     def deliver(self, event: WatchedEvent) -> None:
         """Send an event, before any reply that is handed over later."""
         ...
@@ -35,9 +40,7 @@ class ZooKeeperLink(Protocol):
 class Guard(Protocol):
     """Authorizes reads and writes, if authorization is enabled."""
 
-    async def log_in(self, host: str, scheme: str, credentials: bytes) -> str | None:
-        """Return the user, or None if authentication fails."""
-        ...
+    async def is_password(self, user: str, password: str) -> bool: ...
 
     def may(self, user: str, host: str, *, change: bool) -> bool: ...
 

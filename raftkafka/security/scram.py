@@ -20,7 +20,7 @@ from raftkafka.model.rights import ITERATIONS_MIN, ScramCredential, ScramMechani
 MESSAGE_MAX_BYTES: Final = 4_096
 _NAME: Final = r"(?:[^=,\0]|=2C|=3D)+"
 _VALUE: Final = r"[^,\0]+"
-_CLIENT_FIRST: Final = re.compile(rf"(?P<header>[ny],(?:a=(?P<authorization>{_NAME}))?,)(?P<bare>n=(?P<user>{_NAME}),r=(?P<nonce>[\x21-\x2b\x2d-\x7e]+))(?P<more>,.*)?", re.DOTALL)  # fmt: skip
+_CLIENT_FIRST: Final = re.compile(rf"(?P<header>[ny],(?:a=(?P<authorization>{_NAME}))?,)(?P<bare>n=(?P<user>{_NAME}),r=(?P<nonce>[\x21-\x2b\x2d-\x7e]+)(?P<more>(?:,[A-Za-z]+=[^,\0]+)*))", re.DOTALL)  # fmt: skip
 _CLIENT_FINAL: Final = re.compile(rf"(?P<signed>c=(?P<binding>{_VALUE}),r=(?P<nonce>{_VALUE})),p=(?P<proof>{_VALUE})")
 _SERVER_FIRST: Final = re.compile(
     rf"r=(?P<nonce>{_VALUE}),s=(?P<salt>{_VALUE}),i=(?P<iterations>\d{{1,9}})(?:,.*)?", re.DOTALL
@@ -30,24 +30,20 @@ _SERVER_FINAL: Final = re.compile(rf"(?:v=(?P<signature>{_VALUE})|e=(?P<error>{_
 
 def salted_password(mechanism: ScramMechanism, password: str, salt: bytes, iterations: int) -> bytes:
     """Deliberately slow: takes milliseconds."""
-    return hashlib.pbkdf2_hmac(mechanism.digest, password.encode(), salt, iterations)
+    return hashlib.pbkdf2_hmac(mechanism.digest, password.encode("utf-8", "surrogatepass"), salt, iterations)
 
 
 class ScramServer:
     """`first` and `final` answer the client's messages, and `user` has logged in after `final`.
 
-    `find` gives the credential of a user. `cover` is a secret of the cluster: unknown users get a salt made with it, the same one each time.
+    `find` gives the credential of a user, and a decoy for an unknown one: see `security.decoys`.
     """
 
-    def __init__(
-        self, mechanism: ScramMechanism, *, find: Callable[[str], ScramCredential | None], nonce: str, cover: bytes
-    ) -> None:
+    def __init__(self, mechanism: ScramMechanism, *, find: Callable[[str], ScramCredential], nonce: str) -> None:
         self.user = ""
         self._mechanism = mechanism
         self._find = find
         self._own_nonce = nonce
-        self._cover = cover
-        self._known: ScramCredential | None = None
         self._exchange = ""
         self._nonce = ""
         self._header = ""
@@ -56,22 +52,16 @@ class ScramServer:
         """Raises ProtocolError: malformed, or an extension that is not supported."""
         found = _matched(_CLIENT_FIRST, message)
         user = _unescaped(found["user"])
-        if found["more"] is not None:
-            raise ProtocolError("SCRAM extensions such as delegation tokens are not supported")
+        if "tokenauth=true" in found["more"].lower().split(","):
+            raise ProtocolError("delegation tokens are not supported")  # other extensions are ignored, as in Kafka
         if found["authorization"] is not None and _unescaped(found["authorization"]) != user:
             raise ProtocolError("a SCRAM login for another user is not supported")
         self.user, self._header = user, found["header"]
         self._nonce = found["nonce"] + self._own_nonce
-        self._known = self._find(user)
-        salt, iterations = self._salt(user)
-        answer = f"r={self._nonce},s={_encoded(salt)},i={iterations}"
+        known = self._find(user)
+        answer = f"r={self._nonce},s={_encoded(known.salt)},i={known.iterations}"
         self._exchange = f"{found['bare']},{answer}"
         return answer.encode()
-
-    def _salt(self, user: str) -> tuple[bytes, int]:
-        if self._known is not None:
-            return self._known.salt, self._known.iterations
-        return hmac.digest(self._cover, user.encode(), "sha256")[:16], ITERATIONS_MIN
 
     def final(self, message: bytes) -> bytes:
         """The proof that the broker knows the password as well.
@@ -84,12 +74,10 @@ class ScramServer:
         if found["nonce"] != self._nonce or _decoded(found["binding"]) != self._header.encode():
             raise ProtocolError("the SCRAM messages do not belong together")
         proof = _decoded(found["proof"])
-        known, exchange = self._known, f"{self._exchange},{found['signed']}".encode()
-        # An unknown user takes as long to check as a known one.
-        stored_key = known.stored_key if known is not None else hmac.digest(self._cover, proof, self._mechanism.digest)
-        client_key = _xor(proof, _hmac(self._mechanism, stored_key, exchange))
-        proved = hmac.compare_digest(hashlib.new(self._mechanism.digest, client_key).digest(), stored_key)
-        if known is None or not proved:
+        # The user may have been deleted, or given another password, since the first message.
+        known, exchange = self._find(self.user), f"{self._exchange},{found['signed']}".encode()
+        client_key = _xor(proof, _hmac(self._mechanism, known.stored_key, exchange))
+        if not hmac.compare_digest(hashlib.new(self._mechanism.digest, client_key).digest(), known.stored_key):
             raise LoginRefusedError(f"invalid credentials with SASL mechanism {self._mechanism.sasl_name}")
         return f"v={_encoded(_hmac(self._mechanism, known.server_key, exchange))}".encode()
 

@@ -6,10 +6,9 @@ Clients are identified by their certificate, or log in with `addauth digest NAME
 
 from __future__ import annotations
 
-from raftkafka.broker.audit import audit
+from raftkafka.broker.audit import visitor
 from raftkafka.broker.authorization.authorizer import Authorizer
 from raftkafka.broker.passwords import Passwords
-from raftkafka.model.context import ANONYMOUS, RequestContext
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
 
 
@@ -21,20 +20,13 @@ class ZooKeeperGuard:
         self._passwords = passwords
         self._listener = listener
 
-    async def log_in(self, host: str, scheme: str, credentials: bytes) -> str | None:
-        user, _, password = credentials.decode("utf-8", "replace").partition(":")
-        if scheme == "digest" and await self._passwords.is_right(user, password):
-            return user
-        audit("login refused", self._context(ANONYMOUS, host), user=user[:255], mechanism=f"zookeeper {scheme}"[:255])
-        return None
+    async def is_password(self, user: str, password: str) -> bool:
+        return await self._passwords.is_right(user, password)
 
     def may(self, user: str, host: str, *, change: bool) -> bool:
-        context = self._context(user, host)
+        context = visitor(self._listener, host, user)
         operation = AclOperation.ALTER if change else AclOperation.DESCRIBE
         if self._authorizer.allows(context, operation, AclResourceType.CLUSTER, CLUSTER_NAME):
             return True
         self._authorizer.refused(context, operation, AclResourceType.CLUSTER, CLUSTER_NAME, api="ZOOKEEPER")
         return False
-
-    def _context(self, user: str, host: str) -> RequestContext:
-        return RequestContext(listener=self._listener, client_address=host, client_host=host, principal=user)

@@ -15,13 +15,15 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final, cast
 
+from raftkafka.broker.audit import Refusals, visitor
 from raftkafka.listeners.held_bytes import LIGHT_BYTES, HeldBytes
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.listeners.receive_ring import ReceiveRing
 from raftkafka.listeners.zookeeper.traffic import Traffic
 from raftkafka.model.context import ANONYMOUS
-from raftkafka.model.errors import ProtocolError
+from raftkafka.model.errors import LoginRefusedError, ProtocolError
 from raftkafka.model.frozen import frozen
+from raftkafka.model.hosts import host_of
 from raftkafka.model.zookeeper.errors import ZkErrorCode
 from raftkafka.model.zookeeper.events import WatchedEvent
 from raftkafka.model.zookeeper.ops import Create, Delete, ErrorResult, Multi, MultiResult, SetAcl, SetData
@@ -31,6 +33,7 @@ from raftkafka.model.zookeeper.status import ConnectionStatus
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.probe import Probe
 from raftkafka.ports.zookeeper import Guard, ZooKeeperService
+from raftkafka.security.login import LoginState
 from raftkafka.wire.zookeeper.four_letter_words import Word
 from raftkafka.wire.zookeeper.operations import name_of
 from raftkafka.wire.zookeeper.session import Incoming, ServerSession
@@ -73,6 +76,8 @@ class ConnectionSurroundings:
     traffic: Traffic
     guard: Guard | None
     """None disables authorization."""
+    listener: str
+    refusals: Refusals
     principal_of: Callable[[asyncio.Transport], str | None] | None
 
 
@@ -121,7 +126,8 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         self._last_xid = self._last_zxid = 0
         self._established_ms = surroundings.clock.now_ms()
         self._answered_s = self._heard_s
-        self._user = ANONYMOUS
+        self._user = ANONYMOUS  # the name in the certificate, until a login completes
+        self._login = LoginState(required=False)
         self._logging_in: asyncio.Task[None] | None = None
 
     # Called by the transport
@@ -131,7 +137,7 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         self._transport = stream = cast(asyncio.Transport, transport)
         peer = stream.get_extra_info("peername")
         if isinstance(peer, tuple):
-            self._host, self._address = peer[0], f"{peer[0]}:{peer[1]}"
+            self._host, self._address = host_of(peer), f"{peer[0]}:{peer[1]}"
         if not self._around.admit(self, self._host):
             self._closing = True
             stream.abort()
@@ -182,6 +188,10 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
     @property
     def host(self) -> str:
         return self._host
+
+    @property
+    def user(self) -> str:
+        return self._user
 
     def deliver(self, event: WatchedEvent) -> None:
         if self._closing:
@@ -384,7 +394,11 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         if incoming.request is None:
             assert incoming.error is not None
             self._answered(slot, _refusal(incoming.error))
-        elif (changes and not self._around.writable) or not self._may(incoming.request, change=changes):
+        elif changes and not self._around.writable:
+            context, reason = visitor(self._around.listener, self._host, self._user), "the port is read-only"
+            self._around.refusals.note(context, self._loop.time(), api="ZOOKEEPER", reason=reason)
+            self._answered(slot, _refusal(ZkErrorCode.NOAUTH))
+        elif not self._may(incoming.request, change=changes):
             self._answered(slot, _refusal(ZkErrorCode.NOAUTH))
         elif isinstance(incoming.request, Auth) and self._around.guard is not None:
             self._logging_in = self._loop.create_task(self._log_in(self._around.guard, slot, incoming.request))
@@ -399,13 +413,31 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
 
     def _may(self, request: Request, *, change: bool) -> bool:
         guard = self._around.guard
-        return guard is None or isinstance(request, _FREE) or guard.may(self._user, self._host, change=change)
+        if guard is None or isinstance(request, _FREE):
+            return True
+        return self._login.serves(self._loop.time()) and guard.may(self._user, self._host, change=change)
 
     async def _log_in(self, guard: Guard, slot: _Slot, request: Auth) -> None:
-        user = await guard.log_in(self._host, request.scheme, request.auth)
-        if user is None:
-            self._around.probe.login_refused(LISTENER)
+        """`addauth digest NAME:PASSWORD`. A client may repeat it, but only for the same user."""
+        around, login, mechanism = self._around, self._login, f"zookeeper {request.scheme}"
+        # The credentials of another scheme may be a secret as a whole, and so may those without a colon.
+        user, colon, password = request.auth.decode("utf-8", "replace").partition(":")
+        user = user if colon and request.scheme == "digest" else ""
+        try:
+            login.begin(mechanism, self._loop.time())
+            login.check()
+            if not user or not await guard.is_password(user, password):
+                raise LoginRefusedError("unknown user or wrong password")
+            login.complete(user, self._loop.time())
+        except LoginRefusedError as error:
+            login.fail(str(error))
+            around.probe.login_refused(LISTENER)
+            context = visitor(around.listener, self._host, self._user)
+            around.refusals.login(context, self._loop.time(), user=user, mechanism=mechanism, reason=login.why)
             self._answered(slot, _refusal(ZkErrorCode.AUTHFAILED))
+            return
+        except Exception:  # noqa: BLE001 - log a bug in the guard and close only this connection
+            self._on_bug(self._last_operation)
             return
         self._user = user
         if not self._closing:

@@ -11,6 +11,7 @@ import logging
 from collections.abc import Callable
 from typing import Final
 
+from raftkafka.broker.audit import Refusals
 from raftkafka.listeners.held_bytes import HELD_MAX_BYTES, HeldBytes
 from raftkafka.listeners.listening_socket import ListeningSocket
 from raftkafka.listeners.log_limit import LimitedLog
@@ -81,6 +82,8 @@ class ZooKeeperServer:
             complaints=LimitedLog(_LOG),
             traffic=self._traffic,
             guard=guard,
+            listener=listener.name,
+            refusals=Refusals(),
             principal_of=None if tls is None else tls.principal_of,
         )
 

@@ -8,7 +8,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from raftkafka.adapters.tracing import Tracing
-from raftkafka.broker.audit import audit
 from raftkafka.broker.client_quotas import ClientQuotas
 from raftkafka.broker.dispatch import Dispatch
 from raftkafka.broker.handlers import all_routes
@@ -17,8 +16,7 @@ from raftkafka.listeners.arrivals import Arrivals
 from raftkafka.listeners.hold import Gate
 from raftkafka.listeners.server import BrokerServer
 from raftkafka.listeners.surroundings import Dispatch as AnyDispatch
-from raftkafka.metadata.ip_rates import EVERY_ADDRESS
-from raftkafka.model.context import RequestContext
+from raftkafka.metadata.ip_rates import Rates
 from raftkafka.model.ids import TopicId
 from raftkafka.model.settings.values import Listener
 from raftkafka.node.parts.given import Given
@@ -74,10 +72,6 @@ def build_listeners(
     if tracing is not None:
         dispatch = _traced(given, dispatch, tracing)
 
-    def login_refused(context: RequestContext, user: str, mechanism: str) -> None:
-        given.probe.login_refused(context.listener)
-        audit("login refused", context, user=user[:255], mechanism=mechanism)
-
     return tuple(
         [
             BrokerServer(
@@ -92,7 +86,6 @@ def build_listeners(
                 names=given.store,
                 tls=security.tls.get(listener.name),
                 logins=security.logins.get(listener.name),
-                on_refused_login=login_refused,
                 arrivals=_arrivals(given, listener),
                 on_closed=None if interceptor is None else interceptor.closed,
                 # Injected faults and spans apply to each request as the client sent it.
@@ -109,10 +102,10 @@ def _arrivals(given: Given, listener: Listener) -> Arrivals:
     """As in Kafka, the inter-broker listener is exempt from the broker-wide rate if clients have another listener."""
     settings, store = given.settings, given.store
     is_free = len(settings.listeners) > 1 and listener == settings.listeners[0]
+    rates = Rates()
 
     def rate_of(address: str) -> float | None:
-        rates = store.image.ip_rates
-        return rates.get(address, rates.get(EVERY_ADDRESS)) if rates else None
+        return rates.of(store.image.ip_rates, address)
 
     rate = float("inf") if is_free else settings.network.connection_creation_rate
     return Arrivals(rate=rate, rate_of=rate_of, now=given.now)

@@ -6,7 +6,8 @@ Unused features are not imported: loading the certificate library takes longer t
 from __future__ import annotations
 
 import hmac
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from raftkafka.model.frozen import frozen
@@ -28,6 +29,8 @@ class Security:
     tls: Mapping[str, ListenerTls]
     logins: Mapping[str, ClientLogins]
     authorizer: Authorizer | None
+    cover: Callable[[], bytes]
+    """Gives the secret from which the stand-ins for unknown users are derived."""
 
 
 def build_security(given: Given) -> Security:
@@ -44,7 +47,7 @@ def build_security(given: Given) -> Security:
 
         authorizer = Authorizer(settings=settings.authorizer, store=given.store, now=given.now)
     logins = {name: _logins(given, each) for name, each in settings.sasl}
-    return Security(tls=tls, logins=logins, authorizer=authorizer)
+    return Security(tls=tls, logins=logins, authorizer=authorizer, cover=partial(_cover, given))
 
 
 def _logins(given: Given, settings: SaslSettings) -> ClientLogins:
@@ -55,5 +58,15 @@ def _logins(given: Given, settings: SaslSettings) -> ClientLogins:
         from raftkafka.adapters.oauth import TokenCheck
 
         check_token = TokenCheck(settings.oauth)
-    cover = hmac.digest(given.cluster_secret, b"salts of unknown users", "sha256")
-    return ClientLogins(settings, store=given.store, cover=cover, check_token=check_token)
+    return ClientLogins(settings, store=given.store, cover=partial(_cover, given), check_token=check_token)
+
+
+def _cover(given: Given) -> bytes:
+    """The same on every node and after a restart.
+
+    A single node without a secret file draws a new secret at each start. It uses the random id of a log directory
+    instead, which no client sees.
+    """
+    own = None if given.settings.cluster_secret else given.store.image.brokers.get(given.settings.node_id)
+    secret = min(own.directories) if own is not None and own.directories else given.cluster_secret
+    return hmac.digest(secret, b"salts of unknown users", "sha256")

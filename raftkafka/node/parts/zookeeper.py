@@ -80,4 +80,5 @@ def _guard(given: Given, security: Security, listener: str) -> ZooKeeperGuard | 
     from raftkafka.broker.passwords import Passwords
     from raftkafka.broker.zookeeper.guard import ZooKeeperGuard
 
-    return ZooKeeperGuard(authorizer=security.authorizer, passwords=Passwords(given.store), listener=listener)
+    passwords = Passwords(given.store, cover=security.cover)
+    return ZooKeeperGuard(authorizer=security.authorizer, passwords=passwords, listener=listener)

@@ -9,8 +9,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftkafka.model.errors import LoginRefusedError, ProtocolError
-from raftkafka.model.rights import ITERATIONS_MIN, ScramCredential
+from raftkafka.model.rights import ITERATIONS_MIN, CredentialKey, ScramCredential
 from raftkafka.model.rights import ScramMechanism as Mechanism
+from raftkafka.security.decoys import Decoys
 from raftkafka.security.scram import ScramClient, ScramServer, salted_password
 from tests.example_counts import examples
 
@@ -23,7 +24,8 @@ def known(mechanism: Mechanism, password: str, salt: bytes = b"salt", iterations
 
 
 def server_of(users, mechanism=Mechanism.SHA_256, nonce="server"):
-    return ScramServer(mechanism, find=users.get, nonce=nonce, cover=COVER)
+    decoys = Decoys({CredentialKey(name, mechanism): each for name, each in users.items()}, COVER)
+    return ScramServer(mechanism, find=lambda user: users.get(user) or decoys.credential(user, mechanism), nonce=nonce)
 
 
 def test_the_exchange_of_rfc_7677():
