@@ -38,6 +38,15 @@ class _Waiting:
     answer: asyncio.Future[Response]
 
 
+@dataclass(slots=True)
+class _Decided:
+    """`after` is the image with this decision and without the later ones of its batch, if there are any."""
+
+    waiting: _Waiting
+    decision: Decision
+    after: Image | None = None
+
+
 class ControllerQueue:
     """Runs decisions while this node leads Raft."""
 
@@ -95,7 +104,8 @@ class ControllerQueue:
             self._task = None
 
     async def _decide_and_commit(self, batch: list[_Waiting]) -> None:
-        commands, decided = self._decide(batch)
+        expected_index = RaftIndex(self._store.applied_index + 1)
+        commands, decided = self._decide(batch, expected_index)
         try:
             await self._commit(commands)
         except NotLeaderError as error:
@@ -103,24 +113,27 @@ class ControllerQueue:
         except OutcomeUnknownError as error:
             failure = ApiError(ErrorCode.REQUEST_TIMED_OUT, f"the outcome is unknown: {error}")
         else:
-            for waiting, decision in decided:
-                _answer(waiting, decision.respond(self._store.image))
+            # A later request of the batch may have undone an earlier one, which has succeeded all the same.
+            as_expected = self._store.applied_index == expected_index
+            for each in decided:
+                after = each.after if as_expected and each.after is not None else self._store.image
+                _answer(each.waiting, each.decision.respond(after))
             return
-        for waiting, _ in decided:
-            _answer(waiting, failure)
+        for each in decided:
+            _answer(each.waiting, failure)
 
-    def _decide(self, batch: list[_Waiting]) -> tuple[list[Command], list[tuple[_Waiting, Decision]]]:
+    def _decide(self, batch: list[_Waiting], index: RaftIndex) -> tuple[list[Command], list[_Decided]]:
+        """Only the broker epoch of a registration depends on `index`. If that turns out wrong, the epoch is read back."""
         working = self._store.image
         undone: tuple[Command, ...] = ()
-        # Only the broker epoch of a registration depends on the index; the true one is read back after apply.
-        tentative = RaftIndex(self._store.applied_index + 1)
         commands: list[Command] = []
-        decided: list[tuple[_Waiting, Decision]] = []
+        decided: list[_Decided] = []
         for waiting in batch:
             if undone:
                 # Apply only if another request follows: fencing changes thousands of partitions and is usually alone in
                 # its batch.
-                working, undone = apply_all(working, tentative, undone).image, ()
+                working, undone = apply_all(working, index, undone).image, ()
+                decided[-1].after = working
             try:
                 decision = waiting.decide(working)
             except ApiError as refused:
@@ -134,7 +147,7 @@ class ControllerQueue:
             if decision.commands:
                 undone = tuple(decision.commands)
                 commands.extend(decision.commands)
-            decided.append((waiting, decision))
+            decided.append(_Decided(waiting, decision))
         return commands, decided
 
     async def _commit(self, commands: list[Command]) -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from raftkafka.broker import controller_queue
 from raftkafka.metadata.command_codec import decode
-from raftkafka.metadata.commands import CreateTopic, InitializeCluster
+from raftkafka.metadata.commands import CreateTopic, DeleteTopic, InitializeCluster
 from raftkafka.metadata.decide import Decision
 from raftkafka.model.api.broker_lifecycle import BrokerHeartbeatResponse
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -52,6 +52,16 @@ async def test_requests_that_wait_together_are_one_entry(leading):
     assert [answer.is_fenced for answer in answers] == [False] * 20
     (entry,) = leading.consensus.proposed
     assert len(decode(entry)) == 20
+
+
+async def test_a_request_succeeds_although_the_next_one_of_its_entry_undoes_it(leading):
+    def delete(image):
+        [topic_id] = image.topics
+        return Decision(commands=(DeleteTopic(topic_id=topic_id),), respond=lambda after: len(after.topics))
+
+    created, topics_left = await submit(leading, create(1), delete)
+    assert (created.is_fenced, topics_left) == (False, 0)
+    assert len(leading.consensus.proposed) == 1
 
 
 async def test_what_comes_during_a_commit_is_the_next_entry(leading):
