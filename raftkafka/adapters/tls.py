@@ -2,6 +2,9 @@
 
 Stores are reloaded when their files change, so certificates can be rotated without a restart. Open connections keep the
 old certificate, and new handshakes use the new one. An unreadable store is logged, and the last good one stays in use.
+
+Invariant: a session is resumed only with the stores that it began with. Each reload builds a new context, which has its
+own ticket keys and session cache.
 """
 
 from __future__ import annotations
@@ -9,20 +12,29 @@ from __future__ import annotations
 import asyncio
 import logging
 import ssl
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
 from cryptography import x509
 
 from raftkafka.adapters.tls_server import TlsServer, bound_sockets
-from raftkafka.client.connection.tls import client_context, present, read, restrict, trust
+from raftkafka.client.connection import openssl
+from raftkafka.client.connection.stores import anchors_of, keys_of
+from raftkafka.client.connection.tls import client_context_of, in_use, present, restrict, trust
 from raftkafka.model.context import ANONYMOUS
-from raftkafka.model.errors import ConfigurationError
-from raftkafka.model.settings.tls import ClientAuth, TlsSettings
-from raftkafka.security.principals import parse_rules, principal_of
+from raftkafka.model.errors import ConfigurationError, CorruptionError
+from raftkafka.model.settings import cipher_suites
+from raftkafka.model.settings.tls import ClientAuth, StoreSettings, TlsSettings
+from raftkafka.security.certificate_users import user_of
+from raftkafka.security.principals import parse_rules
+from raftkafka.security.store_entries import certificate_of, without_warnings
+from raftkafka.security.stores import Store
 
 _log = logging.getLogger("raftkafka.network")
+
+NAMED_AUTHORITIES_MAX: Final = 32
+"""A longer list of names could exceed the size of a handshake message that clients accept."""
 
 _VERIFY: Final = {
     ClientAuth.NONE: ssl.CERT_NONE,
@@ -31,58 +43,65 @@ _VERIFY: Final = {
 }
 
 
-def server_context(settings: TlsSettings) -> ssl.SSLContext:
-    """Build the TLS context of a listener.
+def _server_context(settings: TlsSettings, keys: Sequence[Store], anchors: Sequence[bytes]) -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    restrict(context, settings)
+    present(context, settings, keys)
+    context.verify_mode = _VERIFY[settings.client_auth]
+    trust(context, settings, anchors)
+    if any(each.startswith("DHE-") for each in cipher_suites.select(settings.ciphers).tls_1_2 or ()):
+        openssl.enable_dhe(context)
+    if settings.client_auth is not ClientAuth.NONE and _can_be_named(anchors):
+        # A Java client with several keys chooses by this list. Without one, it may send any of them.
+        openssl.name_authorities(context, anchors)
+    return context
+
+
+def _can_be_named(anchors: Sequence[bytes]) -> bool:
+    """Clients withhold a certificate whose issuer is not named, so none is named if one is trusted without its issuer."""
+    if len(anchors) > NAMED_AUTHORITIES_MAX:
+        return False
+    try:
+        certificates = [certificate_of(each) for each in anchors]
+        subjects = {each.subject for each in certificates}
+        return all(each.issuer in subjects or _is_authority(each) for each in certificates)
+    except (CorruptionError, ConfigurationError):
+        return False
+
+
+def _is_authority(certificate: x509.Certificate) -> bool:
+    return any(isinstance(each, x509.BasicConstraints) and each.ca for each in _extensions(certificate))
+
+
+def _extensions(certificate: x509.Certificate) -> list[x509.ExtensionType]:
+    try:
+        with without_warnings():
+            return [each.value for each in certificate.extensions]
+    except (ValueError, x509.DuplicateExtension, x509.UnsupportedGeneralNameType) as error:
+        raise ConfigurationError(f"the extensions of a certificate cannot be read: {error}") from error
+
+
+class ListenerTls:
+    """The TLS of one listener, and of connections to the same listener on other nodes.
 
     Raises:
         ConfigurationError: a store is unusable; the message names it and gives the reason.
     """
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    restrict(context, settings)
-    if not settings.keystore.is_given:
-        raise ConfigurationError("ssl.keystore.location: a listener with TLS needs a certificate")
-    present(context, settings)
-    context.verify_mode = _VERIFY[settings.client_auth]
-    if settings.truststore.is_given:
-        trust(context, settings.truststore)
-    elif settings.client_auth is not ClientAuth.NONE:
-        raise ConfigurationError(
-            f"ssl.truststore.location: ssl.client.auth={settings.client_auth.value} needs the certificates to trust"
-        )
-    return context
-
-
-def peer_name(connection: ssl.SSLObject | ssl.SSLSocket) -> str | None:
-    """The distinguished name in the peer's certificate (RFC 2253, as in Java), or None without a certificate."""
-    certificate = connection.getpeercert(binary_form=True)
-    return None if certificate is None else x509.load_der_x509_certificate(certificate).subject.rfc4514_string()
-
-
-_Stamp = tuple[tuple[int, int, int] | None, ...]
-
-
-class ListenerTls:
-    """`context` is the listener's context. `client_context` is for connections to the same listener on other nodes.
-
-    Raises:
-        ConfigurationError: see `server_context`.
-    """
 
     def __init__(self, name: str, settings: TlsSettings) -> None:
+        if not settings.keystore.is_given:
+            raise ConfigurationError("ssl.keystore.location: a listener with TLS needs a certificate")
+        if settings.client_auth is not ClientAuth.NONE and not settings.truststore.is_given:
+            raise ConfigurationError(
+                f"ssl.truststore.location: ssl.client.auth={settings.client_auth.value} needs the certificates to trust"
+            )
         self._name = name
         self._settings = settings
         self._rules = parse_rules(settings.principal_mapping_rules)
-        self._stamp = self._look()
-        self._server = server_context(settings)
+        self._keystore, self._truststore = _Watch(settings.keystore), _Watch(settings.truststore)
+        self._keys, self._anchors = keys_of(settings), anchors_of(settings)
+        self._server = _server_context(settings, self._keys, self._anchors)
         self._client: ssl.SSLContext | None = None
-        self._expires_at = _expiry(settings)
-        self.context = self._server
-        # Called for every handshake, even without a server name.
-        self.context.sni_callback = self._choose
-
-    def _choose(self, connection: ssl.SSLObject | ssl.SSLSocket, name: str | None, context: ssl.SSLContext) -> None:
-        self.renew()
-        connection.context = self._server
 
     async def serve(
         self,
@@ -99,57 +118,92 @@ class ListenerTls:
         return TlsServer(
             bound_sockets(host, port, backlog),
             factory,
-            context=self.context,
+            context=self.server_context,
             timeout_s=timeout_s,
             refused=refused,
             delay_s=delay_s,
         )
 
+    def server_context(self) -> ssl.SSLContext:
+        self._renew()
+        return self._server
+
     def client_context(self) -> ssl.SSLContext:
-        self.renew()
+        self._renew()
         if self._client is None:
-            self._client = client_context(self._settings)
+            self._client = client_context_of(self._settings, self._keys, self._anchors)
         return self._client
 
     @property
     def expires_at(self) -> float:
-        """The expiry time of the certificate, in seconds since the epoch."""
-        self.renew()
-        return self._expires_at
+        """The earliest expiry time of the listener's certificates, in seconds since the epoch."""
+        self._renew()
+        return min(each.certificates[0].not_valid_after_utc.timestamp() for each in in_use(self._keys))
 
-    def renew(self) -> None:
-        """Read the stores again if their files have changed."""
-        stamp = self._look()
-        if stamp == self._stamp:
-            return
-        self._stamp = stamp
-        try:
-            self._server = server_context(self._settings)
-            self._expires_at = _expiry(self._settings)
-        except ConfigurationError as error:
-            _log.error("%s keeps its certificate, because the new one cannot be used: %s", self._name, error)
-        else:
-            self._client = None
+    def reload(self, *, validate_only: bool) -> None:
+        self._replace(keys_of(self._settings), anchors_of(self._settings), validate_only=validate_only)
+
+    def _renew(self) -> None:
+        """Reload each store separately: a damaged keystore must not keep a removed authority trusted."""
+        if self._keystore.has_changed():
+            try:
+                self._replace(keys_of(self._settings), self._anchors)
+            except ConfigurationError as error:
+                _log.error("%s keeps its certificate, because the new one cannot be used: %s", self._name, error)
+        if self._truststore.has_changed():
+            try:
+                self._replace(self._keys, anchors_of(self._settings))
+            except ConfigurationError as error:
+                _log.error("%s keeps its truststore, because the new one cannot be used: %s", self._name, error)
+
+    def _replace(self, keys: list[Store], anchors: list[bytes], *, validate_only: bool = False) -> None:
+        _check_names(self._settings, self._keys, keys)
+        server = _server_context(self._settings, keys, anchors)
+        if not validate_only:
+            self._keys, self._anchors, self._server, self._client = keys, anchors, server, None
             _log.info("%s has reloaded its certificates", self._name)
-
-    def _look(self) -> _Stamp:
-        stores = (self._settings.keystore, self._settings.truststore)
-        return tuple([_stamp_of(each.location) for each in stores])
 
     def principal_of(self, transport: asyncio.Transport) -> str | None:
         """Return ANONYMOUS for a client without a certificate, and None if no mapping rule matches."""
-        name = peer_name(transport.get_extra_info("ssl_object"))
-        return ANONYMOUS if name is None else principal_of(name, self._rules)
+        certificate = transport.get_extra_info("ssl_object").getpeercert(binary_form=True)
+        return ANONYMOUS if certificate is None else user_of(certificate, self._rules)
 
 
-def _stamp_of(path: Path | None) -> tuple[int, int, int] | None:
+def _check_names(settings: TlsSettings, old: Sequence[Store], new: Sequence[Store]) -> None:
+    """A renewed certificate must keep its subject and its alternative names, if the settings say so (KIP-978)."""
+    if not settings.allows_dn_changes and (before := _subjects(old)) != (after := _subjects(new)):
+        raise ConfigurationError(f"the subject changes from {before} to {after}, and ssl.allow.dn.changes=false")
+    if not settings.allows_san_changes and (lost := _alternative_names(old) - _alternative_names(new)):
+        names = ", ".join(sorted(str(each.value) for each in lost))
+        raise ConfigurationError(f"the certificate is no longer valid for {names}, and ssl.allow.san.changes=false")
+
+
+def _subjects(keys: Sequence[Store]) -> str:
+    """Java compares names without regard to case."""
+    return "; ".join(sorted(each.certificates[0].subject.rfc4514_string().lower() for each in keys))
+
+
+def _alternative_names(keys: Sequence[Store]) -> set[x509.GeneralName]:
+    extensions = [extension for each in keys for extension in _extensions(each.certificates[0])]
+    return {name for each in extensions if isinstance(each, x509.SubjectAlternativeName) for name in each}
+
+
+class _Watch:
+    """Tells whether the file of a store has changed. Create it before the file is read."""
+
+    def __init__(self, store: StoreSettings) -> None:
+        self._path = store.location
+        self._stamp = _stamp_of(self._path)
+
+    def has_changed(self) -> bool:
+        before, self._stamp = self._stamp, _stamp_of(self._path)
+        return before != self._stamp
+
+
+def _stamp_of(path: Path | None) -> tuple[int, ...] | None:
     try:
         found = None if path is None else path.stat()
-    except OSError:
+    except (OSError, ValueError):
         return None
-    return None if found is None else (found.st_mtime_ns, found.st_size, found.st_ino)
-
-
-def _expiry(settings: TlsSettings) -> float:
-    store = read("ssl.keystore", settings.keystore, settings.key_password)
-    return store.certificates[0].not_valid_after_utc.timestamp()
+    # The change time shows a copy that has kept the size and the modification time.
+    return None if found is None else (found.st_mtime_ns, found.st_ctime_ns, found.st_size, found.st_ino)

@@ -13,6 +13,8 @@ import ssl
 from asyncio.tasks import sleep
 from collections import Counter
 from collections.abc import Callable
+from functools import partial
+from time import time
 from typing import Final
 
 _log = logging.getLogger("raftkafka.network")
@@ -54,14 +56,16 @@ def why_failed(error: BaseException) -> str:
 
 
 class TlsServer:
-    """The subset of `asyncio.Server` that listeners use. `refused` gets the address and cause of a failed handshake."""
+    """The subset of `asyncio.Server` that listeners use. `context` is called before each handshake, and `refused` gets
+    the address and cause of a failed one.
+    """
 
     def __init__(
         self,
         sockets: list[socket.socket],
         factory: Factory,
         *,
-        context: ssl.SSLContext,
+        context: Callable[[], ssl.SSLContext],
         timeout_s: float,
         refused: Callable[[str, str], None],
         delay_s: Callable[[str], float] = lambda address: 0.0,
@@ -111,7 +115,10 @@ class TlsServer:
             if (delay_s := self._delay_s(address)) > 0:
                 await sleep(delay_s)
             await self._loop.connect_accepted_socket(
-                lambda: _Handshake(self._factory), connection, ssl=self._context, ssl_handshake_timeout=self._timeout_s
+                lambda: _Handshake(self._factory, partial(self._refused, address)),
+                connection,
+                ssl=self._context(),
+                ssl_handshake_timeout=self._timeout_s,
             )
         except (OSError, TimeoutError) as error:
             connection.close()
@@ -141,13 +148,24 @@ class _Handshake(asyncio.Protocol):
     listener.
     """
 
-    def __init__(self, factory: Factory) -> None:
+    def __init__(self, factory: Factory, refused: Callable[[str], None]) -> None:
         self._factory = factory
+        self._refused = refused
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        if _resumes_expired_certificate(transport.get_extra_info("ssl_object")):
+            self._refused("its certificate is refused: certificate has expired")
+            transport.close()
+            return
         protocol = self._factory()
         transport.set_protocol(protocol)
         protocol.connection_made(transport)
+
+
+def _resumes_expired_certificate(connection: ssl.SSLObject) -> bool:
+    """OpenSSL does not verify a resumed session again, and each one yields the ticket for the next."""
+    certificate = connection.getpeercert() if connection.session_reused else None
+    return certificate is not None and ssl.cert_time_to_seconds(str(certificate["notAfter"])) < time()
 
 
 def bound_sockets(host: str | None, port: int, backlog: int) -> list[socket.socket]:

@@ -29,6 +29,10 @@ class Tls(Protocol):
         """The `ssl.SSLContext` for connections to the same listener on other nodes."""
         ...
 
+    def reload(self, *, validate_only: bool) -> None:
+        """Read both stores again. Raises ConfigurationError, and keeps the old ones, if either cannot be used."""
+        ...
+
     def principal_of(self, transport: Any) -> str | None:
         """The user named by a client's certificate, or None if no mapping rule matches."""
         ...

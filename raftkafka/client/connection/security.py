@@ -96,28 +96,21 @@ def _context(given: Mapping[str, Any]) -> SSLContext:
     # Imported on first use: the certificate library loads more slowly than everything else here.
     from raftkafka.client.connection.tls import client_context
 
-    def pem(*names: str) -> str:
-        return "\n".join([_text(name, given[name]) for name in names if given.get(name)])
+    def path(name: str) -> Path | None:
+        return Path(given[name]) if given.get(name) else None
 
     if given.get("ssl_keyfile") and not given.get("ssl_certfile"):
         raise ConfigurationError("ssl_keyfile is set without ssl_certfile")
     return client_context(
         TlsSettings(
-            truststore=StoreSettings(pem=pem("ssl_cafile")),
-            keystore=StoreSettings(pem=pem("ssl_keyfile", "ssl_certfile")),
+            truststore=StoreSettings(location=path("ssl_cafile"), setting="ssl_cafile"),
+            keystore=StoreSettings(
+                location=path("ssl_certfile"), key_location=path("ssl_keyfile"), setting="ssl_certfile"
+            ),
             key_password=given.get("ssl_password"),
             checks_host=given.get("ssl_check_hostname", True),
         )
     )
-
-
-def _text(name: str, path: str) -> str:
-    try:
-        return Path(path).read_text(encoding="ascii")
-    except OSError as error:
-        raise ConfigurationError(f"{name} {path}: cannot be read: {error.strerror}") from error
-    except UnicodeDecodeError as error:
-        raise ConfigurationError(f"{name} {path}: is not a PEM file") from error
 
 
 def _login(given: Mapping[str, Any]) -> Login:

@@ -10,8 +10,9 @@ import os
 import secrets
 import ssl
 import tempfile
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from datetime import UTC, datetime
 from typing import Final
 
 from cryptography.hazmat.primitives.serialization import (
@@ -21,11 +22,15 @@ from cryptography.hazmat.primitives.serialization import (
     load_pem_private_key,
 )
 
-from raftkafka.model.errors import ConfigurationError
-from raftkafka.model.settings.tls import StoreSettings, TlsSettings
-from raftkafka.security.stores import Store, read_store
+from raftkafka.client.connection import openssl
+from raftkafka.client.connection.stores import anchors_of, keys_of, source_of
+from raftkafka.model.errors import ConfigurationError, CorruptionError
+from raftkafka.model.settings import cipher_suites
+from raftkafka.model.settings.tls import TLS_1_2, TLS_1_3, TlsSettings, conflicts, versions
+from raftkafka.security.store_entries import certificate_of
+from raftkafka.security.stores import Store
 
-_VERSIONS: Final = {"TLSv1.2": ssl.TLSVersion.TLSv1_2, "TLSv1.3": ssl.TLSVersion.TLSv1_3}
+_VERSIONS: Final = {TLS_1_2: ssl.TLSVersion.TLSv1_2, TLS_1_3: ssl.TLSVersion.TLSv1_3}
 
 
 def client_context(settings: TlsSettings) -> ssl.SSLContext:
@@ -33,68 +38,96 @@ def client_context(settings: TlsSettings) -> ssl.SSLContext:
 
     Raises ConfigurationError, which names the faulty store and the problem.
     """
+    anchors = anchors_of(settings)
+    return client_context_of(settings, keys_of(settings) if settings.keystore.is_given else [], anchors)
+
+
+def client_context_of(settings: TlsSettings, keys: Sequence[Store], anchors: Sequence[bytes]) -> ssl.SSLContext:
+    """Like `client_context`, for stores that have been read."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     restrict(context, settings)
+    if settings.protocol == TLS_1_2 and not cipher_suites.select(settings.ciphers).tls_1_3:
+        # In Java, ssl.protocol selects a client's default suites, and thereby its newest version.
+        context.maximum_version = context.minimum_version
     context.check_hostname = settings.checks_host
     if settings.truststore.is_given:
-        trust(context, settings.truststore)
+        trust(context, settings, anchors)
     else:
         context.load_default_certs()
-    if settings.keystore.is_given:
-        present(context, settings)
+    if keys:
+        present(context, settings, _issued_by(anchors, keys) or keys)
     return context
 
 
 def restrict(context: ssl.SSLContext, settings: TlsSettings) -> None:
-    unknown = [each for each in settings.protocols if each not in _VERSIONS]
-    if unknown or not settings.protocols:
-        raise ConfigurationError(
-            f"ssl.enabled.protocols: {', '.join(unknown) or 'empty'}; the choices are {', '.join(_VERSIONS)}"
-        )
-    versions = [_VERSIONS[each] for each in settings.protocols]
-    context.minimum_version, context.maximum_version = min(versions), max(versions)
+    """Apply the limits on versions and cipher suites."""
+    for _, message in conflicts(settings):
+        raise ConfigurationError(message)
+    enabled = versions(settings)
+    context.minimum_version, context.maximum_version = _VERSIONS[enabled[0]], _VERSIONS[enabled[-1]]
     if ssl.OPENSSL_VERSION_INFO < (3, 5):
         # These versions prefer X25519, which costs the event loop four times as much. Later versions prefer
         # post-quantum key exchanges, which must stay enabled.
         context.set_ecdh_curve("prime256v1")
-    if settings.ciphers:
+    suites = cipher_suites.select(settings.ciphers)
+    if suites.tls_1_2:
         try:
-            context.set_ciphers(":".join(settings.ciphers))
+            context.set_ciphers(":".join(suites.tls_1_2))
         except ssl.SSLError as error:
-            raise ConfigurationError(
-                f"ssl.cipher.suites: OpenSSL knows none of {', '.join(settings.ciphers)}"
-            ) from error
+            names = ", ".join(suites.tls_1_2)
+            raise ConfigurationError(f"ssl.cipher.suites: OpenSSL knows none of {names}") from error
+    if suites.tls_1_3 and TLS_1_3 in enabled and not openssl.set_tls_1_3_suites(context, suites.tls_1_3):
+        raise ConfigurationError(
+            "ssl.cipher.suites: this Python cannot limit the suites of TLS 1.3; list all of TLS_AES_256_GCM_SHA384, "
+            "TLS_AES_128_GCM_SHA256 and TLS_CHACHA20_POLY1305_SHA256, or none of them, or use Python 3.15"
+        )
 
 
-def read(key: str, given: StoreSettings, key_password: str | None = None) -> Store:
-    if given.pem:
-        return read_store(given.pem.encode(), source=key, password=given.password, key_password=key_password)
-    assert given.location is not None
-    source = f"{key}.location {given.location}"
-    try:
-        content = given.location.read_bytes()
-    except OSError as error:
-        raise ConfigurationError(f"{source}: cannot be read: {error.strerror}") from error
-    return read_store(content, source=source, password=given.password, key_password=key_password)
+def present(context: ssl.SSLContext, settings: TlsSettings, keys: Sequence[Store]) -> None:
+    """Load the keys. OpenSSL picks the type of key that the peer supports."""
+    for each in in_use(keys):
+        assert each.key is not None
+        with _key_file(each.key, each.chain) as (path, password):
+            try:
+                context.load_cert_chain(path, password=password)
+            except ssl.SSLError as error:
+                source = source_of(settings.keystore, "ssl.keystore")
+                reason = (error.reason or str(error)).lower().replace("_", " ")
+                raise ConfigurationError(f"{source}: OpenSSL refuses the certificate: {reason}") from error
 
 
-def present(context: ssl.SSLContext, settings: TlsSettings) -> None:
-    store = read("ssl.keystore", settings.keystore, settings.key_password)
-    if store.key is None or not store.certificates:
-        missing = "private key" if store.key is None else "certificate"
-        raise ConfigurationError(f"ssl.keystore: {settings.keystore.location or 'the PEM text'} has no {missing}")
-    with _key_file(store.key, store.chain) as (path, password):
+def in_use(keys: Sequence[Store]) -> list[Store]:
+    """The first key of each type, leaving out expired ones if there are others."""
+    now = datetime.now(UTC)
+    valid = [each for each in keys if each.certificates[0].not_valid_after_utc >= now]
+    by_type: dict[object, Store] = {}
+    for each in valid or keys:
+        by_type.setdefault(each.certificates[0].public_key_algorithm_oid, each)
+    return list(by_type.values())
+
+
+def trust(context: ssl.SSLContext, settings: TlsSettings, anchors: Sequence[bytes]) -> None:
+    """As in Java, every certificate is an anchor, even if it is not a root."""
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    for number, each in enumerate(anchors, 1):
         try:
-            context.load_cert_chain(path, password=password)
-        except ssl.SSLError as error:
-            raise ConfigurationError(f"ssl.keystore: the key does not fit the certificate ({error.reason})") from error
+            context.load_verify_locations(cadata=each)
+        except (ssl.SSLError, ValueError) as error:
+            source = source_of(settings.truststore, "ssl.truststore")
+            raise ConfigurationError(f"{source}: is damaged: certificate {number} is malformed") from error
 
 
-def trust(context: ssl.SSLContext, given: StoreSettings) -> None:
-    store = read("ssl.truststore", given)
-    if not store.certificates:
-        raise ConfigurationError(f"ssl.truststore: {given.location or 'the PEM text'} has no certificate")
-    context.load_verify_locations(cadata=b"".join([each.public_bytes(Encoding.DER) for each in store.certificates]))
+def _issued_by(anchors: Sequence[bytes], keys: Sequence[Store]) -> list[Store]:
+    """Java's clients choose a key by the authorities that the server names. Python cannot wait for those, so the
+    client's own truststore stands in for them.
+    """
+    if len(keys) == 1:
+        return list(keys)
+    names = set()
+    for anchor in anchors:
+        with suppress(CorruptionError):
+            names.add(certificate_of(anchor).subject)
+    return [each for each in keys if any(link.issuer in names for link in each.certificates)]
 
 
 @contextmanager

@@ -13,7 +13,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from cryptography.x509.oid import NameOID
 
-from raftkafka.adapters.tls import client_context, peer_name, server_context
+from raftkafka.adapters.tls import ListenerTls
+from raftkafka.client.connection.tls import client_context
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings.tls import ClientAuth, StoreSettings, TlsSettings
 
@@ -60,6 +61,15 @@ class Authority:
 @pytest.fixture(scope="module")
 def authority():
     return Authority()
+
+
+def server_context(settings):
+    return ListenerTls("SSL", settings).server_context()
+
+
+def peer_name(end):
+    certificate = end.getpeercert(binary_form=True)
+    return certificate and x509.load_der_x509_certificate(certificate).subject.rfc4514_string()
 
 
 def shake(server: TlsSettings, client: TlsSettings, host: str = "localhost"):
@@ -123,7 +133,6 @@ def test_one_line_for_each_mistake(authority, tmp_path):
         (TlsSettings(keystore=authority.trusted), "has no private key"),
         (TlsSettings(keystore=StoreSettings(pem=mixed)), "the key does not fit the certificate"),
         (TlsSettings(keystore=own, client_auth=ClientAuth.REQUIRED), "needs the certificates to trust"),
-        (TlsSettings(keystore=own, protocols=("SSLv3",)), "ssl.enabled.protocols: SSLv3"),
         (TlsSettings(keystore=own, ciphers=("ROT13",)), "OpenSSL knows none of ROT13"),
     ):
         with pytest.raises(ConfigurationError, match=message):

@@ -1,0 +1,70 @@
+"""Functions of OpenSSL that Python's ssl module does not offer, called in the library that it has loaded. Layer 3.
+
+A Python that links OpenSSL statically may hide these functions. Limits then fail, and the rest is left out.
+"""
+
+from __future__ import annotations
+
+import _ssl
+import ssl
+import sys
+from collections.abc import Sequence
+from functools import cache
+from typing import Any, Final
+
+_KNOWN_LAYOUT: Final = sys.implementation.name == "cpython" and sys.version_info < (3, 16)
+"""In these versions the first field of an SSLContext is the pointer to OpenSSL's SSL_CTX."""
+_SET_DH_AUTO: Final = 118
+
+
+def set_tls_1_3_suites(context: ssl.SSLContext, names: Sequence[str]) -> bool:
+    """Return whether TLS 1.3 is now limited to these suites."""
+    if hasattr(context, "set_ciphersuites"):  # since Python 3.15
+        context.set_ciphersuites(":".join(names))
+    elif (library := _library()) is not None:
+        library.SSL_CTX_set_ciphersuites(_pointer_of(context), ":".join(names).encode())
+    return {each["name"] for each in context.get_ciphers() if each["protocol"] == "TLSv1.3"} <= set(names)
+
+
+def name_authorities(context: ssl.SSLContext, certificates: Sequence[bytes]) -> None:
+    """Make a server list the subjects of these certificates (DER) when it asks a client for a certificate."""
+    library = _library()
+    if library is None:
+        return
+    import ctypes
+
+    for each in certificates:
+        parsed = ctypes.c_void_p(library.d2i_X509(None, ctypes.byref(ctypes.c_char_p(each)), ctypes.c_long(len(each))))
+        library.SSL_CTX_add_client_CA(_pointer_of(context), parsed)
+        library.X509_free(parsed)
+
+
+def enable_dhe(context: ssl.SSLContext) -> None:
+    """Give a server the Diffie-Hellman group that DHE suites need."""
+    if (library := _library()) is not None:
+        import ctypes
+
+        library.SSL_CTX_ctrl(_pointer_of(context), _SET_DH_AUTO, ctypes.c_long(1), None)
+
+
+@cache
+def _library() -> Any:
+    if not _KNOWN_LAYOUT:
+        return None
+    try:
+        import ctypes
+
+        # A lookup in the extension module also searches the libraries that it is linked with.
+        library = ctypes.CDLL(getattr(_ssl, "__file__", None))
+        library.OpenSSL_version.restype = ctypes.c_char_p
+        library.d2i_X509.restype = ctypes.c_void_p
+        _ = library.SSL_CTX_set_ciphersuites, library.SSL_CTX_add_client_CA, library.SSL_CTX_ctrl, library.X509_free
+    except (ImportError, OSError, AttributeError):
+        return None
+    return library if library.OpenSSL_version(0).decode() == ssl.OPENSSL_VERSION else None
+
+
+def _pointer_of(context: ssl.SSLContext) -> Any:
+    import ctypes
+
+    return ctypes.c_void_p.from_address(id(context) + object.__basicsize__)
