@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
-
 import pytest
 
 from tests.conformance.apache_kafka import MISSING
@@ -36,5 +34,5 @@ async def test_random_histories_show_only_known_differences(apache, tmp_path):
 async def test_the_stored_answers_are_kafkas(apache):
     paths = sorted(STORED.glob("*.jsonl"))
     async with connected(apache, is_kafka=True) as kafka:
-        differences = await asyncio.gather(*[replayed(path, kafka) for path in paths])
+        differences = await replayed(paths, kafka)
     assert not {path.name: each.kind for path, each in zip(paths, differences, strict=True) if each}

@@ -20,6 +20,7 @@ from tests.histories.judging import AT_ONCE, Judge, replayed
 from tests.histories.link import Broker
 from tests.histories.playing import play
 from tests.histories.shrinking import shrunk
+from tests.histories.step import KINDS
 from tests.histories.storing import load, save
 
 
@@ -29,6 +30,7 @@ def _arguments() -> argparse.Namespace:
     mode.add_argument("--replay", nargs="+", type=Path, metavar="FILE", help="compare with the answers in these files")
     mode.add_argument("--record", nargs="+", type=Path, metavar="FILE", help="write Kafka's answers into these files")
     mode.add_argument("--serve-kafka", action="store_true", help="run an Apache Kafka for --kafka, until Ctrl-C")
+    parser.add_argument("--rights", action="store_true", help="use logins, random ACLs and a restricted user")
     parser.add_argument("--first", type=int, default=1, help="the first seed")
     parser.add_argument("--count", type=int, default=200, help="the number of histories")
     parser.add_argument("--shrink", default="", metavar="REGEX", help="shrink only the kinds of differences that match")
@@ -39,11 +41,20 @@ def _arguments() -> argparse.Namespace:
     return parser.parse_args()
 
 
+def _print_verdicts(judge: Judge) -> None:
+    print(f"{'requests of the user':30} allowed refused")
+    for api in sorted(KINDS):
+        print(f"{api:30} {judge.verdicts[api, False]:7} {judge.verdicts[api, True]:7}")
+    print(f"allowed requests in deep states: {dict(judge.depths)}")
+
+
 async def _search(ours: Broker, kafka: Broker, arguments: argparse.Namespace) -> bool:
     judge, started = Judge(ours, kafka), time.monotonic()
     await judge.search(range(arguments.first, arguments.first + arguments.count))
     kinds = sorted(judge.found, key=lambda kind: -len(judge.found[kind]))
     print(f"{arguments.count} histories, {judge.steps} steps, {time.monotonic() - started:.0f} s")
+    if arguments.rights:
+        _print_verdicts(judge)
     print(f"known differences: {dict(judge.known)}\nseeds on which Kafka differs from itself: {judge.unsteady}")
     print(f"histories with another difference: {sum(map(len, judge.found.values()))}")
     for kind in kinds:
@@ -65,7 +76,7 @@ async def _search(ours: Broker, kafka: Broker, arguments: argparse.Namespace) ->
 
 
 async def _replay(ours: Broker, paths: list[Path]) -> bool:
-    differences = await asyncio.gather(*[replayed(path, ours) for path in paths])
+    differences = await replayed(paths, ours)
     for path, difference in zip(paths, differences, strict=True):
         print(f"{path}: " + (f"{difference.kind}\n{difference}" if difference else "no difference"))
     return not any(differences)
@@ -80,8 +91,10 @@ async def _record(kafka: Broker, paths: list[Path]) -> bool:
 
 async def _run(arguments: argparse.Namespace, ours: str | None, kafkas: str | None) -> bool:
     async with contextlib.AsyncExitStack() as stack:
-        node = ours and await stack.enter_async_context(connected(ours, is_kafka=False))
-        kafka = kafkas and await stack.enter_async_context(connected(kafkas, is_kafka=True))
+        node = ours and await stack.enter_async_context(connected(ours, is_kafka=False, with_rights=arguments.rights))
+        kafka = kafkas and await stack.enter_async_context(
+            connected(kafkas, is_kafka=True, with_rights=arguments.rights)
+        )
         if arguments.replay:
             return await _replay(node, arguments.replay)
         if arguments.record:
@@ -100,14 +113,16 @@ def main() -> int:
         if not kafka and not arguments.replay:
             if MISSING:
                 sys.exit(f"the comparison {MISSING}")
-            kafka = stack.enter_context(apache_kafka(directory / "kafka"))
+            kafka = stack.enter_context(apache_kafka(directory / "kafka", with_rights=arguments.rights))
         if arguments.serve_kafka:
             print(kafka, flush=True)
             with contextlib.suppress(KeyboardInterrupt):
                 signal.pause()
             return 0
         if not arguments.record and not arguments.kafka_twice:
-            node = Node(directory / "raftkafka", [arguments.rk] if arguments.rk else THIS_CHECKOUT)
+            node = Node(
+                directory / "raftkafka", [arguments.rk] if arguments.rk else THIS_CHECKOUT, with_rights=arguments.rights
+            )
             stack.callback(node.close)
         try:
             agrees = uvloop.run(_run(arguments, node and node.address, kafka))

@@ -12,6 +12,7 @@ from typing import Final
 from tests.clusters import PROGRAM, Cluster, eventually
 from tests.conformance.apache_kafka import ApacheKafka
 from tests.histories.link import Broker, NoResponseError
+from tests.histories.logins import OPERATOR, PASSWORD, as_operator
 
 THIS_CHECKOUT: Final = (sys.executable, *PROGRAM)
 
@@ -35,14 +36,39 @@ _KAFKAS: Final = {
     "log.segment.delete.delay.ms": "1000",
     "log.cleaner.backoff.ms": "15000",
 }
+_BOTH_WITH_RIGHTS: Final = {
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users": f"User:{OPERATOR}",
+    "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256",
+    "listener.name.sasl_plaintext.plain.sasl.jaas.config": "org.apache.kafka.common.security.plain.PlainLoginModule "
+    f'required username="{OPERATOR}" password="{PASSWORD}" user_{OPERATOR}="{PASSWORD}";',
+    "auto.create.topics.enable": "true",
+    "num.partitions": "1",
+}
+_KAFKAS_WITH_RIGHTS: Final = {
+    "super.users": f"User:{OPERATOR};User:ANONYMOUS",  # the controller's listener has no login
+    "sasl.mechanism.inter.broker.protocol": "PLAIN",
+    "listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config": "org.apache.kafka.common.security.scram."
+    "ScramLoginModule required;",
+    "group.coordinator.rebalance.protocols": "classic",
+}
 
 
 class Node:
     """A raftkafka process. `program` is its command line up to the subcommand."""
 
-    def __init__(self, directory: Path, program: Sequence[str]) -> None:
-        self._place = Cluster(directory, 1, _BOTH | _OURS).place(1)
+    def __init__(self, directory: Path, program: Sequence[str], *, with_rights: bool = False) -> None:
+        cluster = Cluster(directory, 1, _BOTH | _OURS)
+        self._place = cluster.place(1)
         self.address = self._place.address
+        if with_rights:
+            listener = f"SASL_PLAINTEXT://{self.address}"
+            more = {
+                "listeners": listener,
+                "advertised.listeners": listener,
+                "audit.log.file": str(directory / "audit.log"),
+            }
+            cluster.configure(1, _BOTH_WITH_RIGHTS | more)
         with self._place.log.open("wb") as log:
             self._process = subprocess.Popen([*program, "broker", str(self._place.properties)], stdout=log, stderr=log)
 
@@ -60,17 +86,18 @@ class Node:
 
 
 @contextlib.contextmanager
-def apache_kafka(directory: Path) -> Iterator[str]:
+def apache_kafka(directory: Path, *, with_rights: bool = False) -> Iterator[str]:
     """The address of a new broker."""
-    kafka = ApacheKafka(directory, more=_BOTH | _KAFKAS)
+    protocol, more = ("SASL_PLAINTEXT", _BOTH_WITH_RIGHTS | _KAFKAS_WITH_RIGHTS) if with_rights else ("PLAINTEXT", {})
+    kafka = ApacheKafka(directory, protocol=protocol, more=_BOTH | _KAFKAS | more)
     with kafka.running():
         yield kafka.bootstrap
 
 
 @contextlib.asynccontextmanager
-async def connected(address: str, *, is_kafka: bool) -> AsyncIterator[Broker]:
+async def connected(address: str, *, is_kafka: bool, with_rights: bool = False) -> AsyncIterator[Broker]:
     """A broker whose coordinators have loaded their topics."""
-    broker = Broker(address, is_kafka=is_kafka)
+    broker = Broker(address, is_kafka=is_kafka, log_in=as_operator if with_rights else None)
 
     async def is_ready() -> bool:
         with contextlib.suppress(NoResponseError):

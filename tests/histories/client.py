@@ -6,6 +6,7 @@ times in responses back into labels, so that the answers of two brokers can be c
 
 from __future__ import annotations
 
+import functools
 import time
 import uuid
 from collections import defaultdict
@@ -14,9 +15,12 @@ from typing import Any, Final
 
 from raftkafka.model.errors import ErrorCode
 from tests.histories.link import Broker, Link
+from tests.histories.logins import as_user
 
 Answer = dict[str, Any]
 """What a step has observed. A key is a field, or a subject and a field: `error`, `t/0 error`."""
+
+USER: Final = "user"
 
 _HISTORY_AGE_MS: Final = 600_000
 _UNGRANTED_IDS: Final = 1 << 40
@@ -78,7 +82,16 @@ class Client:
     def __init__(self, broker: Broker) -> None:
         self.broker = broker
         self.ask = broker.ask
+        """Asks as the operator, who has all rights."""
         self._prefix = f"{uuid.uuid4().hex[:12]}-"
+        self.user_name = self.name(USER)
+        self.user = broker
+        """The connections of the history's user. Without an authorizer they are the operator's."""
+        if broker.has_rights:
+            log_in = functools.partial(as_user, self.user_name)
+            self.user = Broker(broker.address, is_kafka=broker.is_kafka, log_in=log_in)
+        self.acls: list[dict[str, Any]] = []
+        """The ACLs that the history may have created."""
         self.start_ms = time.time_ns() // 1_000_000 - _HISTORY_AGE_MS
         """The time 0 of the records. It lies far enough back to tell their times from the broker's clock."""
         self.topic_ids: dict[str, list[uuid.UUID]] = {}
@@ -94,6 +107,10 @@ class Client:
 
     def symbol(self, name: str) -> str:
         return name.removeprefix(self._prefix)
+
+    def own(self, names: list[str]) -> list[str]:
+        """The symbols of those names in a listing that belong to this history."""
+        return sorted([self.symbol(each) for each in names if each.startswith(self._prefix)])
 
     def learn(self, found: Any, owner: str) -> None:
         """Label an id: `a` is the first id of the owner `a`, and `a'` is its second."""

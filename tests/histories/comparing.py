@@ -7,8 +7,9 @@ from collections.abc import Iterator
 
 from tests.histories.client import Answer
 from tests.histories.difference import Difference
-from tests.histories.known import KNOWN
+from tests.histories.known import KNOWN, Known
 from tests.histories.step import Step
+from tests.histories.verdicts import refusals
 
 
 def _differences(history: list[Step], ours: list[Answer], kafkas: list[Answer]) -> Iterator[Difference]:
@@ -21,6 +22,13 @@ def _differences(history: list[Step], ours: list[Answer], kafkas: list[Answer]) 
             )
 
 
+def _known(found: Difference) -> Known | None:
+    """Only an entry about rights can explain a step in which the brokers refuse different things."""
+    is_about_rights = refusals(found.our_answers[-1]) != refusals(found.kafkas_answers[-1])
+    entries = [each for each in KNOWN if each.matches and (each.is_about_rights or not is_about_rights)]
+    return next((each for each in entries if each.matches(found)), None)
+
+
 def first_difference(
     history: list[Step], ours: list[Answer], kafkas: list[Answer], tally: Counter[str] | None = None
 ) -> Difference | None:
@@ -28,7 +36,7 @@ def first_difference(
     for difference in _differences(history, ours, kafkas):
         if difference.key == "failure":
             return difference
-        known = next((each for each in KNOWN if each.matches and each.matches(difference)), None)
+        known = _known(difference)
         if known is None:
             return difference
         if tally is not None:

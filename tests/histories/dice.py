@@ -17,9 +17,14 @@ TIME_MAX_MS: Final = 100
 class Dice(random.Random):
     """Each history has its own rate of oddities, so that some get far and others are hostile."""
 
-    def __init__(self, seed: int, versions: Mapping[str, range]) -> None:
+    def __init__(self, seed: int, versions: Mapping[str, range], *, with_rights: bool = False) -> None:
         super().__init__(seed)
         self.versions = versions
+        self.with_rights = with_rights
+        self.is_alone = with_rights and self.chance(0.1)
+        """The history may have ACLs that apply to all histories, and then needs the brokers for itself."""
+        self.acls: list[str] = []
+        """The ACLs that were drawn so far."""
         self._oddness = self.choice((0.3, 1, 1, 2))
         self._instances = {member: self.choice((None, None, f"static-{member}", f"{member}:1")) for member in MEMBERS}
 
@@ -29,6 +34,9 @@ class Dice(random.Random):
     def odd(self, probability: float, usual: Any, *others: Any) -> Any:
         """`usual`, or sometimes one of the others."""
         return self.choice(others) if self.chance(probability * self._oddness) else usual
+
+    def some(self, names: tuple[str, ...]) -> list[str]:
+        return self.sample(names, self.randint(1, len(names)))
 
     def _mostly_first(self, names: tuple[Any, ...]) -> Any:
         return names[0] if self.chance(0.5) else self.choice(names)

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Iterator, Mapping
 from typing import Final
 
+from tests.histories.acls import first_acls
 from tests.histories.dice import GROUPS, TIME_MAX_MS, TOPICS, TRANSACTIONAL_IDS, Dice
-from tests.histories.routines import ROUTINES
-from tests.histories.step import KINDS, Step
+from tests.histories.routines import OPERATORS_ROUTINES, ROUTINES
+from tests.histories.step import KINDS, RightsStep, Step
+from tests.histories.steps.acls import CreateAcls
 from tests.histories.steps.fetch import Fetch
 from tests.histories.steps.lookups import EARLIEST, LARGEST_TIME, LATEST, DescribeProducers, ListOffsets
 from tests.histories.steps.offsets import OffsetFetch
@@ -16,16 +19,37 @@ from tests.histories.steps.transactions import LONG_MS, InitProducerId
 
 STEPS_MIN: Final = 20
 STEPS_MAX: Final = 200
+STEPS_FOR_RIGHTS: Final = 30
+"""A history with rights is longer by this much."""
 
 
-def history_of(seed: int, versions: Mapping[str, range]) -> list[Step]:
+def history_of(seed: int, versions: Mapping[str, range], *, with_rights: bool = False) -> list[Step]:
     """`versions` are those that both brokers offer, by API."""
-    dice = Dice(seed, versions)
+    dice = Dice(seed, versions, with_rights=with_rights)
     length = round(STEPS_MIN * (STEPS_MAX / STEPS_MIN) ** dice.random())
     history, closing, middle = list(_opening(dice)), list(_closing(dice)), _middle(dice)
+    if with_rights:
+        dice.acls = sorted(set(first_acls(dice)))
+        history = _by_operator([*history, CreateAcls.drawn(dice, acls=list(dice.acls))])
+        # The operator's look shows that no refused request has changed anything.
+        closing = [*dice.sample(closing, 3), *_by_operator(closing)]
+        length, middle = length + STEPS_FOR_RIGHTS, _shared(dice, middle)
     while len(history) + len(closing) < length:
         history.append(next(middle))
     return history + closing
+
+
+def _by_operator(steps: list[Step]) -> list[Step]:
+    return [dataclasses.replace(each, by_operator=True) for each in steps]
+
+
+def _shared(dice: Dice, steps: Iterator[Step]) -> Iterator[Step]:
+    """The operator sends some of the steps, so that a user without rights also meets open transactions and groups."""
+    share = dice.choice((0, 0.1, 0.4))
+    for each in steps:
+        if isinstance(each, CreateAcls):
+            dice.acls += each.acls
+        yield dataclasses.replace(each, by_operator=each.by_operator or dice.chance(share))
 
 
 def _opening(dice: Dice) -> Iterator[Step]:
@@ -37,9 +61,10 @@ def _opening(dice: Dice) -> Iterator[Step]:
 
 def _middle(dice: Dice) -> Iterator[Step]:
     """Up to three routines run at a time, and their steps are interleaved."""
-    interest = {area: dice.choice((0.05, 1, 1, 3)) for area in sorted({kind.area for kind in KINDS.values()})}
-    choices = [(area, weight, routine) for area, weight, routine in ROUTINES] + [
-        (kind.area, kind.weight, lambda dice, kind=kind: iter([kind.drawn(dice)])) for _, kind in sorted(KINDS.items())
+    kinds = [kind for _, kind in sorted(KINDS.items()) if dice.with_rights or not issubclass(kind, RightsStep)]
+    interest = {area: dice.choice((0.05, 1, 1, 3)) for area in sorted({kind.area for kind in kinds})}
+    choices = [*ROUTINES, *(OPERATORS_ROUTINES if dice.with_rights else ())] + [
+        (kind.area, kind.weight, lambda dice, kind=kind: iter([kind.drawn(dice)])) for kind in kinds
     ]
     weights = [interest[area] * weight for area, weight, _ in choices]
     running: list[Iterator[Step]] = []

@@ -22,6 +22,8 @@ class Known:
     matches: Callable[[Difference], bool] | None = None
     diverges: bool = False
     """The brokers have different states afterwards, so the rest of the history is not compared."""
+    is_about_rights: bool = False
+    """The verdicts differ. raftkafka must not do or show more than Kafka does."""
 
 
 KNOWN: Final = (

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import struct
 import time
 from collections.abc import Awaitable, Callable
 from typing import Any, Final
@@ -11,6 +12,18 @@ from tests.kafka_messages import MESSAGES, REQUESTS, built
 
 PATIENCE_S: Final = 20.0
 """How long a broker may take to respond or to settle. Only a hang should reach it."""
+
+RAW_APIS: Final = {
+    "CreateDelegationToken": 38,
+    "RenewDelegationToken": 39,
+    "ExpireDelegationToken": 40,
+    "DescribeDelegationToken": 41,
+    "ConsumerGroupHeartbeat": 68,
+}
+"""The keys of the APIs that kafka-python does not know."""
+API_NAMES: Final = {key: each.__name__.removesuffix("Request") for key, each in REQUESTS.items()} | {
+    key: name for name, key in RAW_APIS.items()
+}
 
 
 class NoResponseError(Exception):
@@ -46,10 +59,16 @@ class Link(asyncio.Protocol):
         """Values that the version lacks are left out."""
         message = built(MESSAGES[f"{api}Request"], version, **values)
         message.with_header(correlation_id=1, client_id="histories")
+        self._write(api, version, message.encode(header=True, framed=True))
+
+    def send_raw(self, api: str, version: int, body: bytes) -> None:
+        self._write(api, version, struct.pack(">ihhih", len(body) + 10, RAW_APIS[api], version, 1, 0) + body)
+
+    def _write(self, api: str, version: int, frame: bytes) -> None:
         self._sent = api, version
         self._frame = asyncio.get_running_loop().create_future()
         if self.is_open:
-            self._transport.write(message.encode(header=True, framed=True))
+            self._transport.write(frame)
         else:
             self._deliver(None)
 
@@ -59,6 +78,10 @@ class Link(asyncio.Protocol):
 
     async def receive(self) -> Any:
         api, version = self._sent
+        return MESSAGES[f"{api}Response"].decode(await self.receive_raw(), version=version, header=True)
+
+    async def receive_raw(self) -> bytes:
+        api, _ = self._sent
         try:
             async with asyncio.timeout(PATIENCE_S):
                 frame = await self._frame
@@ -66,18 +89,22 @@ class Link(asyncio.Protocol):
             raise NoResponseError(f"no response to {api}") from None
         if frame is None:
             raise NoResponseError(f"connection closed after {api}")
-        return MESSAGES[f"{api}Response"].decode(frame, version=version, header=True)
+        return frame
 
     def close(self) -> None:
         self._transport.abort()
 
 
 class Broker:
-    """A broker's address, and a pool of connections that it has accepted."""
+    """A broker's address, and a pool of connections that it has accepted. `log_in` runs on each new one."""
 
-    def __init__(self, address: str, *, is_kafka: bool) -> None:
+    def __init__(
+        self, address: str, *, is_kafka: bool, log_in: Callable[[Link], Awaitable[None]] | None = None
+    ) -> None:
         self.address = address
         self.is_kafka = is_kafka
+        self.has_rights = log_in is not None
+        self._log_in = log_in
         self._idle: list[Link] = []
 
     async def borrow(self) -> Link:
@@ -89,6 +116,8 @@ class Broker:
             _, link = await asyncio.get_running_loop().create_connection(Link, host, int(port))
         except OSError:
             raise NoResponseError("connection refused") from None
+        if self._log_in:
+            await self._log_in(link)
         # After one round trip the broker reads from this connection, so a request on it is not overtaken.
         link.send("ApiVersions", 0)
         await link.receive()
@@ -112,9 +141,8 @@ class Broker:
         """The versions that the broker offers and kafka-python can encode, by the name of the API."""
         offered = {}
         for each in (await self.ask("ApiVersions", 0)).api_keys:
-            if request := REQUESTS.get(each.api_key):
-                highest = min(each.max_version, request.max_version)
-                offered[request.__name__.removesuffix("Request")] = range(each.min_version, highest + 1)
+            highest = min(each.max_version, REQUESTS.get(each.api_key, each).max_version)
+            offered[API_NAMES.get(each.api_key, f"API {each.api_key}")] = range(each.min_version, highest + 1)
         return offered
 
     async def close(self) -> None:

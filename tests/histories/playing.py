@@ -5,9 +5,12 @@ from __future__ import annotations
 import contextlib
 import json
 
+from tests.histories.acls import OTHER_USER
 from tests.histories.client import Answer, Client
 from tests.histories.link import Broker, NoResponseError
+from tests.histories.logins import SCRAM_SHA_256, credential
 from tests.histories.step import Step
+from tests.histories.steps.acls import filter_of, metadata_at_rest
 from tests.histories.steps.topics import TIMEOUT_MS
 
 
@@ -15,15 +18,28 @@ async def play(history: list[Step], broker: Broker) -> list[Answer]:
     """An answer for each step. The steps after a failure are not played."""
     client = Client(broker)
     answers = []
-    for step in history:
-        try:
+    try:
+        if broker.has_rights:
+            await client.ask("AlterUserScramCredentials", 0, deletions=[], upsertions=[credential(client.user_name)])
+            await metadata_at_rest(client)
+        for step in history:
             answers.append(await step.play(client))
-        except NoResponseError as failure:
-            answers += [{"failure": str(failure)}] + [{}] * (len(history) - len(answers) - 1)
-            break
+    except NoResponseError as failure:
+        answers += [{"failure": str(failure)}] + [{}] * (len(history) - len(answers) - 1)
     with contextlib.suppress(NoResponseError):  # the answers or the check of the node's process report it
         await _tidy(client)
+        if broker.has_rights:
+            await _remove_users(client, is_global=any(step.is_global for step in history))
     return json.loads(json.dumps(answers))
+
+
+async def _remove_users(client: Client, *, is_global: bool) -> None:
+    await client.user.close()
+    users = [{"name": each, "mechanism": SCRAM_SHA_256} for each in (client.user_name, client.name(OTHER_USER))]
+    await client.ask("AlterUserScramCredentials", 0, deletions=users, upsertions=[])
+    await client.ask("DeleteAcls", 3, filters=[filter_of(row) for row in client.acls])
+    if is_global:
+        await metadata_at_rest(client)
 
 
 async def _tidy(client: Client) -> None:

@@ -7,11 +7,13 @@ from typing import Final
 
 from tests.histories.dice import IDEMPOTENT_PRODUCERS, MEMBERS, Dice
 from tests.histories.step import Step
+from tests.histories.steps.acls import CreateAcls, DeleteAcls
 from tests.histories.steps.fetch import Fetch
-from tests.histories.steps.groups import Heartbeat, JoinGroup, SyncGroup
-from tests.histories.steps.offsets import OffsetCommit, TxnOffsetCommit
+from tests.histories.steps.groups import DeleteGroups, DescribeGroups, Heartbeat, JoinGroup, SyncGroup
+from tests.histories.steps.listings import DescribeTransactions
+from tests.histories.steps.offsets import OffsetCommit, OffsetDelete, OffsetFetch, TxnOffsetCommit
 from tests.histories.steps.produce import Produce
-from tests.histories.steps.topics import CreateTopics, DeleteTopics
+from tests.histories.steps.topics import CreateTopics, DeleteTopics, Metadata
 from tests.histories.steps.transactions import BRIEF_MS, AddOffsetsToTxn, AddPartitionsToTxn, EndTxn, InitProducerId
 
 
@@ -28,6 +30,8 @@ def transaction(dice: Dice) -> Iterator[Step]:
         if commit.version < 5 or adds_itself:
             yield AddOffsetsToTxn.drawn(dice, producer=producer, group=commit.group)
         yield commit
+    if dice.with_rights and dice.chance(0.4):
+        yield DescribeTransactions.drawn(dice, producers=[producer])
     end = EndTxn.drawn(dice, producer=producer)
     yield end
     if dice.chance(0.2):
@@ -85,7 +89,30 @@ def topic_made_again(dice: Dice) -> Iterator[Step]:
     yield CreateTopics.drawn(dice, topic=topic)
 
 
-ROUTINES: Final[tuple[tuple[str, float, Callable[[Dice], Iterator[Step]]], ...]] = (
+def rights_change(dice: Dice) -> Iterator[Step]:
+    yield dice.choice((CreateAcls, DeleteAcls)).drawn(dice, by_operator=True)
+
+
+def topic_goes_and_comes(dice: Dice) -> Iterator[Step]:
+    """The user meets the missing topic, and may be the first to create it again."""
+    topic = dice.topic()
+    yield DeleteTopics.drawn(dice, topic=topic, by_operator=True)
+    for _ in range(dice.randint(0, 2)):
+        yield dice.choice((Metadata, Metadata, CreateTopics, DeleteTopics)).drawn(dice, topic=topic)
+    yield CreateTopics.drawn(dice, topic=topic, by_operator=True)
+
+
+def group_comes_and_goes(dice: Dice) -> Iterator[Step]:
+    group = dice.group()
+    yield OffsetCommit.drawn(dice, group=group, member=None, instance=None, by_operator=True)
+    for _ in range(dice.randint(1, 3)):
+        yield dice.choice((DescribeGroups, OffsetFetch, OffsetDelete, DeleteGroups)).drawn(dice, group=group)
+    yield DeleteGroups.drawn(dice, group=group, by_operator=True)
+
+
+Routines = tuple[tuple[str, float, Callable[[Dice], Iterator[Step]]], ...]
+
+ROUTINES: Final[Routines] = (
     ("transactions", 4, transaction),
     ("transactions", 0.3, timed_out_transaction),
     ("records", 1, idempotent_writes),
@@ -94,3 +121,10 @@ ROUTINES: Final[tuple[tuple[str, float, Callable[[Dice], Iterator[Step]]], ...]]
     ("topics", 1, topic_made_again),
 )
 """The area, the weight within the area, and the routine."""
+
+OPERATORS_ROUTINES: Final[Routines] = (
+    ("acls", 5, rights_change),
+    ("topics", 1.5, topic_goes_and_comes),
+    ("groups", 1, group_comes_and_goes),
+)
+"""These run only in histories with rights."""

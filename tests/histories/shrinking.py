@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import functools
 import time
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Final
@@ -43,19 +44,26 @@ async def shrunk(difference: Difference, trial: Trial) -> Difference:
         await drop_steps(size)
     at = 0
     while at < len(best.history):
-        for simpler in _simpler(best.history[at]):
-            if at < len(best.history):
-                step = dataclasses.replace(best.history[at], **simpler)
+        for simplify in _simplifications(best.history[at]):
+            if at < len(best.history) and (step := simplify(best.history[at])) != best.history[at]:
                 await improves([*best.history[:at], step, *best.history[at + 1 :]])
         at += 1
     await drop_steps(1)
     return best
 
 
-def _simpler(step: Step) -> Iterator[dict[str, object]]:
+def _without(name: str, items: list[object], step: Step) -> Step:
+    left = [each for each in getattr(step, name) if each not in items]
+    return dataclasses.replace(step, **{name: left}) if left else step
+
+
+def _simplifications(step: Step) -> Iterator[Callable[[Step], Step]]:
+    """Each resets a field to its default, or drops half of a list or one of its items."""
     for field in dataclasses.fields(step):
         value = getattr(step, field.name)
         if field.default not in (dataclasses.MISSING, value):
-            yield {field.name: field.default}
+            yield functools.partial(dataclasses.replace, **{field.name: field.default})
         elif isinstance(value, list) and len(value) > 1:
-            yield from ({field.name: [each]} for each in value)
+            halves = [value[: len(value) // 2], value[len(value) // 2 :]] if len(value) > 3 else []
+            for items in halves + [[each] for each in value]:
+                yield functools.partial(_without, field.name, items)

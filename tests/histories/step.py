@@ -11,6 +11,7 @@ from typing import Any, ClassVar, Final, Self
 
 from tests.histories.client import Answer, Client
 from tests.histories.dice import Dice
+from tests.histories.link import Broker
 
 KINDS: Final[dict[str, type[Step]]] = {}
 
@@ -20,6 +21,8 @@ step = dataclasses.dataclass(frozen=True, kw_only=True)
 @step
 class Step:
     version: int
+    by_operator: bool = False
+    """In a history with rights, the operator sends the request instead of the restricted user."""
 
     area: ClassVar[str]
     """A history concentrates on some of the areas."""
@@ -51,12 +54,25 @@ class Step:
     def api(self) -> str:
         return type(self).__name__
 
+    @property
+    def is_global(self) -> bool:
+        """Whether the step changes the answers to other histories on the same broker."""
+        return False
+
+    def sender(self, client: Client) -> Broker:
+        return client.broker if self.by_operator else client.user
+
     async def ask(self, client: Client, **values: Any) -> Any:
-        return await client.ask(self.api, self.version, **values)
+        return await self.sender(client).ask(self.api, self.version, **values)
 
     def to_json(self) -> dict[str, Any]:
         values = {each.name: (getattr(self, each.name), each.default) for each in dataclasses.fields(self)}
         return {"api": self.api, **{name: value for name, (value, default) in values.items() if value != default}}
+
+
+@step
+class RightsStep(Step):
+    """A kind of request that only histories with rights have."""
 
 
 def from_json(values: dict[str, Any]) -> Step:

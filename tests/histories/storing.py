@@ -11,6 +11,7 @@ from tests.histories.client import Answer
 from tests.histories.step import Step, from_json
 
 STORED: Final = Path(__file__).parent / "stored"
+STORED_WITH_RIGHTS: Final = STORED / "rights"
 
 
 def save(path: Path, history: list[Step], kafkas: list[Answer]) -> None:

@@ -9,7 +9,7 @@ from tests.histories import page
 from tests.histories.comparing import first_difference
 from tests.histories.generator import STEPS_MAX, STEPS_MIN, history_of
 from tests.histories.shrinking import shrunk
-from tests.histories.step import KINDS, from_json
+from tests.histories.step import KINDS, RightsStep, from_json
 from tests.histories.steps.groups import Heartbeat
 from tests.histories.steps.offsets import OffsetCommit
 from tests.histories.steps.topics import DeleteTopics
@@ -23,7 +23,7 @@ def test_a_seed_determines_a_history_that_survives_json():
     assert histories[7] == history_of(7, VERSIONS) != histories[8]
     assert all(STEPS_MIN <= len(each) <= STEPS_MAX for each in histories)
     steps = [step for each in histories for step in each]
-    assert {step.api for step in steps} == KINDS.keys()
+    assert {step.api for step in steps} == {api for api, kind in KINDS.items() if not issubclass(kind, RightsStep)}
     assert {step.version for step in steps} == {3, 4, 5}
     assert [from_json(json.loads(json.dumps(step.to_json()))) for step in steps] == steps
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
-
 from tests.histories.brokers import THIS_CHECKOUT, Node, connected
 from tests.histories.judging import replayed
 from tests.histories.storing import STORED
@@ -15,7 +13,7 @@ async def test_the_stored_histories_get_kafkas_answers(tmp_path):
     node = Node(tmp_path / "node", THIS_CHECKOUT)
     try:
         async with connected(node.address, is_kafka=False) as broker:
-            differences = await asyncio.gather(*[replayed(path, broker) for path in paths])
+            differences = await replayed(paths, broker)
         assert node.trouble() is None
     finally:
         node.close()

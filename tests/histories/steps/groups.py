@@ -10,6 +10,7 @@ from tests.histories.client import Answer, Client, error
 from tests.histories.dice import Dice
 from tests.histories.step import Step, step
 from tests.histories.steps.membership import MemberStep, WaitingStep, described, group_at_rest
+from tests.histories.verdicts import operations
 
 _NEVER_MS: Final = 300_000
 """No session and no rebalance times out during a history."""
@@ -148,13 +149,17 @@ class DescribeGroups(Step):
     area = "groups"
     weight = 0.3
     group: str = "g"
+    with_operations: bool = False
 
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
-        return {"group": dice.group()}
+        return {"group": dice.group(), "with_operations": dice.with_rights and dice.chance(0.7)}
 
     async def play(self, client: Client) -> Answer:
-        return described(client, (await self.ask(client, groups=[client.name(self.group)])).groups[0])
+        names = [client.name(self.group)]
+        [found] = (await self.ask(client, groups=names, include_authorized_operations=self.with_operations)).groups
+        more = {"operations": operations(found.authorized_operations)} if self.with_operations else {}
+        return described(client, found) | more
 
 
 @step

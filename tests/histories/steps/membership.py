@@ -58,7 +58,7 @@ class WaitingStep(MemberStep):
         group = client.groups[self.group]
         # A client closes the connection of a request before it repeats it. Kafka never responds to the first.
         group.abandon(self.api, values["member_id"])
-        link = await client.broker.borrow()
+        link = await self.sender(client).borrow()
         link.send(self.api, self.version, **values)
         group.waiting[self.api, values["member_id"] or object()] = self, link
         # A broker that reads two connections at once may serve either first, but not a request that is sent later.
@@ -91,7 +91,7 @@ async def group_at_rest(client: Client, name: str) -> Answer:
             try:
                 released.append((sent, await link.receive()))
             finally:
-                client.broker.give_back(link)
+                sent.sender(client).give_back(link)
     for sent, response in released:
         sent.learn(client, response)
     answer = {}

@@ -33,6 +33,8 @@ class Produce(ProducerStep):
     """A transactional producer writes a batch that is not transactional."""
     id_age: int = 0
     acks: int = -1
+    alias: str | None = None
+    """The request has this transactional id instead of the producer's own. An empty alias sends none."""
 
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
@@ -48,6 +50,8 @@ class Produce(ProducerStep):
             "id_age": dice.age(),
             "acks": dice.odd(0.002, dice.choice((-1, -1, 1)), 2),
         }
+        if dice.with_rights:
+            drawn["alias"] = dice.odd(0.1, None, "", "", dice.transactional_id())
         # Nothing verifies the epoch of such a batch, and a later one would keep Kafka from ending the transaction.
         return drawn | ({"epoch_shift": 0} if drawn["outside"] else {})
 
@@ -91,6 +95,8 @@ class Produce(ProducerStep):
             for topic, indexes in by_topic(self.places).items()
         ]
         name = client.name(self.producer) if self._has_transactions else None
+        if self.alias is not None:
+            name = client.name(self.alias) if self.alias else None
         found = await self.ask(client, transactional_id=name, acks=self.acks, timeout_ms=TIMEOUT_MS, topic_data=rows)
         answer = {}
         for row in found.responses:

@@ -6,9 +6,10 @@ from typing import Any, Final
 
 from raftkafka.model.errors import ErrorCode
 from tests.histories.client import Answer, Client, about, by_topic, error
-from tests.histories.dice import Dice
+from tests.histories.dice import TOPICS, Dice
 from tests.histories.link import settled
 from tests.histories.step import Step, step
+from tests.histories.verdicts import operations
 
 TIMEOUT_MS: Final = 30_000
 _CONFIGS: Final = (
@@ -141,22 +142,59 @@ class DeleteRecords(Step):
 @step
 class Metadata(Step):
     area = "topics"
-    topic: str = "t"
+    topic: str | None = "t"
+    """None asks for all topics."""
     id_age: int | None = None
     name_beside_id: str | None = None
     """The Java client sends an empty name with an id, other clients send none."""
+    with_operations: bool = False
+    creates: bool = False
+    """The request allows the topic to be created. Only brokers with rights do that."""
 
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
         age, name = dice.choice((None, dice.age())), dice.choice((None, ""))
-        return {"topic": dice.topic(), "id_age": age, "name_beside_id": name}
+        drawn = {"topic": dice.topic(), "id_age": age, "name_beside_id": name}
+        if dice.with_rights:
+            drawn |= {"with_operations": dice.chance(0.7), "creates": dice.chance(0.5)}
+            drawn |= {"topic": None} if dice.chance(0.25) else {}
+        return drawn
+
+    async def _response(self, client: Client, rows: list[dict[str, Any]] | None) -> Any:
+        return await self.ask(
+            client,
+            topics=rows,
+            allow_auto_topic_creation=self.creates,
+            include_cluster_authorized_operations=self.with_operations,
+            include_topic_authorized_operations=self.with_operations,
+        )
+
+    async def _all_topics(self, client: Client) -> Answer:
+        response = await self._response(client, None if self.version else [])
+        existing = [topic for topic in TOPICS if not (await _described(client, topic)).error_code]
+        names = client.own([each.name for each in response.topics])
+        return {"names": names, "hides": names != existing} | {
+            f"{client.symbol(each.name)} operations": operations(each.authorized_operations)
+            for each in response.topics
+            if client.own([each.name])
+        }
 
     async def play(self, client: Client) -> Answer:
+        if self.topic is None:
+            return await self._all_topics(client)
         row = {"name": client.name(self.topic)}
         if self.id_age is not None and self.version >= 12:
             row = {"name": self.name_beside_id, "topic_id": client.topic_id(self.topic, self.id_age)}
-        answer = {}
-        for found in (await self.ask(client, topics=[row], allow_auto_topic_creation=False)).topics:
+        may_create = client.broker.has_rights and "topic_id" not in row and (self.creates or self.version < 4)
+        is_new = may_create and (await _described(client, self.topic)).error_code
+        response, answer = await self._response(client, [row]), {}
+        if is_new and response.topics[0].error_code != ErrorCode.TOPIC_AUTHORIZATION_FAILED:
+            await _until_served(client, self.topic, 1)
+            return {"error": "created"}
+        for found in response.topics:
+            if self.with_operations:
+                answer["operations"] = operations(found.authorized_operations)
+                answer["cluster_operations"] = operations(response.authorized_operations)
             answer |= {"error": error(found.error_code), "name": found.name and client.symbol(found.name)}
             answer["id"] = client.label(found.topic_id)
             for each in found.partitions:

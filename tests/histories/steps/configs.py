@@ -1,0 +1,191 @@
+"""Steps that read and change configs, quotas and passwords."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from tests.histories.acls import OTHER_USER
+from tests.histories.client import Answer, Client
+from tests.histories.dice import GROUPS, TOPICS, Dice
+from tests.histories.logins import SCRAM_SHA_256, credential
+from tests.histories.step import RightsStep, step
+from tests.histories.steps.acls import metadata_at_rest
+from tests.histories.verdicts import verdict
+
+_TOPIC: Final = 2
+_TYPES: Final = {
+    **dict.fromkeys(TOPICS, _TOPIC),
+    "broker": 4,
+    "brokers": 4,
+    "loggers": 8,
+    "metrics": 16,
+    **dict.fromkeys(GROUPS, 32),
+}
+_NODE_NAMES: Final = {"broker": "1", "brokers": "", "loggers": "1"}
+_KEY: Final = "segment.jitter.ms"
+_CONFIGS: Final = {
+    _TOPIC: (_KEY, None),
+    4: ("log.roll.jitter.ms", "1"),
+    8: ("root", "WARN"),
+    16: ("interval.ms", "1000"),
+    32: ("consumer.session.timeout.ms", "50000"),
+}
+"""A key for each resource type, and its value unless the step has one."""
+
+
+@step
+class ConfigsStep(RightsStep):
+    area = "configs"
+    resources: list[str]
+
+    @staticmethod
+    def draw_resources(dice: Dice) -> dict[str, Any]:
+        drawn = {dice.topic() if dice.chance(0.6) else dice.choice(list(_TYPES)) for _ in range(dice.randint(1, 3))}
+        return {"resources": sorted(drawn)}
+
+    def rows(self, client: Client) -> dict[str, dict[str, Any]]:
+        return {
+            each: {"resource_type": _TYPES[each], "resource_name": _NODE_NAMES.get(each, client.name(each))}
+            for each in self.resources
+        }
+
+    def by_symbol(self, client: Client, results: list[Any]) -> dict[str, Any]:
+        symbols = {tuple(row.values()): symbol for symbol, row in self.rows(client).items()}
+        return {symbols[each.resource_type, each.resource_name]: each for each in results}
+
+
+@step
+class DescribeConfigs(ConfigsStep):
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return cls.draw_resources(dice)
+
+    async def play(self, client: Client) -> Answer:
+        rows = [row | {"configuration_keys": [_KEY]} for row in self.rows(client).values()]
+        answer = {}
+        for symbol, each in self.by_symbol(client, (await self.ask(client, resources=rows)).results).items():
+            answer[f"{symbol} error"] = verdict(each.error_code)
+            if symbol in TOPICS:
+                answer[f"{symbol} values"] = [config.value for config in each.configs]
+        return answer
+
+
+@step
+class AlterConfigs(ConfigsStep):
+    """Only topics are really changed. Other resources are shared with other histories, so their changes are validated."""
+
+    value: int = 1
+
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return cls.draw_resources(dice) | {"value": dice.randint(1, 9)}
+
+    def config(self, name: str, value: str) -> dict[str, Any]:
+        return {"name": name, "value": value}
+
+    async def play(self, client: Client) -> Answer:
+        rows = []
+        for row in self.rows(client).values():
+            name, value = _CONFIGS[row["resource_type"]]
+            rows.append(row | {"configs": [self.config(name, value or str(self.value))]})
+        only_topics = set(self.resources) <= set(TOPICS)
+        found = await self.ask(client, resources=rows, validate_only=not only_topics)
+        answer = {
+            f"{key} error": verdict(each.error_code) for key, each in self.by_symbol(client, found.responses).items()
+        }
+        if only_topics:
+            await metadata_at_rest(client)
+            answer["after"] = await DescribeConfigs(version=4, resources=self.resources, by_operator=True).play(client)
+        return answer
+
+
+@step
+class IncrementalAlterConfigs(AlterConfigs):
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return AlterConfigs.draw(dice)
+
+    def config(self, name: str, value: str) -> dict[str, Any]:
+        return {"name": name, "config_operation": 0, "value": value}
+
+
+@step
+class ListConfigResources(RightsStep):
+    area = "configs"
+
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return {}
+
+    async def play(self, client: Client) -> Answer:
+        found = await self.ask(client, resource_types=[_TOPIC])
+        names = client.own([each.resource_name for each in found.config_resources])
+        return {"error": verdict(found.error_code), "names": names}
+
+
+@step
+class DescribeClientQuotas(RightsStep):
+    area = "configs"
+
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return {}
+
+    async def play(self, client: Client) -> Answer:
+        wanted = {"entity_type": "user", "match_type": 0, "match": client.name(OTHER_USER)}
+        found = await self.ask(client, components=[wanted], strict=True)
+        values = [each.value for entry in found.entries or () for each in entry.values]
+        return {"error": verdict(found.error_code), "values": values}
+
+
+@step
+class AlterClientQuotas(RightsStep):
+    area = "configs"
+    rate: int = 1
+
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return {"rate": dice.randint(1, 9)}
+
+    async def play(self, client: Client) -> Answer:
+        entity = [{"entity_type": "user", "entity_name": client.name(OTHER_USER)}]
+        changes = [{"key": "producer_byte_rate", "value": float(self.rate), "remove": False}]
+        found = await self.ask(client, entries=[{"entity": entity, "ops": changes}], validate_only=False)
+        await metadata_at_rest(client)
+        after = await DescribeClientQuotas(version=1, by_operator=True).play(client)
+        return {f"{at} error": verdict(each.error_code) for at, each in enumerate(found.entries)} | {"after": after}
+
+
+@step
+class DescribeUserScramCredentials(RightsStep):
+    area = "configs"
+    user: str | None = OTHER_USER
+    """None asks for all users."""
+
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return {"user": dice.choice((None, "user", OTHER_USER))}
+
+    async def play(self, client: Client) -> Answer:
+        found = await self.ask(client, users=self.user and [{"name": client.name(self.user)}])
+        rows = {verdict(each.error_code) for each in found.results if self.user}
+        names = client.own([each.user for each in found.results if each.credential_infos])
+        return {"error": verdict(found.error_code), "rows": sorted(rows), "names": names}
+
+
+@step
+class AlterUserScramCredentials(RightsStep):
+    area = "configs"
+    deletes: bool = False
+
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return {"deletes": dice.chance(0.4)}
+
+    async def play(self, client: Client) -> Answer:
+        name = client.name(OTHER_USER)
+        deletions = [{"name": name, "mechanism": SCRAM_SHA_256}] if self.deletes else []
+        found = await self.ask(client, deletions=deletions, upsertions=[] if self.deletes else [credential(name)])
+        await metadata_at_rest(client)
+        after = await DescribeUserScramCredentials(version=0, by_operator=True).play(client)
+        return {f"{at} error": verdict(each.error_code) for at, each in enumerate(found.results)} | {"after": after}

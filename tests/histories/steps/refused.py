@@ -1,0 +1,118 @@
+"""Steps that no right allows: messages of a login that is over, and APIs whose features are off.
+
+kafka-python cannot encode the latter, so each has one version and a body that is written by hand.
+"""
+
+from __future__ import annotations
+
+import struct
+from typing import Any, ClassVar
+
+from tests.histories.client import Answer, Client, error
+from tests.histories.dice import Dice
+from tests.histories.step import RightsStep, step
+
+
+@step
+class RefusedStep(RightsStep):
+    area = "cluster"
+    weight = 0.3
+
+
+@step
+class SaslHandshake(RefusedStep):
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return {}
+
+    def values(self) -> dict[str, Any]:
+        return {"mechanism": "SCRAM-SHA-256"}
+
+    async def play(self, client: Client) -> Answer:
+        link = await self.sender(client).borrow()
+        try:
+            link.send(self.api, self.version, **self.values())
+            return {"error": error((await link.receive()).error_code)}
+        finally:
+            link.close()
+
+
+@step
+class SaslAuthenticate(SaslHandshake):
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return {}
+
+    def values(self) -> dict[str, Any]:
+        return {"auth_bytes": b"n,,n=operator,r=nonce"}
+
+
+@step
+class RawStep(RefusedStep):
+    client_versions = range(1, 2)
+    error_at: ClassVar[int] = 4
+    """The position of the error code in the response's frame."""
+
+    def body(self, client: Client) -> bytes:
+        raise NotImplementedError
+
+    async def play(self, client: Client) -> Answer:
+        link = await self.sender(client).borrow()
+        try:
+            link.send_raw(self.api, self.version, self.body(client))
+            return {"error": error(*struct.unpack_from(">h", await link.receive_raw(), self.error_at))}
+        finally:
+            self.sender(client).give_back(link)
+
+
+@step
+class CreateDelegationToken(RawStep):
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return {}
+
+    def body(self, client: Client) -> bytes:
+        return struct.pack(">iq", 0, -1)  # no renewers, the default lifetime
+
+
+@step
+class RenewDelegationToken(RawStep):
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return {}
+
+    def body(self, client: Client) -> bytes:
+        return struct.pack(">i4sq", 4, b"hmac", -1)
+
+
+@step
+class ExpireDelegationToken(RenewDelegationToken):
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return {}
+
+
+@step
+class DescribeDelegationToken(RawStep):
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return {}
+
+    def body(self, client: Client) -> bytes:
+        return struct.pack(">i", -1)  # all owners
+
+
+@step
+class ConsumerGroupHeartbeat(RawStep):
+    client_versions = range(1)
+    error_at = 9
+    group: str = "g"
+
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return {"group": dice.group()}
+
+    def body(self, client: Client) -> bytes:
+        """The header's tagged fields, and a join without topics. A compact string starts with its length plus 1."""
+        name = client.name(self.group).encode()
+        return struct.pack(f">xB{len(name)}sBixxiBxBx", len(name) + 1, name, 1, 0, 60_000, 1, 1)
