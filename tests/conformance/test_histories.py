@@ -7,32 +7,40 @@ import pytest
 from tests.conformance.apache_kafka import MISSING
 from tests.histories.brokers import THIS_CHECKOUT, Node, apache_kafka, connected
 from tests.histories.judging import Judge, replayed
-from tests.histories.storing import STORED
+from tests.histories.storing import stored
 
 pytestmark = [pytest.mark.skipif(MISSING is not None, reason=MISSING or ""), pytest.mark.timeout(600)]
 
 
+@pytest.fixture(scope="module", params=[False, True], ids=["plain", "rights"])
+def with_rights(request):
+    return request.param
+
+
 @pytest.fixture(scope="module")
-def apache(tmp_path_factory):
-    with apache_kafka(tmp_path_factory.mktemp("apache") / "kafka") as address:
+def apache(tmp_path_factory, with_rights):
+    with apache_kafka(tmp_path_factory.mktemp("apache") / "kafka", with_rights=with_rights) as address:
         yield address
 
 
-async def test_random_histories_show_only_known_differences(apache, tmp_path):
-    node = Node(tmp_path / "node", THIS_CHECKOUT)
+async def test_random_histories_show_only_known_differences(apache, with_rights, tmp_path):
+    node = Node(tmp_path / "node", THIS_CHECKOUT, with_rights=with_rights)
     try:
-        async with connected(node.address, is_kafka=False) as ours, connected(apache, is_kafka=True) as kafka:
+        async with (
+            connected(node.address, is_kafka=False, with_rights=with_rights) as ours,
+            connected(apache, is_kafka=True, with_rights=with_rights) as kafka,
+        ):
             judge = Judge(ours, kafka)
-            await judge.search(range(1, 61))
+            await judge.search(range(1, 31 if with_rights else 61))
         assert node.trouble() is None
     finally:
         node.close()
     seeds = {kind: sorted(each) for kind, each in judge.found.items()}
-    assert not seeds, "to shrink one, run: python -m tests.histories --count 1 --first SEED"
+    assert not seeds, f"to shrink one, run: python -m tests.histories{' --rights' * with_rights} --count 1 --first SEED"
 
 
-async def test_the_stored_answers_are_kafkas(apache):
-    paths = sorted(STORED.glob("*.jsonl"))
-    async with connected(apache, is_kafka=True) as kafka:
+async def test_the_stored_answers_are_kafkas(apache, with_rights):
+    paths = stored(with_rights=with_rights)
+    async with connected(apache, is_kafka=True, with_rights=with_rights) as kafka:
         differences = await replayed(paths, kafka)
     assert not {path.name: each.kind for path, each in zip(paths, differences, strict=True) if each}

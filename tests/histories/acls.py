@@ -55,6 +55,9 @@ class Acl(NamedTuple):
         """Whether the ACL also applies to the users of other histories on the same broker."""
         return self.principal == "*" and self.name in ("*", CLUSTER_NAME)
 
+    def localized(self) -> Acl:
+        return self._replace(principal=USER) if self.is_global else self
+
     def row(self, client: Client) -> dict[str, Any]:
         """The ACL as CreateAcls takes it."""
         is_own = self.name not in ("*", CLUSTER_NAME)
@@ -79,7 +82,7 @@ def _acl(dice: Dice, permission: str, operation: str, kind: str, pattern: str, n
     acl = Acl(
         permission, dice.odd(0.04, dice.choice((USER, USER, "*")), OTHER_USER), host, operation, kind, pattern, name
     )
-    return str(acl._replace(principal=USER) if acl.is_global and not dice.is_alone else acl)
+    return str(acl if dice.is_alone else acl.localized())
 
 
 def _broad(dice: Dice, kind: str) -> tuple[str, str]:

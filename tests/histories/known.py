@@ -134,6 +134,7 @@ KNOWN: Final = (
         "No retry of such a request can succeed.",
         matchers.invalid_acks_come_first,
         diverges=True,
+        is_about_rights=True,
     ),
     Known(
         "invalid batch in a transaction",
@@ -189,8 +190,21 @@ KNOWN: Final = (
         "The list is not implemented.",
     ),
     Known(
+        "ACLs that cannot match",
+        "CreateAcls fails with INVALID_REQUEST for a host that is neither `*` nor a client's address or network, a principal "
+        "whose type is not `User`, and a name or prefix that no topic can have. Kafka stores such ACLs.",
+        "A DENY that never matches looks like a protection and is none.",
+    ),
+    Known(
+        "spellings in ACLs",
+        "An IPv6 host matches in every spelling, and a certificate's user also in the spelling of release 0.2.0. In Kafka, "
+        "only Java's spelling matches.",
+        "Each spelling means the same host or certificate, and ACLs of earlier releases must keep matching.",
+    ),
+    Known(
         "transactional batch without a transactional id",
-        "Only its partition fails with TRANSACTIONAL_ID_AUTHORIZATION_FAILED. Kafka refuses the whole request.",
+        "Without an authorizer, only its partition fails with TRANSACTIONAL_ID_AUTHORIZATION_FAILED. Kafka refuses the whole "
+        "request.",
         "The other batches are valid.",
     ),
     Known(

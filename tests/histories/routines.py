@@ -10,11 +10,18 @@ from tests.histories.step import Step
 from tests.histories.steps.acls import CreateAcls, DeleteAcls
 from tests.histories.steps.fetch import Fetch
 from tests.histories.steps.groups import DeleteGroups, DescribeGroups, Heartbeat, JoinGroup, SyncGroup
-from tests.histories.steps.listings import DescribeTransactions
+from tests.histories.steps.listings import DescribeTransactions, ListGroups
 from tests.histories.steps.offsets import OffsetCommit, OffsetDelete, OffsetFetch, TxnOffsetCommit
 from tests.histories.steps.produce import Produce
 from tests.histories.steps.topics import CreateTopics, DeleteTopics, Metadata
-from tests.histories.steps.transactions import BRIEF_MS, AddOffsetsToTxn, AddPartitionsToTxn, EndTxn, InitProducerId
+from tests.histories.steps.transactions import (
+    BRIEF_MS,
+    AddOffsetsToTxn,
+    AddPartitionsToTxn,
+    EndTxn,
+    InitProducerId,
+    ListTransactions,
+)
 
 
 def transaction(dice: Dice) -> Iterator[Step]:
@@ -32,6 +39,7 @@ def transaction(dice: Dice) -> Iterator[Step]:
         yield commit
     if dice.with_rights and dice.chance(0.4):
         yield DescribeTransactions.drawn(dice, producers=[producer])
+        yield ListTransactions.drawn(dice, producer=producer)
     end = EndTxn.drawn(dice, producer=producer)
     yield end
     if dice.chance(0.2):
@@ -107,6 +115,8 @@ def group_comes_and_goes(dice: Dice) -> Iterator[Step]:
     yield OffsetCommit.drawn(dice, group=group, member=None, instance=None, by_operator=True)
     for _ in range(dice.randint(1, 3)):
         yield dice.choice((DescribeGroups, OffsetFetch, OffsetDelete, DeleteGroups)).drawn(dice, group=group)
+    if dice.chance(0.5):
+        yield ListGroups.drawn(dice)
     yield DeleteGroups.drawn(dice, group=group, by_operator=True)
 
 

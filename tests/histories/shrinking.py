@@ -11,7 +11,7 @@ from typing import Final
 from tests.histories.difference import Difference
 from tests.histories.step import Step
 
-_BUDGET_S: Final = 90
+_BUDGET_S: Final = 150
 """Each trial of a history that makes a broker hang takes a long time."""
 
 Trial = Callable[[list[Step]], Awaitable[Difference | None]]
@@ -36,6 +36,8 @@ async def shrunk(difference: Difference, trial: Trial) -> Difference:
             await improves(best.history[:start] + best.history[end:])
             end = min(start, len(best.history) - 1)
 
+    if any(step.is_global for step in best.history):  # such trials cannot run beside others
+        await improves([step.localized() for step in best.history])
     for area in sorted({step.area for step in best.history}):
         await improves([step for step in best.history[:-1] if step.area != area] + best.history[-1:])
     size = len(best.history)

@@ -59,6 +59,10 @@ class Step:
         """Whether the step changes the answers to other histories on the same broker."""
         return False
 
+    def localized(self) -> Self:
+        """A similar step that is not global."""
+        return self
+
     def sender(self, client: Client) -> Broker:
         return client.broker if self.by_operator else client.user
 

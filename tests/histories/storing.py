@@ -10,8 +10,11 @@ import tests.histories.steps  # noqa: F401 - registers the kinds of steps
 from tests.histories.client import Answer
 from tests.histories.step import Step, from_json
 
-STORED: Final = Path(__file__).parent / "stored"
-STORED_WITH_RIGHTS: Final = STORED / "rights"
+_STORED: Final = Path(__file__).parent / "stored"
+
+
+def stored(*, with_rights: bool) -> list[Path]:
+    return sorted((_STORED / "rights" if with_rights else _STORED).glob("*.jsonl"))
 
 
 def save(path: Path, history: list[Step], kafkas: list[Answer]) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 from collections import Counter
 
@@ -10,9 +11,11 @@ from tests.histories.comparing import first_difference
 from tests.histories.generator import STEPS_MAX, STEPS_MIN, history_of
 from tests.histories.shrinking import shrunk
 from tests.histories.step import KINDS, RightsStep, from_json
+from tests.histories.steps.acls import CreateAcls
 from tests.histories.steps.groups import Heartbeat
 from tests.histories.steps.offsets import OffsetCommit
 from tests.histories.steps.topics import DeleteTopics
+from tests.histories.turns import Turns
 
 VERSIONS = dict.fromkeys(KINDS, range(3, 6))
 BEAT = Heartbeat(version=3)
@@ -26,6 +29,38 @@ def test_a_seed_determines_a_history_that_survives_json():
     assert {step.api for step in steps} == {api for api, kind in KINDS.items() if not issubclass(kind, RightsStep)}
     assert {step.version for step in steps} == {3, 4, 5}
     assert [from_json(json.loads(json.dumps(step.to_json()))) for step in steps] == steps
+
+
+def test_the_user_sends_every_api_and_only_few_histories_need_the_brokers_for_themselves():
+    histories = [history_of(seed, dict.fromkeys(KINDS, range(6)), with_rights=True) for seed in range(60)]
+    steps = [step for each in histories for step in each]
+    assert {step.api for step in steps if not step.by_operator} == KINDS.keys()
+    assert 0 < sum(any(step.is_global for step in each) for each in histories) < 15
+    assert not any(step.localized().is_global for step in steps)
+    assert [from_json(json.loads(json.dumps(step.to_json()))) for step in steps] == steps
+
+
+def test_a_known_difference_does_not_excuse_another_verdict():
+    def compared(kafkas):
+        commit = OffsetCommit(version=9, places=["t/0"], offset=-1)
+        return first_difference([commit], [{"t/0 error": "INVALID_REQUEST"}], [{"t/0 error": kafkas}])
+
+    assert compared("NONE") is None
+    assert compared("TOPIC_AUTHORIZATION_FAILED").key == "t/0 error"
+
+
+async def test_a_history_with_a_global_acl_plays_alone():
+    turns, playing, seen = Turns(), set(), []
+
+    async def play(name, principal):
+        async with turns.of([CreateAcls(version=3, acls=[f"DENY {principal} * READ TOPIC LITERAL *"])]):
+            playing.add(name)
+            await asyncio.sleep(0)
+            seen.append("".join(sorted(playing)))
+            playing.remove(name)
+
+    await asyncio.gather(play("a", "user"), play("b", "user"), play("c", "*"), play("d", "user"))
+    assert seen == ["ab", "b", "c", "d"]
 
 
 def test_the_first_difference_names_the_error_before_its_consequences():

@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.histories.brokers import THIS_CHECKOUT, Node, connected
 from tests.histories.judging import replayed
-from tests.histories.storing import STORED
+from tests.histories.step import KINDS
+from tests.histories.storing import stored
 
 
-async def test_the_stored_histories_get_kafkas_answers(tmp_path):
-    paths = sorted(STORED.glob("*.jsonl"))
+@pytest.mark.parametrize("with_rights", [False, True], ids=["plain", "rights"])
+async def test_the_stored_histories_get_kafkas_answers(tmp_path, with_rights):
+    paths = stored(with_rights=with_rights)
     assert paths
-    node = Node(tmp_path / "node", THIS_CHECKOUT)
+    node = Node(tmp_path / "node", THIS_CHECKOUT, with_rights=with_rights)
     try:
-        async with connected(node.address, is_kafka=False) as broker:
+        async with connected(node.address, is_kafka=False, with_rights=with_rights) as broker:
+            assert (await broker.versions()).keys() == KINDS.keys(), "each API that a node offers needs a step"
             differences = await replayed(paths, broker)
         assert node.trouble() is None
     finally:

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import dataclasses
 import uuid
-from typing import Any, Final
+from typing import Any, Final, Self
 
 from raftkafka.model.rights import AclOperation, AclPermission, AclResourceType, PatternType
 from tests.histories.acls import STEM, Acl, any_acl, parsed
@@ -62,6 +63,9 @@ class AclsStep(RightsStep):
     @property
     def is_global(self) -> bool:
         return any(parsed(each).is_global for each in self.acls)
+
+    def localized(self) -> Self:
+        return dataclasses.replace(self, acls=[str(parsed(each).localized()) for each in self.acls])
 
     def rows(self, client: Client) -> list[dict[str, Any]]:
         return [parsed(each).row(client) for each in self.acls]

@@ -160,14 +160,14 @@ class AlterClientQuotas(RightsStep):
 class DescribeUserScramCredentials(RightsStep):
     area = "configs"
     user: str | None = OTHER_USER
-    """None asks for all users."""
+    """None asks for all users, with an empty list: Kafka never responds when it refuses a null list."""
 
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
         return {"user": dice.choice((None, "user", OTHER_USER))}
 
     async def play(self, client: Client) -> Answer:
-        found = await self.ask(client, users=self.user and [{"name": client.name(self.user)}])
+        found = await self.ask(client, users=[{"name": client.name(self.user)}] if self.user else [])
         rows = {verdict(each.error_code) for each in found.results if self.user}
         names = client.own([each.user for each in found.results if each.credential_infos])
         return {"error": verdict(found.error_code), "rows": sorted(rows), "names": names}

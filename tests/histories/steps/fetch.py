@@ -8,9 +8,11 @@ from tests.histories.batches import seen
 from tests.histories.client import Answer, Client, about, by_topic, error
 from tests.histories.dice import Dice
 from tests.histories.step import Step, step
+from tests.histories.verdicts import verdict
 
 FROM_START: Final = -1
 _BYTES_MAX: Final = 1 << 20
+_FOLLOWER: Final = 7
 
 
 @step
@@ -31,6 +33,8 @@ class Fetch(Step):
     forgets: str | None = None
     id_age: int = 0
     leader_epoch: int = -1
+    as_follower: bool = False
+    """The request claims to come from a node that has no replica. Only the verdicts count."""
 
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
@@ -44,10 +48,11 @@ class Fetch(Step):
             "forgets": dice.odd(0.1, None, dice.place()),
             "id_age": dice.age(),
             "leader_epoch": dice.odd(0.1, -1, 0, 0, 1),
+            "as_follower": dice.with_rights and dice.chance(0.05),
         }
 
     def _session(self, client: Client) -> tuple[int, int]:
-        if self.session is None:
+        if self.session is None or self.as_follower:
             return 0, -1
         known = client.sessions[self.session]
         return known.id, {"open": 0, "continue": known.epoch, "repeat": max(known.epoch - 1, 0), "close": -1}[self.move]
@@ -77,9 +82,11 @@ class Fetch(Step):
             for topic, indexes in by_topic(self.places).items()
         ]
         forgotten = by_topic([self.forgets] if self.forgets and epoch > 0 else [])
+        replica = _FOLLOWER if self.as_follower else -1
         found = await self.ask(
             client,
-            replica_id=-1,
+            replica_id=replica,
+            replica_state={"replica_id": replica, "replica_epoch": -1},
             max_wait_ms=0,
             min_bytes=0,
             max_bytes=_BYTES_MAX,
@@ -91,6 +98,9 @@ class Fetch(Step):
                 self._topic(client, topic) | {"partitions": each} for topic, each in forgotten.items()
             ],
         )
+        if self.as_follower:
+            rows = [verdict(each.error_code) for row in found.responses for each in row.partitions]
+            return {f"{at} error": each for at, each in enumerate([verdict(found.error_code), *sorted(rows)])}
         answer = {"error": error(found.error_code), "has_session": bool(found.session_id)}
         if self.session is not None and self.version >= 7:
             known = client.sessions[self.session]

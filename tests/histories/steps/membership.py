@@ -75,8 +75,8 @@ async def store_a_record(client: Client) -> None:
     """A join without protocols is refused, but its new group is stored."""
     name = uuid.uuid4().hex
     values = {"member_id": "", "protocol_type": "", "protocols": [], "session_timeout_ms": 60_000}
-    await client.ask("JoinGroup", 0, group_id=client.name(name), **values)
-    await _round_trip(client, name)
+    await client.ask("JoinGroup", 0, group_id=name, **values)
+    await client.ask("Heartbeat", 0, group_id=name, generation_id=0, member_id="none")
 
 
 async def group_at_rest(client: Client, name: str) -> Answer:

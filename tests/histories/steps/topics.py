@@ -74,10 +74,14 @@ class CreateTopics(Step):
         configs = [dict(zip(("name", "value"), self.config.split("="), strict=True))] if self.config else []
         new = {"name": client.name(self.topic), "num_partitions": self.partitions, "replication_factor": 1}
         rows = [{**new, "assignments": [], "configs": configs}]
-        code = (await self.ask(client, topics=rows, timeout_ms=TIMEOUT_MS, validate_only=False)).topics[0].error_code
-        if not code:
+        [found] = (await self.ask(client, topics=rows, timeout_ms=TIMEOUT_MS, validate_only=False)).topics
+        answer = {"error": error(found.error_code)}
+        if not found.error_code:
             await _until_served(client, self.topic, self.partitions)
-        return {"error": error(code)}
+            if client.broker.has_rights and self.version >= 5:
+                shown = {"partitions": found.num_partitions, "has_configs": bool(found.configs)}
+                answer |= shown | {"configs_error": error(found.topic_config_error_code)}
+        return answer
 
 
 @step
@@ -116,10 +120,11 @@ class DeleteTopics(Step):
         row = {"name": name}
         if self.id_age is not None:
             row = {"name": None, "topic_id": client.topic_id(self.topic, self.id_age)}
-        code = (await self.ask(client, topics=[row], topic_names=[name], timeout_ms=TIMEOUT_MS)).responses[0].error_code
-        if not code:
+        [found] = (await self.ask(client, topics=[row], topic_names=[name], timeout_ms=TIMEOUT_MS)).responses
+        if not found.error_code:
             await _until_gone(client, self.topic)
-        return {"error": error(code)}
+        shown = {"name": found.name and client.symbol(found.name)} if client.broker.has_rights else {}
+        return {"error": error(found.error_code)} | shown
 
 
 @step

@@ -161,6 +161,8 @@ class ListTransactions(Step):
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
         state = dice.choice((None, "Empty", "Ongoing", "CompleteCommit", "CompleteAbort", "Asleep"))
+        if dice.with_rights and dice.chance(0.7):
+            state = None
         return {"producer": dice.transactional_id(), "state": state}
 
     async def play(self, client: Client) -> Answer:
@@ -169,7 +171,11 @@ class ListTransactions(Step):
         listed = [
             f"{client.symbol(each.transactional_id)} {each.transaction_state}" for each in found.transaction_states
         ]
-        return {"error": error(found.error_code), "unknown_states": found.unknown_state_filters, "listed": listed}
+        answer = {"error": error(found.error_code), "unknown_states": found.unknown_state_filters, "listed": listed}
+        if client.broker.has_rights:
+            whole = await client.ask(self.api, 0, state_filters=states, producer_id_filters=ids)
+            answer["hides"] = len(whole.transaction_states) > len(listed)
+        return answer
 
 
 @step
