@@ -115,7 +115,7 @@ def _add(operations: Sequence[str], permission: str, given: dict[str, Any]) -> N
 
     run(ask())
     for each in acls:
-        line(_sentence(each))
+        line(sentence(each))
 
 
 @acl.command("list")
@@ -210,7 +210,7 @@ def _show(acls: Sequence[AclBinding], *, json: bool) -> None:
         line("There are no access control lists.")
 
 
-def _sentence(acl: AclBinding) -> str:
+def sentence(acl: AclBinding) -> str:
     from raftkafka.model.rights import ANYWHERE, AclOperation, AclPermission, AclResourceType, PatternType
 
     verb = "may" if acl.permission_type == AclPermission.ALLOW else "may not"

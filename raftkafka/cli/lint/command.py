@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 @click.argument("files", metavar="SERVER.PROPERTIES...", nargs=-1, required=True)
 @click.option("--strict", is_flag=True, help="Treat warnings as errors.")
 @click.option("--quiet", is_flag=True, help="Do not print notes.")
+@click.option("--no-acls", is_flag=True, help="Do not check super.users and the stored ACLs and quotas.")
 @click.option(
     "--fix",
     is_flag=True,
@@ -50,6 +51,7 @@ def lint(
     files: Sequence[str],
     strict: bool,
     quiet: bool,
+    no_acls: bool,
     fix: bool,
     dry_run: bool,
     addresses: Sequence[str],
@@ -62,11 +64,16 @@ def lint(
 
     The files may come from any Kafka version. Every finding names its file and line. The exit code is 1 if there is an
     error or, with --fix, if one remains.
+
+    If a node's directories are on this machine, its stored ACLs are checked too. The node may be running.
     """
+    from raftkafka.cli.lint.acls import lint_acls
     from raftkafka.model.settings.lint import lint
 
     contents = {path: _content(path) for path in files}
     found = lint(list(contents.items()))
+    if not no_acls:
+        found += lint_acls(contents)
     if fix:
         from raftkafka.cli.lint.fix import Answers, fix_files
 

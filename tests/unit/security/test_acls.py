@@ -88,3 +88,53 @@ def test_allowing_to_read_includes_describing_and_denying_does_not():
 )
 def test_writing_to_any_topic(acls, allowed):
     assert Rights(acls).allows_on_any(ALICE, Operation.WRITE, ResourceType.TOPIC) is allowed
+
+
+@pytest.mark.parametrize(
+    ("named", "client", "matches"),
+    [
+        ("10.0.0.0/8", "10.255.255.255", True),
+        ("10.0.0.0/8", "11.0.0.0", False),
+        ("10.0.0.77/24", "10.0.0.0", True),
+        ("10.0.0.0/8", "::ffff:10.0.0.1", True),
+        ("0.0.0.0/0", "::1", False),
+        ("::/0", "10.0.0.1", False),
+        ("::/0", "::ffff:10.0.0.1", False),
+        ("0.0.0.0/0", "", False),
+        ("2001:db8::/32", "2001:db8:1::7", True),
+        ("2001:db8::/32", "2001:db9::7", False),
+        ("0:0:0:0:0:0:0:1", "::1", True),
+        ("::1", "::1", True),
+        ("::1", "0.0.0.1", False),
+        ("2001:0DB8::7", "2001:db8::7", True),
+        ("10.0.0.1", "::ffff:10.0.0.1", True),
+        ("::ffff:10.0.0.1", "10.0.0.1", True),
+        ("fe80::/10", "fe80::1%2", True),
+        ("fe80::1", "fe80::1%2", True),
+        ("fe80:0:0:0:0:0:0:1%2", "fe80::1%2", True),
+        ("fe80::1%3", "fe80::1%2", False),
+        ("localhost", "127.0.0.1", False),
+        ("10.0.0.0/33", "10.0.0.0", False),
+    ],
+)
+def test_hosts_are_compared_by_value(named, client, matches):
+    caller = Caller(principal="User:alice", host=client)
+    allow, deny = acl(ALLOW, Operation.READ, "orders", host=named), acl(DENY, Operation.READ, "orders", host=named)
+    assert reads(allow, caller=caller) is matches
+    assert reads(deny, acl(ALLOW, Operation.READ, "*"), caller=caller) is not matches
+    assert Rights([allow]).allows_on_any(caller, Operation.READ, ResourceType.TOPIC) is matches
+
+
+def test_a_client_whose_zone_is_unknown_is_denied_but_not_allowed_by_a_zone():
+    caller = Caller(principal="User:alice", host="fe80::1")
+    assert not reads(acl(ALLOW, Operation.READ, "*", host="fe80::1%2"), caller=caller)
+    assert not reads(acl(ALLOW, Operation.READ, "*"), acl(DENY, Operation.READ, "*", host="fe80::1%2"), caller=caller)
+
+
+def test_each_spelling_of_a_user_counts():
+    caller = Caller(principal="User:alice", host="10.0.0.1", aliases=("User:former",))
+    assert reads(acl(ALLOW, Operation.READ, "*", principal="User:former"), caller=caller)
+    assert reads(caller=caller, super_users=["User:former"])
+    deny = acl(DENY, Operation.READ, "*", principal="User:former")
+    assert not reads(acl(ALLOW, Operation.READ, "*"), deny, caller=caller)
+    assert not Rights([acl(ALLOW, Operation.READ, "a"), deny]).allows_on_any(caller, Operation.READ, ResourceType.TOPIC)
