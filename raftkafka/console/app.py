@@ -28,6 +28,7 @@ _STEPS: Final = (
     "raftkafka.client.consumer.fetcher",
     "raftkafka.client.consumer.consumer",
     "raftkafka.client.admin.groups",
+    "raftkafka.console.own_broker",
     "raftkafka.console.context",
     "raftkafka.console.api.endpoint",
     "raftkafka.console.api.cluster",
@@ -58,7 +59,7 @@ class Console:
         request = Request(scope, receive)
         answer: Callable[[Scope, Receive, Send], Awaitable[None]]
         if scope["path"].startswith("/api/"):
-            answer = await (await self._api()).answer(request)
+            answer = await self._api()
         else:
             found = self._files.answer(request)
             answer = found or error_answer(HttpError(HTTPStatus.NOT_FOUND, "NOT_FOUND", "there is no such page"))

@@ -1,49 +1,67 @@
-"""Separate clients per caller, so that the brokers enforce each caller's rights. Layer 4."""
+"""Keeps a context for each caller: its clients, its view of the broker, and what it has measured. Layer 4.
+
+Invariant: callers whose rights may differ share no client and no measurement. ACLs may name a host, so a caller is a
+user at an address.
+"""
 
 from __future__ import annotations
 
 import asyncio
-from collections import OrderedDict
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Final
+from collections import Counter, OrderedDict
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Final
 
 from raftkafka.console.clients import Clients
+from raftkafka.console.context import Context
+from raftkafka.console.node import ConsoleNode
 from raftkafka.ports.access import Caller
 
-if TYPE_CHECKING:
-    from raftkafka.client.connection.pool import Connect
-
 CALLERS_MAX: Final = 32
-"""The maximum number of callers with open clients. The least recently used clients are closed first."""
+"""Beyond this number, the least recently used contexts are closed, unless a request or a throttle still needs them."""
 
-ConnectAs = Callable[[Caller | None], "Connect"]
-"""Returns the connect function for a caller. None means the node itself, acting as its operator."""
+_Key = tuple[str | None, str]
 
 
-class ClientsOfCallers:
-    """`own` holds the node's clients. Without `connect_as` there are no per-user rights, and all callers share them."""
-
-    def __init__(self, address: Callable[[], tuple[str, int]], connect_as: ConnectAs | None) -> None:
-        self._address = address
-        self._connect_as = connect_as
-        self.own = Clients(address, None if connect_as is None else connect_as(None))
-        self._of: OrderedDict[tuple[str | None, str], Clients] = OrderedDict()
+class Callers:
+    def __init__(self, node: ConsoleNode) -> None:
+        self._node = node
+        self._contexts: OrderedDict[_Key, Context] = OrderedDict()
+        self._requests: Counter[_Key] = Counter()
         self._closing: set[asyncio.Task[None]] = set()
 
-    def of(self, caller: Caller) -> Clients:
-        if self._connect_as is None:
-            return self.own
-        key = caller.user, caller.address
-        found = self._of.pop(key, None)
-        if found is None:
-            found = Clients(self._address, self._connect_as(caller))
-        self._of[key] = found
-        if len(self._of) > CALLERS_MAX:
-            task = asyncio.get_running_loop().create_task(self._of.popitem(last=False)[1].stop())
-            self._closing.add(task)
-            task.add_done_callback(self._closing.discard)
-        return found
+    @contextmanager
+    def serving(self, caller: Caller) -> Iterator[Context]:
+        """Yield the caller's context, which stays open until the request has ended."""
+        key = self._key(caller)
+        if key not in self._contexts:
+            self._contexts[key] = self._open(Caller(user=key[0], address=key[1] or caller.address))
+        self._contexts.move_to_end(key)
+        self._requests[key] += 1
+        try:
+            yield self._contexts[key]
+        finally:
+            self._requests -= Counter([key])
+            self._close_idle()
 
     async def stop(self) -> None:
-        every, self._of = [self.own, *self._of.values()], OrderedDict()
+        every, self._contexts = self._contexts.values(), OrderedDict()
         await asyncio.gather(*[each.stop() for each in every], *self._closing)
+
+    def _key(self, caller: Caller) -> _Key:
+        """Callers share a context if the brokers cannot tell them apart, or if they can do nothing but log in."""
+        if self._node.connect_as is None or (caller.user is None and self._node.facts.sessions.login_required):
+            return None, ""
+        return caller.user, caller.address
+
+    def _open(self, caller: Caller) -> Context:
+        node = self._node
+        clients = Clients(node.address, None if node.connect_as is None else node.connect_as(caller))
+        return Context(node.facts, node.view_of(caller), clients)
+
+    def _close_idle(self) -> None:
+        idle = [key for key, each in self._contexts.items() if not self._requests[key] and not each.throttle.is_waiting]
+        for key in idle[: max(0, len(self._contexts) - CALLERS_MAX)]:
+            task = asyncio.get_running_loop().create_task(self._contexts.pop(key).stop())
+            self._closing.add(task)
+            task.add_done_callback(self._closing.discard)

@@ -1,4 +1,4 @@
-"""The console's clients, which connect to the node's own listener like any other client. Layer 4.
+"""The clients of one caller, which connect to the node's own listener like any other client. Layer 4.
 
 Validation, forwarding to the controller, quotas and error codes are therefore the same as everywhere. Each kind of
 client is created on first use.
@@ -10,6 +10,8 @@ import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Final
+
+from raftkafka.model.errors import ApiError, ErrorCode
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
@@ -49,7 +51,19 @@ class Clients:
                 self._admin = admin
             return self._admin
 
-    async def producer(self) -> Producer:
+    @asynccontextmanager
+    async def writer(self) -> AsyncIterator[Producer]:
+        """Yield the producer. A refused producer fails for good, so it is replaced: the caller may get the right later."""
+        producer = await self._started_producer()
+        try:
+            yield producer
+        except ApiError as error:
+            if error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED and self._producer is producer:
+                self._producer = None
+                await producer.stop(flush=False)
+            raise
+
+    async def _started_producer(self) -> Producer:
         async with self._starting:
             if self._producer is None:
                 from raftkafka.client.producer.producer import Producer

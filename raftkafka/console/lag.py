@@ -1,4 +1,4 @@
-"""Samples consumer group lag while a page shows it. Layer 4.
+"""Samples the lag of one caller's consumer groups while a page shows it. Layer 4.
 
 The number of groups and of samples per group is bounded, and sampling stops when requests do.
 """
@@ -9,13 +9,17 @@ import asyncio
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from typing import Final
 
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.admin.group_lag import GroupReport, report
+from raftkafka.client.types import TopicPartition
 from raftkafka.console.clients import Clients
+from raftkafka.console.own_broker import OwnBroker
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.frozen import frozen
+from raftkafka.model.rights import AclOperation, AclResourceType
 from raftkafka.ports.clock import Clock
 
 INTERVAL_S: Final = 5.0
@@ -36,7 +40,10 @@ class LagSample:
 class LagSamples:
     """`told` is called with the total lag of each sampled group."""
 
-    def __init__(self, *, clients: Clients, clock: Clock, told: Callable[[int, Mapping[str, int]], None]) -> None:
+    def __init__(
+        self, *, broker: OwnBroker, clients: Clients, clock: Clock, told: Callable[[int, Mapping[str, int]], None]
+    ) -> None:
+        self._broker = broker
         self._clients = clients
         self._clock = clock
         self._told = told
@@ -55,6 +62,8 @@ class LagSamples:
         return [each for each in self._samples.get(group, ()) if each.time_ms >= since_ms]
 
     def stop(self) -> None:
+        """Stop sampling and forget the samples."""
+        self._samples.clear()
         if self._sampling is not None:
             self._sampling.cancel()
             self._sampling = None
@@ -71,22 +80,46 @@ class LagSamples:
 
     async def _sample(self) -> None:
         admin = await self._clients.admin()
-        names = [each.group_id for each in await admin.list_consumer_groups()][:GROUPS_MAX]
+        names = (await group_names(self._broker, admin))[:GROUPS_MAX]
         for gone in self._samples.keys() - set(names):
             del self._samples[gone]
         time_ms = self._clock.now_ms()
         totals: dict[str, int] = {}
-        for each in await reports_of(admin, names):
+        for each in await reports_of(self._broker, admin, names):
             sample = _sample_of(each, time_ms)
             totals[each.group.group_id] = sample.total_lag
             self._samples.setdefault(each.group.group_id, deque(maxlen=SAMPLES_MAX)).append(sample)
         self._told(time_ms, totals)
 
 
-async def reports_of(admin: Admin, names: Sequence[str]) -> list[GroupReport]:
-    """Return reports for the groups that exist."""
-    described = await admin.describe_consumer_groups(names)
-    return await report(admin, [each for each in described if each.state != "Dead"])
+async def group_names(broker: OwnBroker, admin: Admin) -> list[str]:
+    """The groups that the caller may describe. A user who may describe the cluster gets a longer list from the brokers."""
+    listed = [each.group_id for each in await admin.list_consumer_groups()]
+    return [each for each in listed if broker.view.offers(AclOperation.DESCRIBE, AclResourceType.GROUP, each)]
+
+
+async def reports_of(broker: OwnBroker, admin: Admin, names: Sequence[str]) -> list[GroupReport]:
+    """Return reports for the groups that exist, without the topics that the caller may not see.
+
+    A coordinator does not read the assignments of a group's members, so it cannot leave such topics out.
+    """
+
+    def shows(partition: TopicPartition) -> bool:
+        return broker.view.offers(AclOperation.DESCRIBE, AclResourceType.TOPIC, partition.topic)
+
+    groups = [
+        replace(
+            group,
+            members=tuple([replace(each, partitions=tuple(filter(shows, each.partitions))) for each in group.members]),
+        )
+        for group in await admin.describe_consumer_groups(names)
+        if group.state != "Dead"
+    ]
+    # The coordinator may learn of a withdrawn right later than this node.
+    return [
+        replace(found, partitions=tuple([each for each in found.partitions if shows(each.partition)]))
+        for found in await report(admin, groups)
+    ]
 
 
 def total_lag(found: GroupReport) -> int:

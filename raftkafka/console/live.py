@@ -1,24 +1,23 @@
-"""Live events for open pages: this node's statistics every second, and topic changes. Layer 4.
+"""Live events for one caller's open pages: this node's statistics every second, and topic changes. Layer 4.
 
-Measuring runs only while a stream is open, and all streams share it. Each stream has a short queue that drops events
+Measuring runs only while a stream is open, and the caller's streams share it. Each stream has a short queue that drops events
 when full, since newer statistics supersede older ones.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
 from raftkafka.console.api.schema import as_json
-from raftkafka.console.node import ConsoleNode
 from raftkafka.console.streams import Event
 from raftkafka.console.throughput import Throughput
-from raftkafka.metadata.changes import Changes
-from raftkafka.metadata.image import Image
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import TopicId
+from raftkafka.model.rights import AclOperation, AclResourceType
+from raftkafka.ports.caller_view import CallerView, Changed, Traffic
+from raftkafka.ports.clock import Clock
 
 INTERVAL_S: Final = 1.0
 QUEUE_MAX: Final = 100
@@ -45,26 +44,17 @@ class Stats:
     cluster_bytes_in_per_s: float | None
 
 
-@frozen
-class _Counts:
-    at: float
-    records_in: int
-    bytes_in: int
-    bytes_out: int
-    requests: Mapping[str, tuple[int, ...]]
-    loop_delays: tuple[int, ...]
-
-
 class Live:
-    def __init__(self, node: ConsoleNode, throughput: Throughput) -> None:
-        self._node = node
+    def __init__(self, view: CallerView, clock: Clock, throughput: Throughput) -> None:
+        self._view = view
+        self._clock = clock
         self._throughput = throughput
         self._queues: list[asyncio.Queue[Event]] = []
         self._measuring: asyncio.Task[None] | None = None
         self._changed: set[str] = set()
         self._everything = False
         self._telling: asyncio.TimerHandle | None = None
-        node.store.subscribe(self._on_change)
+        self._index = 0
 
     @contextmanager
     def listening(self) -> Iterator[asyncio.Queue[Event]]:
@@ -81,6 +71,7 @@ class Live:
                 self.stop()
 
     def stop(self) -> None:
+        self._changed, self._everything = set(), False
         if self._measuring is not None:
             self._measuring.cancel()
             self._measuring = None
@@ -95,32 +86,21 @@ class Live:
                 queue.put_nowait(event)
 
     async def _measure(self) -> None:
-        before = self._count()
+        loop = asyncio.get_running_loop()
+        before, before_at = self._traffic(), loop.time()
         while True:
             await asyncio.sleep(INTERVAL_S)
-            now = self._count()
-            self.tell(("stats", as_json(self._stats(before, now))))
-            before = now
+            now, at = self._traffic(), loop.time()
+            if before is not None and now is not None:
+                self.tell(("stats", as_json(self._stats(before, now, max(at - before_at, 0.001)))))
+            before, before_at = now, at
 
-    def _count(self) -> _Counts:
-        records_in = bytes_in = bytes_out = 0
-        for each in self._node.replicas:
-            counters = each.counters
-            records_in += counters.records_in
-            bytes_in += counters.bytes_in
-            bytes_out += counters.bytes_out
-        return _Counts(
-            at=asyncio.get_running_loop().time(),
-            records_in=records_in,
-            bytes_in=bytes_in,
-            bytes_out=bytes_out,
-            requests=self._node.latencies.requests(),
-            loop_delays=self._node.latencies.loop_delays(),
-        )
+    def _traffic(self) -> Traffic | None:
+        """None for a caller who may not see it. That caller's streams carry the other events."""
+        return self._view.traffic() if self._view.offers(AclOperation.DESCRIBE, AclResourceType.CLUSTER) else None
 
-    def _stats(self, before: _Counts, now: _Counts) -> Stats:
-        bounds = self._node.latencies.bounds
-        seconds = max(now.at - before.at, 0.001)
+    def _stats(self, before: Traffic, now: Traffic, seconds: float) -> Stats:
+        bounds = now.bounds
         cluster = self._throughput.total
 
         def rate(after: int, earlier: int) -> float:
@@ -131,7 +111,7 @@ class Live:
             return _quantile_ms(bounds, before.requests.get(api), now.requests.get(api), quantile)
 
         return Stats(
-            time_ms=self._node.clock.now_ms(),
+            time_ms=self._clock.now_ms(),
             records_in_per_s=rate(now.records_in, before.records_in),
             bytes_in_per_s=rate(now.bytes_in, before.bytes_in),
             bytes_out_per_s=rate(now.bytes_out, before.bytes_out),
@@ -140,24 +120,19 @@ class Live:
             produce_p99_ms=quantile_ms("PRODUCE", 0.99),
             fetch_p99_ms=quantile_ms("FETCH", 0.99),
             loop_delay_p99_ms=_quantile_ms(bounds, before.loop_delays, now.loop_delays, 0.99),
-            raft_term=self._node.consensus.term,
-            controller_id=self._node.consensus.leader_id,
+            raft_term=now.term,
+            controller_id=now.leader_id,
             cluster_records_in_per_s=None if cluster is None else round(cluster.records_per_s, 1),
             cluster_bytes_in_per_s=None if cluster is None else round(cluster.bytes_per_s, 1),
         )
 
-    def _on_change(self, image: Image, changes: Changes) -> None:
+    def changed(self, changed: Changed) -> None:
+        """Report the change to the open streams, together with those that follow shortly."""
         if not self._queues:
             return
-        touched: set[TopicId] = {
-            *changes.topics_created,
-            *changes.configs,
-            *(each.topic_id for each in changes.partitions),
-        }
-        names = {image.topics[each].name for each in touched if each in image.topics}
-        # The names of deleted topics are no longer known, so refresh everything.
-        self._everything = self._everything or bool(changes.topics_deleted) or not names
-        self._changed |= names
+        self._index = changed.index
+        self._everything = self._everything or changed.topics is None
+        self._changed.update(changed.topics or ())
         if self._telling is None:
             self._telling = asyncio.get_running_loop().call_later(_BETWEEN_CHANGES_S, self._tell_changes)
 
@@ -166,7 +141,7 @@ class Live:
         many = self._everything or len(self._changed) > CHANGED_NAMES_MAX
         topics = None if many else sorted(self._changed)
         self._changed, self._everything = set(), False
-        self.tell(("metadata", {"index": self._node.store.applied_index, "topics": topics}))
+        self.tell(("metadata", {"index": self._index, "topics": topics}))
 
 
 def _quantile_ms(

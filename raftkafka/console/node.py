@@ -1,46 +1,42 @@
-"""The console's interface to the node that serves it. Layer 4."""
+"""The console's interface to the node that serves it. Layer 4.
+
+Invariant: the node offers the console no image and no client of its own. Every way into the cluster belongs to a caller.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from typing import Protocol
+from collections.abc import Callable
+from typing import TYPE_CHECKING
 
-from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.replicas import ReplicaTable
-from raftkafka.console.callers import ConnectAs
 from raftkafka.model.frozen import frozen
-from raftkafka.model.settings.values import Settings
 from raftkafka.ports.access import Caller, Sessions
+from raftkafka.ports.caller_view import CallerView
 from raftkafka.ports.clock import Clock
-from raftkafka.ports.consensus import Consensus
+
+if TYPE_CHECKING:
+    from raftkafka.client.connection.pool import Connect
+
+ConnectAs = Callable[[Caller], "Connect"]
+"""Returns the function that opens connections in the name of a caller."""
 
 
-class Latencies(Protocol):
-    """Latency histograms: ascending upper bounds in seconds, and counts per bucket. The last bucket has no bound."""
+@frozen
+class NodeFacts:
+    """What every route may know of the node."""
 
-    @property
-    def bounds(self) -> tuple[float, ...]: ...
-
-    def requests(self) -> Mapping[str, tuple[int, ...]]:
-        """By the name of the API."""
-        ...
-
-    def loop_delays(self) -> tuple[int, ...]: ...
+    node_id: int
+    cluster_id: Callable[[], str]
+    has_acls: bool
+    sessions: Sessions
+    clock: Clock
 
 
 @frozen
 class ConsoleNode:
-    """A read-only view of the node. Changes go through the clients, which connect to `address`."""
+    """Only `callers.Callers` uses this, so a route cannot act as another caller. Clients connect to `address`."""
 
-    settings: Settings
-    store: MetadataStore
-    replicas: ReplicaTable
-    consensus: Consensus
-    latencies: Latencies
-    sessions: Sessions
-    clock: Clock
+    facts: NodeFacts
     address: Callable[[], tuple[str, int]]
+    view_of: Callable[[Caller], CallerView]
     connect_as: ConnectAs | None = None
     """None if the brokers do not identify callers."""
-    may: Callable[[Caller, int, int, str], bool] = lambda caller, operation, resource_type, name: True
-    """Whether a caller may do an operation to a resource of this type and name."""

@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.context import Context, or_none
-from raftkafka.metadata.image import Topic
+from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.api.offsets import EARLIEST, LATEST, ListOffsetsPartitionResponse
 from raftkafka.model.ids import NO_NODE
 
@@ -22,13 +22,13 @@ class Extent(NamedTuple):
     latest: int
 
 
-async def extents(context: Context, topics: Iterable[Topic]) -> dict[TopicPartition, Extent]:
+async def extents(context: Context, topics: Iterable[TopicMetadata]) -> dict[TopicPartition, Extent]:
     """Return each partition's range, omitting those without a leader or whose leader does not respond in time."""
     by_leader: dict[int, list[TopicPartition]] = {}
     for topic in topics:
         for each in topic.partitions:
-            if each.leader != NO_NODE:
-                by_leader.setdefault(each.leader, []).append(TopicPartition(topic.name, each.index))
+            if each.leader_id != NO_NODE:
+                by_leader.setdefault(each.leader_id, []).append(TopicPartition(topic.name, each.partition))
     # One unresponsive leader must not hide the others' results.
     parts = await asyncio.gather(*(_of(context, each) for _, each in sorted(by_leader.items())))
     return {partition: extent for part in parts for partition, extent in part.items()}

@@ -12,6 +12,7 @@ from raftkafka.console.offsets import extents
 from raftkafka.console.throughput import LogSize
 from raftkafka.model.api.log_dirs import DescribedLogDir
 from raftkafka.model.ids import NodeId
+from raftkafka.model.rights import AclOperation, AclResourceType
 
 WAIT_S: Final = 3.0
 
@@ -22,9 +23,15 @@ Sizes = dict[TopicPartition, dict[NodeId, int]]
 async def log_dirs(
     context: Context, brokers: Iterable[int] | None = None, *, topics: Iterable[str] | None = None
 ) -> dict[NodeId, tuple[DescribedLogDir, ...]]:
-    """The log directories of the brokers that respond in time."""
+    """The log directories of the brokers that respond in time; none for a caller who may not see them."""
+    if not context.broker.view.offers(AclOperation.DESCRIBE, AclResourceType.CLUSTER):
+        return {}
     admin = await context.admin()
-    wanted = sorted(context.image.active()) if brokers is None else list(brokers)
+    wanted = (
+        [each.node_id for each in await context.broker.brokers() if not each.fenced]
+        if brokers is None
+        else list(brokers)
+    )
     names = None if topics is None else list(topics)
 
     async def ask(broker: int) -> dict[NodeId, tuple[DescribedLogDir, ...]]:
@@ -53,14 +60,14 @@ async def replica_sizes(context: Context, topics: Iterable[str]) -> Sizes:
 
 
 async def log_sizes(context: Context) -> dict[TopicPartition, LogSize]:
-    """The sizes of all partitions whose leaders respond."""
-    image = context.image
+    """The sizes of the caller's partitions whose leaders respond."""
+    topics = await context.broker.topics()
     found, sizes = await asyncio.gather(
-        extents(context, image.topics.values()), replica_sizes(context, image.topic_ids)
+        extents(context, topics), replica_sizes(context, [each.name for each in topics])
     )
     return {
-        partition: LogSize(*found[partition], sizes.get(partition, {}).get(each.leader))
-        for topic in image.topics.values()
+        partition: LogSize(*found[partition], sizes.get(partition, {}).get(each.leader_id))
+        for topic in topics
         for each in topic.partitions
-        if (partition := TopicPartition(topic.name, each.index)) in found
+        if (partition := TopicPartition(topic.name, each.partition)) in found
     }

@@ -1,7 +1,7 @@
 """Server-sent event streams, limited in number and duration. Layer 4.
 
 Each open stream costs a connection and work, so streams beyond the limit are refused. A client that stops reading is
-disconnected; a slow client delays only its own stream. Format:
+disconnected; a slow client delays only its own stream. A stream ends with the login that opened it. Format:
 https://html.spec.whatwg.org/multipage/server-sent-events.html.
 """
 
@@ -9,18 +9,19 @@ from __future__ import annotations
 
 import asyncio
 import json
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncGenerator, AsyncIterator, Callable
 from http import HTTPStatus
 from typing import Final
 
 from starlette.types import Receive, Scope, Send
 
 from raftkafka.console.api.errors import HttpError
+from raftkafka.model.errors import ApiError
 from raftkafka.ports.access import CONNECTION, Connection
 
 STREAMS_MAX: Final = 64
 STREAM_S: Final = 3_600.0
-"""The lifetime of a stream, so that a logged-out user cannot listen forever. Browsers reconnect automatically."""
+"""The lifetime of a stream. Browsers reconnect automatically."""
 SILENCE_S: Final = 15.0
 """The keep-alive interval, which detects dead connections."""
 STUCK_S: Final = 30.0
@@ -35,8 +36,11 @@ class Streams:
     def __init__(self) -> None:
         self.open = 0
 
-    def of(self, events: Callable[[], AsyncIterator[Event | None]]) -> EventStream:
+    def of(self, events: Callable[[], AsyncIterator[Event | None]], goes_on: Callable[[], bool]) -> EventStream:
         """Return a response that streams `events` while the client is connected. A None event marks an idle interval.
+
+        The stream ends before the next event once `goes_on` returns False, and after an event `refused` if a broker
+        refuses its source.
 
         Raises:
             HttpError: STREAMS_MAX streams are already open.
@@ -48,13 +52,16 @@ class Streams:
                 f"there are {STREAMS_MAX} event streams already",
                 {"retry-after": "10", "connection": "close"},
             )
-        return EventStream(self, events)
+        return EventStream(self, events, goes_on)
 
 
 class EventStream:
     """An ASGI response. It takes its slot when it starts, in the loop iteration that created it."""
 
-    def __init__(self, streams: Streams, events: Callable[[], AsyncIterator[Event | None]]) -> None:
+    def __init__(
+        self, streams: Streams, events: Callable[[], AsyncIterator[Event | None]], goes_on: Callable[[], bool]
+    ) -> None:
+        self._goes_on = goes_on
         self._streams = streams
         self._events = events
 
@@ -68,11 +75,13 @@ class EventStream:
             async with asyncio.timeout(STUCK_S):
                 await send({"type": "http.response.body", "body": text.encode(), "more_body": True})
 
-        events = self._events()
+        events = _until_refused(self._events())
         try:
             await send({"type": "http.response.start", "status": 200, "headers": headers})
             await say("retry: 2000\n\n")
             async for event in events:
+                if not self._goes_on():
+                    break
                 now = loop.time()
                 if event is not None:
                     name, content = event
@@ -94,6 +103,16 @@ class EventStream:
             await asyncio.sleep(STUCK_S)
         finally:
             self._streams.open -= 1
-            aclose = getattr(events, "aclose", None)
-            if aclose is not None:
-                await aclose()
+            await events.aclose()
+
+
+async def _until_refused(events: AsyncIterator[Event | None]) -> AsyncGenerator[Event | None, None]:
+    try:
+        async for event in events:
+            yield event
+    except ApiError as error:
+        yield "refused", {"code": error.code.name, "message": error.message}
+    finally:
+        aclose = getattr(events, "aclose", None)
+        if aclose is not None:
+            await aclose()

@@ -1,4 +1,4 @@
-"""Measures cluster-wide write rates while a page shows the overview or the topic list. Layer 4.
+"""Measures the write rates of one caller's topics while a page shows the overview or the topic list. Layer 4.
 
 A node counts only the partitions that it leads, so the rates come from two samples of all log end offsets and sizes.
 Measuring stops `UNTIL_S` after the last request.
@@ -60,6 +60,8 @@ class Throughput:
             self._measuring = loop.create_task(self._measure(ask))
 
     def stop(self) -> None:
+        """Stop measuring and forget the rates."""
+        self.by_topic = {}
         if self._measuring is not None:
             self._measuring.cancel()
             self._measuring = None

@@ -277,8 +277,7 @@ def assemble(
         servers=servers,
         http=http_port(
             given,
-            consensus=raft.consensus,
-            replicas=replicas,
+            services,
             probe=probe,
             ready=ready,
             own_port=lambda: servers[0].port,

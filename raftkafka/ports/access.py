@@ -22,20 +22,22 @@ class Connection(Protocol):
 @frozen
 class Caller:
     """`session_id` is None without a valid cookie, and `user` is None for an anonymous caller. `by_token` marks a
-    program that sends the token with each request. `address` is the caller's address.
+    program that sends the token with each request. `address` is the caller's address. `credential` identifies the
+    stored password that such a program has sent.
     """
 
     address: str = ""
     session_id: str | None = None
     user: str | None = None
     by_token: bool = False
+    credential: bytes = b""
 
 
 class TooManyFailuresError(Exception):
-    """This address has sent too many wrong tokens. It may try again after `wait_s`."""
+    """This address has sent too many wrong tokens or passwords. It may try again after `wait_s`."""
 
     def __init__(self, wait_s: float) -> None:
-        super().__init__(f"too many wrong tokens, wait {wait_s:.0f} s")
+        super().__init__(f"too many failed logins, wait {wait_s:.0f} s")
         self.wait_s = wait_s
 
     @property
@@ -70,6 +72,10 @@ class Sessions(Protocol):
 
     def new_session(self, *, logged_in: bool, user: str | None = None) -> str:
         """Return the value of the new session's cookie. `user` is None for a login with the token."""
+        ...
+
+    def holds(self, caller: Caller) -> bool:
+        """Whether the caller is still logged in. A logout, a changed password and a deleted user end a login."""
         ...
 
     def log_out(self, session_id: str) -> None: ...

@@ -36,12 +36,15 @@ class BrokerDescription:
     rack: str | None
     state: str
     log_dirs: Annotated[tuple[LogDir, ...] | None, Says("null where the broker does not answer")]
-    configs: Annotated[tuple[ConfigValue, ...] | None, Says("null where the broker does not answer")]
+    configs: Annotated[
+        tuple[ConfigValue, ...] | None, Says("null where the broker does not answer, or without DESCRIBE_CONFIGS")
+    ]
 
 
 async def get_broker(call: Call[NoQuery, None]) -> BrokerDescription:
     context, node_id = call.context, NodeId(call.path["broker"])
-    if node_id not in context.image.brokers:
+    figures = context.broker.view.cluster()
+    if all(each.node_id != node_id for each in figures.brokers):
         code = ErrorCode.BROKER_ID_NOT_REGISTERED.name
         raise HttpError(HTTPStatus.NOT_FOUND, code, f"there is no broker {node_id}")
     admin = await context.admin()
@@ -51,7 +54,7 @@ async def get_broker(call: Call[NoQuery, None]) -> BrokerDescription:
         or_none(asyncio.wait_for(admin.describe_configs([resource], include_synonyms=True), GLANCE_S)),
         quorum_of(context),
     )
-    (state,) = [each for each in brokers_of(context.image, quorum, {}) if each.id == node_id]
+    (state,) = [each for each in brokers_of(figures, quorum, {}) if each.id == node_id]
     described = None
     if node_id in dirs:
         described = tuple(

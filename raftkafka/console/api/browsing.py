@@ -21,7 +21,9 @@ from raftkafka.console.api.selection import (
     filter_of,
     is_number,
     partitions_of,
+    readable_topic,
 )
+from raftkafka.console.own_broker import partition_of
 from raftkafka.console.reading import TIME_MAX_S, Budget, Reading
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
@@ -64,16 +66,16 @@ class Messages:
 
 async def browse_messages(call: Call[MessagesQuery, None]) -> Messages:
     context, query = call.context, call.query
-    topic = call.path["topic"]
+    topic = await readable_topic(context, call.path["topic"])
     wanted = filter_of(query)
     given = _given(query.from_)
-    partitions = partitions_of(context, topic, query.partition)
+    partitions = partitions_of(topic, query.partition)
     if isinstance(given, dict):
         partitions = [each for each in partitions if each.partition in given]
         for number in given:
-            context.partition(topic, number)
+            partition_of(topic, number)
         if not partitions:
-            raise refused_by(ErrorCode.LEADER_NOT_AVAILABLE, f"none of these partitions of {topic} has a leader")
+            raise refused_by(ErrorCode.LEADER_NOT_AVAILABLE, f"none of these partitions of {topic.name} has a leader")
     budget = Budget(
         records=query.limit,
         answer_bytes=ANSWER_BYTES_MAX,
@@ -108,7 +110,7 @@ async def browse_messages(call: Call[MessagesQuery, None]) -> Messages:
         end_reached=reading.places == ends,
         reached_ms=reading.reached_ms,
         without_leader=tuple(
-            [each.index for each in context.topic(topic).partitions if each.leader == NO_NODE]
+            [each.partition for each in topic.partitions if each.leader_id == NO_NODE]
             if query.partition == "all"
             else []
         ),

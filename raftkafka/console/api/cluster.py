@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from collections import Counter
 from collections.abc import Mapping
 from functools import partial
 from typing import Annotated, Final, Literal
@@ -12,11 +11,10 @@ from raftkafka.console.api.routes import Call, NoQuery, Route
 from raftkafka.console.api.schema import Says
 from raftkafka.console.context import Context, or_none
 from raftkafka.console.sizes import broker_sizes, log_sizes
-from raftkafka.metadata.election import Rules
-from raftkafka.metadata.image import Image
 from raftkafka.model.api.cluster import DescribeQuorumResponse
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import NO_NODE, NodeId
+from raftkafka.model.ids import NodeId
+from raftkafka.ports.caller_view import ClusterFigures
 
 GLANCE_S: Final = 3.0
 """How long an overview waits for other nodes. Values that are still missing are null."""
@@ -56,7 +54,7 @@ class Counts:
 
 @frozen
 class ClusterThroughput:
-    """The write rate of all topics together."""
+    """The write rate of all topics that the caller may describe."""
 
     records_in_per_s: float
     bytes_in_per_s: float
@@ -76,25 +74,31 @@ class Cluster:
 
 async def get_cluster(call: Call[NoQuery, None]) -> Cluster:
     context = call.context
+    figures = context.broker.view.cluster()
     context.throughput.look(partial(log_sizes, context))
     quorum, groups, sizes = await asyncio.gather(quorum_of(context), _groups(context), broker_sizes(context))
-    image = context.image
-    consensus = context.node.consensus
-    leader = consensus.leader_id
+    leader = figures.leader_id
     rate = context.throughput.total
     return Cluster(
-        cluster_id=image.cluster_id,
+        cluster_id=context.node.cluster_id(),
         controller_id=leader,
         raft=RaftState(
-            term=consensus.term,
+            term=figures.term,
             leader_id=leader,
-            commit_index=consensus.commit_index,
-            voters=tuple(sorted(each.node_id for each in consensus.voters())),
+            commit_index=figures.commit_index,
+            voters=figures.voters,
             observers=() if quorum is None else tuple(sorted(each.node_id for each in quorum.observers)),
             lag={} if quorum is None else _lag(quorum),
         ),
-        brokers=brokers_of(image, quorum, sizes),
-        counts=counts_of(image, groups),
+        brokers=brokers_of(figures, quorum, sizes),
+        counts=Counts(
+            topics=figures.topics,
+            partitions=figures.partitions,
+            under_replicated=figures.under_replicated,
+            under_min_isr=figures.under_min_isr,
+            offline=figures.offline,
+            groups=groups,
+        ),
         throughput=None
         if rate is None
         else ClusterThroughput(
@@ -104,48 +108,23 @@ async def get_cluster(call: Call[NoQuery, None]) -> Cluster:
 
 
 def brokers_of(
-    image: Image, quorum: DescribeQuorumResponse | None, sizes: Mapping[NodeId, int]
+    figures: ClusterFigures, quorum: DescribeQuorumResponse | None, sizes: Mapping[NodeId, int]
 ) -> tuple[BrokerState, ...]:
-    leaders: Counter[NodeId] = Counter()
-    replicas: Counter[NodeId] = Counter()
-    for _, partition in image.partitions():
-        leaders[partition.leader] += 1
-        replicas.update(partition.replicas)
     connected = (
         set() if quorum is None else {each.node_id for each in (*quorum.voters, *quorum.observers) if each.connected}
     )
     return tuple(
         BrokerState(
-            id=node_id,
-            host=broker.listeners[0].host,
-            port=broker.listeners[0].port,
-            rack=broker.rack,
-            state="online" if not broker.fenced else "fenced" if node_id in connected else "offline",
-            leaders=leaders[node_id],
-            replicas=replicas[node_id],
-            size_bytes=sizes.get(node_id),
+            id=each.node_id,
+            host=each.host,
+            port=each.port,
+            rack=each.rack,
+            state="online" if not each.fenced else "fenced" if each.node_id in connected else "offline",
+            leaders=each.leaders,
+            replicas=each.replicas,
+            size_bytes=sizes.get(each.node_id),
         )
-        for node_id, broker in sorted(image.brokers.items())
-    )
-
-
-def counts_of(image: Image, groups: int | None) -> Counts:
-    partitions = under_replicated = under_min_isr = offline = 0
-    for topic in image.topics.values():
-        rules = Rules.of(topic.configs, image.defaults)
-        for partition in topic.partitions:
-            partitions += 1
-            # As in Kafka, replicas that a reassignment is still adding do not count as missing.
-            under_replicated += len(partition.isr) < len(partition.replicas) - len(partition.adding)
-            under_min_isr += len(partition.isr) < rules.least(partition.replicas)
-            offline += partition.leader == NO_NODE
-    return Counts(
-        topics=len(image.topics),
-        partitions=partitions,
-        under_replicated=under_replicated,
-        under_min_isr=under_min_isr,
-        offline=offline,
-        groups=groups,
+        for each in figures.brokers
     )
 
 

@@ -16,11 +16,11 @@ from raftkafka.console.api.schema import members, schema
 _ALWAYS: Final = {
     HTTPStatus.BAD_REQUEST: "the request is invalid; the message says why",
     HTTPStatus.UNAUTHORIZED: "a login is required",
-    HTTPStatus.FORBIDDEN: "the request is cross-origin, lacks the session's CSRF token, or is forbidden by a setting",
+    HTTPStatus.FORBIDDEN: "the user lacks a right, or the request is cross-origin, lacks the CSRF token or is forbidden by a setting",
     HTTPStatus.NOT_FOUND: "the resource does not exist",
     HTTPStatus.METHOD_NOT_ALLOWED: "this path does not support the method",
     HTTPStatus.MISDIRECTED_REQUEST: "the listener does not accept the name in the Host header",
-    HTTPStatus.TOO_MANY_REQUESTS: "too many wrong tokens, too many streams, or a quota is exceeded",
+    HTTPStatus.TOO_MANY_REQUESTS: "too many failed logins, too many streams, or a quota is exceeded",
     HTTPStatus.INTERNAL_SERVER_ERROR: "an internal error; see the node's log",
     HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE: "the request line and headers are too large",
     HTTPStatus.SERVICE_UNAVAILABLE: "a broker, leader or coordinator is unavailable",
@@ -143,6 +143,5 @@ ROUTES: Final = (
         summary="This document",
         handler=get_document,
         answer=dict,
-        checked_by_broker=True,
     ),
 )

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from typing import Annotated, Final
 
-from raftkafka.client.types import TopicPartition
-from raftkafka.console.api.reassignments import MOVES_MAX, NamedPartition
+from raftkafka.console.api.reassignments import MOVES_MAX, NamedPartition, existing
 from raftkafka.console.api.routes import Call, NoQuery, Route
 from raftkafka.console.api.schema import Says, Size
 from raftkafka.model.api.elections import ElectionType
@@ -34,13 +33,10 @@ class Elections:
 
 async def elect_preferred(call: Call[NoQuery, Elect]) -> Elections:
     context, wanted = call.context, call.body.partitions
-    named = None
-    if wanted is not None:
-        for each in wanted:
-            context.partition(each.topic, each.partition)
-        named = [TopicPartition(each.topic, each.partition) for each in wanted]
+    named = None if wanted is None else list(await existing(context, wanted))
     admin = await context.admin()
     outcomes = await admin.elect_leaders(ElectionType.PREFERRED, named)
+    shown = {each.name for each in await context.broker.topics()}
     return Elections(
         results=tuple(
             Elected(
@@ -49,6 +45,7 @@ async def elect_preferred(call: Call[NoQuery, Elect]) -> Elections:
                 error=None if each.error_code is ErrorCode.NONE else each.error_code.name,
             )
             for key, each in sorted(outcomes.items())
+            if key.topic in shown
         )
     )
 

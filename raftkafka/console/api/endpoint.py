@@ -9,7 +9,8 @@ from __future__ import annotations
 import asyncio
 import json
 import logging
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
+from functools import partial
 from http import HTTPStatus
 from typing import Any, Final
 from urllib.parse import parse_qsl, unquote_to_bytes
@@ -23,9 +24,9 @@ from raftkafka.console.api.errors import HttpError, bad_request, error_answer, r
 from raftkafka.console.api.routes import PATH_PARAMETERS, Call, EventStream, Nothing, Route
 from raftkafka.console.api.schema import InvalidValueError, as_json, from_text, parse, parse_query
 from raftkafka.console.context import Context
+from raftkafka.console.streams import Streams
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
-from raftkafka.model.rights import AclOperation, AclResourceType
-from raftkafka.ports.access import CALLER, Caller
+from raftkafka.ports.access import Caller
 
 BASE: Final = "/api/v1"
 BODY_MAX_BYTES: Final = 2 << 20
@@ -36,14 +37,14 @@ _log = logging.getLogger("raftkafka.console")
 
 
 class Api:
-    def __init__(self, context: Context, routes: Sequence[Route]) -> None:
-        self._context = context
+    def __init__(self, routes: Sequence[Route]) -> None:
+        self._streams = Streams()
         self._routes = [(each, each.path.split("/")[1:]) for each in routes]
 
-    async def answer(self, request: Request) -> ASGIApp:
+    async def answer(self, request: Request, caller: Caller, context: Context) -> ASGIApp:
         """Return the response, which may be an error."""
         try:
-            return await self._answer(request)
+            return await self._answer(request, caller, context)
         except HttpError as error:
             return error_answer(error)
         except InvalidValueError as error:
@@ -65,14 +66,15 @@ class Api:
             )
             return error_answer(unexpected)
 
-    async def _answer(self, request: Request) -> ASGIApp:
+    async def _answer(self, request: Request, caller: Caller, context: Context) -> ASGIApp:
         route, path = self._find(request.method, request.scope["path"])
         query: Any = parse_query(route.query, _query(request.scope["query_string"]))
         body = None if route.body is None else parse(route.body, _json(await _body(request), route.body))
-        caller = request.scope["state"].get(CALLER, Caller())
-        context = self._context.of(caller)
-        _check_right(context, route, path)
-        call = Call(context=context, caller=caller, path=path, query=query, body=body)
+        is_logged_in = partial(context.node.sessions.holds, caller)
+        if caller.user is not None and not is_logged_in():  # the body may have taken a while
+            raise HttpError(HTTPStatus.UNAUTHORIZED, "LOGIN_REQUIRED", "this login has ended; log in again")
+        stream = partial(self._streams.of, goes_on=is_logged_in)
+        call = Call(context=context, caller=caller, path=path, query=query, body=body, stream=stream)
         async with asyncio.timeout(TIME_MAX_S):
             found = await route.handler(call)
         if isinstance(found, Response) or route.answer is EventStream:
@@ -102,19 +104,6 @@ class Api:
             methods = ", ".join(allowed)
             raise HttpError(HTTPStatus.METHOD_NOT_ALLOWED, "METHOD_NOT_ALLOWED", f"only {methods}", {"allow": methods})
         raise HttpError(HTTPStatus.NOT_FOUND, "NOT_FOUND", "there is no such path; see /api/v1/openapi.json")
-
-
-def _check_right(context: Context, route: Route, path: Mapping[str, Any]) -> None:
-    """Require Describe for data served from this node's own state. The brokers authorize everything else."""
-    if route.checked_by_broker:
-        return
-    if "topic" in path:
-        context.topic(path["topic"])
-    elif "group" in path:
-        if not context.may(AclOperation.DESCRIBE, AclResourceType.GROUP, path["group"]):
-            raise refused_by(ErrorCode.GROUP_AUTHORIZATION_FAILED, "Group authorization failed.")
-    elif not context.may(AclOperation.DESCRIBE, AclResourceType.CLUSTER):
-        raise refused_by(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, "Cluster authorization failed.")
 
 
 def _parameters(pattern: Sequence[str], parts: Sequence[str]) -> Iterator[tuple[str, Any]]:

@@ -11,7 +11,8 @@ from starlette.types import ASGIApp
 from raftkafka.console.api.routes import Call, EventStream, NoQuery, Route
 from raftkafka.console.streams import Event
 
-QUIET_S: Final = 5.0
+QUIET_S: Final = 1.0
+"""A stream without events checks this often whether its caller is still logged in."""
 
 
 async def get_events(call: Call[NoQuery, None]) -> ASGIApp:
@@ -28,7 +29,7 @@ async def get_events(call: Call[NoQuery, None]) -> ASGIApp:
                     event = None
                 yield event
 
-    return context.streams.of(events)
+    return call.stream(events)
 
 
 ROUTES: Final = (

@@ -11,16 +11,16 @@ from raftkafka.client.admin import offset_resets
 from raftkafka.client.admin.group_descriptions import GroupDescription
 from raftkafka.client.admin.group_lag import GroupReport, groups_of
 from raftkafka.client.types import TopicPartition
-from raftkafka.console.api.errors import bad_request, unknown_partition
+from raftkafka.console.api.errors import bad_request
 from raftkafka.console.api.routes import INT32_MAX, Call, NoQuery, Route
 from raftkafka.console.api.schema import INT64_MAX, Natural, Range, Says, Size
 from raftkafka.console.api.topic_changes import NAME, Confirm, check_confirmed
 from raftkafka.console.context import Context, or_none
-from raftkafka.console.lag import LagSample, reports_of, total_lag
+from raftkafka.console.lag import LagSample, group_names, reports_of, total_lag
 from raftkafka.console.offsets import Extent, extents
+from raftkafka.console.own_broker import partition_of
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
-from raftkafka.model.topics import OFFSETS_TOPIC
 
 GROUPS_MAX: Final = 500
 """Per response. Only the first groups by name include their lag."""
@@ -143,10 +143,10 @@ async def list_groups(call: Call[GroupsQuery, None]) -> Groups:
     context, query = call.context, call.query
     admin = await context.admin()
     wanted = query.search.lower()
-    found = [each.group_id for each in await admin.list_consumer_groups() if wanted in each.group_id.lower()]
+    found = [each for each in await group_names(context.broker, admin) if wanted in each.lower()]
     page = found[query.offset : query.offset + query.limit]
     described = {each.group_id: each for each in await admin.describe_consumer_groups(page)}
-    reports = await or_none(asyncio.wait_for(reports_of(admin, page[:WITH_LAG_MAX]), _LAG_S))
+    reports = await or_none(asyncio.wait_for(reports_of(context.broker, admin, page[:WITH_LAG_MAX]), _LAG_S))
     lags = {each.group.group_id: total_lag(each) for each in reports or ()}
     return Groups(
         total=len(found),
@@ -158,10 +158,12 @@ async def get_group(call: Call[NoQuery, None]) -> Group:
     context = call.context
     admin = await context.admin()
     await _check_known(context, call.path["group"])
-    (found,) = await reports_of(admin, [call.path["group"]])
+    reports = await reports_of(context.broker, admin, [call.path["group"]])
+    if not reports:
+        raise _unknown(call.path["group"])
+    (found,) = reports
     topics = {each.partition.topic for each in found.partitions}
-    known = [topic for name in sorted(topics) if (topic := context.image.topic_by_name(name)) is not None]
-    bounds = await extents(context, known)
+    bounds = await extents(context, await context.broker.known(sorted(topics)))
     context.lag.look()
     return Group(
         id=found.group.group_id,
@@ -185,6 +187,7 @@ async def get_group(call: Call[NoQuery, None]) -> Group:
 
 
 async def get_group_lag(call: Call[LagQuery, None]) -> Lag:
+    await call.context.broker.admit_to_group(call.path["group"])
     call.context.lag.look()
     return Lag(samples=tuple(call.context.lag.of(call.path["group"], call.query.since_ms)))
 
@@ -192,12 +195,12 @@ async def get_group_lag(call: Call[LagQuery, None]) -> Lag:
 async def reset_group(call: Call[NoQuery, Reset]) -> ResetOffsets:
     context, wanted = call.context, call.body
     name = call.path["group"]
-    topic = context.topic(wanted.topic)
+    await context.broker.admit_to_group(name)
+    topic = await context.broker.topic(wanted.topic)
     numbers = range(len(topic.partitions)) if wanted.partitions is None else wanted.partitions
-    for number in numbers:
-        if topic.partition(number) is None:
-            raise unknown_partition(topic.name, number)
-    partitions = [TopicPartition(topic.name, number) for number in dict.fromkeys(numbers)]
+    partitions = [
+        TopicPartition(topic.name, partition_of(topic, number).partition) for number in dict.fromkeys(numbers)
+    ]
     admin = await context.admin()
     await _check_known(context, name)  # a typo must not create a group
     before = await admin.list_consumer_group_offsets(name, partitions)
@@ -224,9 +227,14 @@ async def delete_group(call: Call[NoQuery, Confirm]) -> None:
 
 async def _check_known(context: Context, name: str) -> None:
     """Raises ApiError: GROUP_ID_NOT_FOUND. Avoids a coordinator lookup that would create the offsets topic."""
-    if context.image.topic_by_name(OFFSETS_TOPIC) is None:
-        raise ApiError(ErrorCode.GROUP_ID_NOT_FOUND, f"there is no group {name!r}")
+    await context.broker.admit_to_group(name)
+    if not context.broker.view.has_groups:
+        raise _unknown(name)
     await groups_of(await context.admin(), [name])
+
+
+def _unknown(name: str) -> ApiError:
+    return ApiError(ErrorCode.GROUP_ID_NOT_FOUND, f"there is no group {name!r}")
 
 
 def _reset(to: ResetTo) -> offset_resets.OffsetReset:
@@ -284,7 +292,6 @@ ROUTES: Final = (
         handler=list_groups,
         query=GroupsQuery,
         answer=Groups,
-        checked_by_broker=True,
     ),
     Route(
         method="GET",

@@ -11,8 +11,7 @@ from typing import Annotated, Final, NamedTuple
 
 from raftkafka.client.admin.partition_history import cause_words, changes, known_cause
 from raftkafka.console.api.schema import Says
-from raftkafka.metadata.image import Event, PartitionState
-from raftkafka.model.api.history import PartitionEvent
+from raftkafka.model.api.history import DescribePartitionHistoryResponse, PartitionEvent
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE
 
@@ -52,16 +51,17 @@ class Past(NamedTuple):
     """An event of a partition, by its number in the partition's history."""
 
     topic: str
-    partition: PartitionState
+    partition: int
+    history: DescribePartitionHistoryResponse
     number: int
 
     @property
-    def event(self) -> Event:
-        return self.partition.history[self.number]
+    def event(self) -> PartitionEvent:
+        return self.history.events[self.number]
 
     @property
     def has_new_leader(self) -> bool:
-        return self.number > 0 and self.event.leader not in (NO_NODE, self.partition.history[self.number - 1].leader)
+        return self.number > 0 and self.event.leader not in (NO_NODE, self.history.events[self.number - 1].leader)
 
 
 def incidents_of(past: Iterable[Past]) -> list[Incident]:
@@ -71,7 +71,7 @@ def incidents_of(past: Iterable[Past]) -> list[Incident]:
     for each in past:
         event = each.event
         about = (event.cause, event.node_id, each.topic if event.node_id == NO_NODE else "")
-        partition = (each.topic, each.partition.index)
+        partition = (each.topic, each.partition)
         group = latest.get(about)
         if group is None or partition in group or event.time_ms - next(reversed(group.values())).event.time_ms > GAP_MS:
             group = latest[about] = {}
@@ -87,7 +87,7 @@ def _incident(past: list[Past]) -> Incident:
         until_ms=past[-1].event.time_ms,
         cause=known_cause(first.cause).name.lower(),
         node_id=node_or_none(first.node_id),
-        text=cause_words(as_told(first)),
+        text=cause_words(first),
         topics=tuple(sorted({each.topic for each in past})[:TOPICS_MAX]),
         partitions=len(past),
         new_leaders=sum([each.has_new_leader for each in past]),
@@ -98,30 +98,18 @@ def _incident(past: list[Past]) -> Incident:
 
 def told(past: Past) -> TimelineEvent:
     event = past.event
-    before = as_told(past.partition.history[past.number - 1]) if past.number else None
-    now = as_told(event)
+    before = past.history.events[past.number - 1] if past.number else None
     return TimelineEvent(
         time_ms=event.time_ms,
         topic=past.topic,
-        partition=past.partition.index,
+        partition=past.partition,
         leader=node_or_none(event.leader),
         leader_epoch=event.leader_epoch,
-        replicas=past.partition.replicas,
+        replicas=past.history.replicas,
         isr=event.isr,
         cause=known_cause(event.cause).name.lower(),
         node_id=node_or_none(event.node_id),
-        text=f"{cause_words(now)}: {'; '.join(changes(before, now))}",
-    )
-
-
-def as_told(event: Event) -> PartitionEvent:
-    return PartitionEvent(
-        time_ms=event.time_ms,
-        cause=event.cause,
-        node_id=event.node_id,
-        leader=event.leader,
-        leader_epoch=event.leader_epoch,
-        isr=event.isr,
+        text=f"{cause_words(event)}: {'; '.join(changes(before, event))}",
     )
 
 

@@ -23,6 +23,7 @@ from raftkafka.console.api.selection import (
     WholeKey,
     filter_of,
     partitions_of,
+    readable_topic,
 )
 from raftkafka.console.reading import TIME_MAX_S
 from raftkafka.console.streams import Event
@@ -83,21 +84,21 @@ async def get_message(call: Call[NoQuery, None]) -> Message:
 async def resend_message(call: Call[NoQuery, Copy]) -> Written:
     """The node makes the copy, because the browser has only the start of a large message."""
     context, to = call.context, call.body
-    context.topic(to.topic)
+    await context.broker.topic(to.topic)
     if to.partition is not None:
-        context.partition(to.topic, to.partition)
+        await context.broker.partition(to.topic, to.partition)
     record = await _record(call)
-    producer = await context.clients.producer()
-    written = await producer.send(
-        to.topic, record.value, key=record.key, partition=to.partition, headers=list(record.headers)
-    )
+    async with context.clients.writer() as producer:
+        written = await producer.send(
+            to.topic, record.value, key=record.key, partition=to.partition, headers=list(record.headers)
+        )
     return Written(partition=written.partition, offset=written.offset, timestamp_ms=written.timestamp_ms)
 
 
 async def _record(call: Call[Any, Any]) -> Record:
     """The message that the path names."""
     context, offset = call.context, call.path["offset"]
-    (partition,) = partitions_of(context, call.path["topic"], str(call.path["partition"]))
+    (partition,) = partitions_of(await readable_topic(context, call.path["topic"]), str(call.path["partition"]))
     nothing = HttpError(
         HTTPStatus.NOT_FOUND, ErrorCode.OFFSET_OUT_OF_RANGE.name, f"there is no message {offset} in {partition}"
     )
@@ -123,7 +124,8 @@ async def _record(call: Call[Any, Any]) -> Record:
 async def follow_messages(call: Call[FollowQuery, None]) -> ASGIApp:
     context = call.context
     wanted = filter_of(call.query)
-    partitions = partitions_of(context, call.path["topic"], call.query.partition)
+    topic = await readable_topic(context, call.path["topic"])
+    partitions = partitions_of(topic, call.query.partition)
 
     async def events() -> AsyncIterator[Event | None]:
         async with context.clients.consumer(FOLLOW_FETCH_BYTES) as consumer:
@@ -134,6 +136,7 @@ async def follow_messages(call: Call[FollowQuery, None]) -> ASGIApp:
             checked = loop.time()
             while True:
                 polled = await consumer.poll(500, FOLLOW_ROUND)
+                await context.broker.admit_to_records(topic)  # the consumer may hold records from before a withdrawal
                 for partition, records in polled.items():
                     for record in records:
                         if wanted.wants(record):
@@ -148,21 +151,21 @@ async def follow_messages(call: Call[FollowQuery, None]) -> ASGIApp:
                     if skipped:
                         yield "skipped", {"count": skipped}
 
-    return context.streams.of(events)
+    return call.stream(events)
 
 
 async def produce_message(call: Call[NoQuery, NewMessage]) -> Written:
     context, new = call.context, call.body
     topic = call.path["topic"]
-    context.topic(topic)
+    await context.broker.topic(topic)
     if new.partition is not None:
-        context.partition(topic, new.partition)
+        await context.broker.partition(topic, new.partition)
     headers = [
         (name, taken(value, new.encoding, f"body.headers[{at}][1]")) for at, (name, value) in enumerate(new.headers)
     ]
     key, value = taken(new.key, new.encoding, "body.key"), taken(new.value, new.encoding, "body.value")
-    producer = await context.clients.producer()
-    written = await producer.send(topic, value, key=key, partition=new.partition, headers=headers)
+    async with context.clients.writer() as producer:
+        written = await producer.send(topic, value, key=key, partition=new.partition, headers=headers)
     return Written(partition=written.partition, offset=written.offset, timestamp_ms=written.timestamp_ms)
 
 

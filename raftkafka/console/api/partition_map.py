@@ -8,7 +8,7 @@ from typing import Annotated, Final
 
 from raftkafka.console.api.routes import Call, Route
 from raftkafka.console.api.schema import Natural, Range, Says, Size
-from raftkafka.metadata.image import PartitionState
+from raftkafka.model.api.cluster import PartitionMetadata
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE
 
@@ -54,13 +54,9 @@ class PartitionMap:
 
 
 async def get_partition_map(call: Call[MapQuery, None]) -> PartitionMap:
-    query, image = call.query, call.context.image
-    found = [
-        (name, partition)
-        for name in call.context.names(query.topic)
-        for partition in image.topics[image.topic_ids[name]].partitions
-    ]
-    brokers = shares(sorted(image.brokers), (partition for _, partition in found))
+    query, broker = call.query, call.context.broker
+    found = [(topic.name, partition) for topic in await broker.topics(query.topic) for partition in topic.partitions]
+    brokers = shares([each.node_id for each in await broker.brokers()], (partition for _, partition in found))
     return PartitionMap(
         total=len(found),
         brokers=brokers,
@@ -72,14 +68,14 @@ async def get_partition_map(call: Call[MapQuery, None]) -> PartitionMap:
     )
 
 
-def shares(brokers: Iterable[int], partitions: Iterable[PartitionState]) -> tuple[BrokerShare, ...]:
+def shares(brokers: Iterable[int], partitions: Iterable[PartitionMetadata]) -> tuple[BrokerShare, ...]:
     leaders: Counter[int] = Counter()
     preferred: Counter[int] = Counter()
     replicas: Counter[int] = Counter()
     for each in partitions:
-        leaders[each.leader] += 1
-        preferred[each.preferred_leader] += 1
-        replicas.update(each.replicas)
+        leaders[each.leader_id] += 1
+        preferred[each.replica_nodes[0]] += 1
+        replicas.update(each.replica_nodes)
     return tuple(
         [
             BrokerShare(id=each, leaders=leaders[each], preferred_leaders=preferred[each], replicas=replicas[each])
@@ -94,13 +90,13 @@ def beyond_even(counts: list[int]) -> float:
     return max(counts) * len(counts) / total - 1 if total else 0.0
 
 
-def _placed(name: str, partition: PartitionState) -> PlacedPartition:
+def _placed(name: str, partition: PartitionMetadata) -> PlacedPartition:
     return PlacedPartition(
         topic=name,
-        partition=partition.index,
-        leader=None if partition.leader == NO_NODE else partition.leader,
-        replicas=partition.replicas,
-        isr=partition.isr,
+        partition=partition.partition,
+        leader=None if partition.leader_id == NO_NODE else partition.leader_id,
+        replicas=partition.replica_nodes,
+        isr=partition.isr_nodes,
     )
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Sequence
 from http import HTTPStatus
 from typing import Annotated, Final
 
@@ -14,11 +14,11 @@ from raftkafka.console.api.routes import INT32_MAX, Call, NoQuery, Nothing, Rout
 from raftkafka.console.api.schema import INT64_MAX, Range, Says, Size
 from raftkafka.console.api.topic_changes import NAME
 from raftkafka.console.context import Context
+from raftkafka.console.own_broker import partition_of, see
 from raftkafka.console.sizes import Sizes, replica_sizes
-from raftkafka.metadata import reassignment
-from raftkafka.metadata.image import PartitionState
+from raftkafka.model.api.cluster import PartitionMetadata
+from raftkafka.model.api.reassignments import OngoingReassignment
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import PartitionIndex
 
 Id = Annotated[int, Range(0, INT32_MAX)]
 MOVES_MAX: Final = 10_000
@@ -61,7 +61,9 @@ class Moving:
     partitions: tuple[MovingPartition, ...]
     throttle_bytes_per_s: Annotated[
         int | None,
-        Says("the largest limit of a broker; null where there is none. It may outlive the moves it was set for"),
+        Says(
+            "the largest limit of a broker; null where there is none, or without DESCRIBE_CONFIGS on the cluster. It may outlive its moves"
+        ),
     ]
 
 
@@ -107,31 +109,36 @@ class Cancelled:
 
 async def plan_reassignment(call: Call[NoQuery, PlanRequest]) -> Plan:
     context, wanted = call.context, call.body
-    topics = [context.topic(name) for name in dict.fromkeys(wanted.topics)]
-    admin = await context.admin()
-    described = await admin.describe_topics([topic.name for topic in topics])
-    cluster = await admin.describe_cluster()
-    racks = {each.rack for each in cluster.brokers if each.node_id in wanted.brokers}
+    topics = [await context.broker.topic(name) for name in dict.fromkeys(wanted.topics)]
+    brokers = await context.broker.brokers()
+    racks = {each.rack for each in brokers if each.node_id in wanted.brokers}
     try:
-        proposed = spread(described, cluster.brokers, wanted.brokers, rack_aware=None not in racks)
+        proposed = spread(topics, brokers, wanted.brokers, rack_aware=None not in racks)
     except SpreadError as error:
         raise bad_request(str(error), "INVALID_REPLICA_ASSIGNMENT") from error
     sizes = await replica_sizes(context, [topic.name for topic in topics])
     moves = [
-        _planned(topic.name, partition, tuple(proposed[TopicPartition(topic.name, partition.index)]), sizes)
+        _planned(topic.name, partition, tuple(proposed[TopicPartition(topic.name, partition.partition)]), sizes)
         for topic in topics
         for partition in topic.partitions
-        if TopicPartition(topic.name, partition.index) in proposed
+        if TopicPartition(topic.name, partition.partition) in proposed
     ]
     return Plan(assignments=tuple(moves), bytes_to_move=sum(each.bytes_to_move or 0 for each in moves))
 
 
 async def list_reassignments(call: Call[NoQuery, None]) -> Moving:
     context = call.context
-    moving = [(name, partition) for name, partition in _partitions(context) if partition.adding or partition.removing]
-    sizes = await replica_sizes(context, sorted({name for name, _ in moving})) if moving else {}
+    ongoing = await (await context.admin()).list_partition_reassignments()
+    topics = await context.broker.topics() if ongoing else []
+    moving = [
+        (topic.name, partition, move)
+        for topic in topics
+        for partition in topic.partitions
+        if (move := ongoing.get(TopicPartition(topic.name, partition.partition))) is not None
+    ]
+    sizes = await replica_sizes(context, sorted({name for name, _, _ in moving})) if moving else {}
     return Moving(
-        partitions=tuple([_moving(name, partition, sizes) for name, partition in moving]),
+        partitions=tuple([_moving(*each, sizes) for each in moving]),
         throttle_bytes_per_s=context.throttle.bytes_per_s,
     )
 
@@ -139,8 +146,8 @@ async def list_reassignments(call: Call[NoQuery, None]) -> Moving:
 async def start_reassignment(call: Call[NoQuery, Start]) -> Started:
     context, wanted = call.context, call.body
     targets: dict[TopicPartition, tuple[int, ...]] = {}
+    now = await existing(context, wanted.assignments)
     for each in wanted.assignments:
-        context.partition(each.topic, each.partition)
         key = TopicPartition(each.topic, each.partition)
         if key in targets:
             raise bad_request(f"{key} is named twice")
@@ -150,8 +157,8 @@ async def start_reassignment(call: Call[NoQuery, Start]) -> Started:
         await admin.alter_partition_reassignments(targets)
     else:
         ongoing = await admin.list_partition_reassignments()
-        now = {key: context.partition(*key).replicas for key in targets}
-        moves = moves_of(ongoing, targets, now)
+        moves = moves_of(ongoing, targets, {key: each.replica_nodes for key, each in now.items()})
+        await context.throttle.check({key.topic for key in moves})
         try:
             await set_throttles(admin, moves, wanted.throttle_bytes_per_s)
             await admin.alter_partition_reassignments(targets)
@@ -160,22 +167,23 @@ async def start_reassignment(call: Call[NoQuery, Start]) -> Started:
             limited = {node for each in moves.values() for nodes in each for node in nodes}
             context.throttle.ends_with_the_moves({key.topic for key in moves}, limited)
 
-    def is_under_way(key: TopicPartition, replicas: tuple[int, ...]) -> bool:
-        topic = context.image.topic_by_name(key.topic)
-        partition = None if topic is None else topic.partition(key.partition)
-        return partition is None or tuple(map(int, reassignment.target(partition))) == replicas
+    async def is_under_way() -> bool:
+        """One request is one metadata change, so any of its partitions tells."""
+        key = next((key for key, each in targets.items() if each != now[key].replica_nodes), None)
+        state = None if key is None else await context.broker.history(*key)
+        return (
+            key is None
+            or state is None
+            or tuple([each for each in state.replicas if each not in state.removing]) == targets[key]
+        )
 
-    await context.see(lambda _: all(is_under_way(*each) for each in targets.items()))
+    await see(is_under_way)
     return Started(partitions=len(targets))
 
 
 async def cancel_reassignments(call: Call[NoQuery, Cancel]) -> Cancelled:
     context, wanted = call.context, call.body
-    named = None
-    if wanted.partitions is not None:
-        for each in wanted.partitions:
-            context.partition(each.topic, each.partition)
-        named = [TopicPartition(each.topic, PartitionIndex(each.partition)) for each in wanted.partitions]
+    named = None if wanted.partitions is None else list(await existing(context, wanted.partitions))
     admin = await context.admin()
     moving = list(await admin.list_partition_reassignments(named))
     if moving:
@@ -188,46 +196,54 @@ async def cancel_reassignments(call: Call[NoQuery, Cancel]) -> Cancelled:
 async def remove_throttle(call: Call[NoQuery, Nothing]) -> None:
     throttle = call.context.throttle
     await throttle.clear()
-    await call.context.see(lambda _: throttle.bytes_per_s is None)
+
+    async def is_gone() -> bool:
+        return throttle.bytes_per_s is None
+
+    await see(is_gone)
 
 
-def _planned(topic: str, partition: PartitionState, after: tuple[int, ...], sizes: Sizes) -> PlannedMove:
-    new = [node for node in after if node not in partition.replicas]
+async def existing(
+    context: Context, named: Sequence[NamedPartition | Assignment]
+) -> dict[TopicPartition, PartitionMetadata]:
+    """Raises HttpError for the first partition that does not exist or that the caller may not see."""
+    topics = {name: await context.broker.topic(name) for name in dict.fromkeys([each.topic for each in named])}
+    return {
+        TopicPartition(each.topic, each.partition): partition_of(topics[each.topic], each.partition) for each in named
+    }
+
+
+def _planned(topic: str, partition: PartitionMetadata, after: tuple[int, ...], sizes: Sizes) -> PlannedMove:
+    new = [node for node in after if node not in partition.replica_nodes]
     size = _size(topic, partition, sizes)
     moved = 0 if not new else None if size is None else size * len(new)
     return PlannedMove(
-        topic=topic, partition=partition.index, before=partition.replicas, after=after, bytes_to_move=moved
+        topic=topic, partition=partition.partition, before=partition.replica_nodes, after=after, bytes_to_move=moved
     )
 
 
-def _moving(topic: str, partition: PartitionState, sizes: Sizes) -> MovingPartition:
-    known = sizes.get(TopicPartition(topic, partition.index), {})
+def _moving(topic: str, partition: PartitionMetadata, move: OngoingReassignment, sizes: Sizes) -> MovingPartition:
+    known = sizes.get(TopicPartition(topic, partition.partition), {})
     size = _size(topic, partition, sizes)
     # A replica that has not started has no log yet. Progress is unknown if its broker does not respond.
-    done = sum(min(known.get(node, 0), size or 0) for node in partition.adding)
+    done = sum(min(known.get(node, 0), size or 0) for node in move.adding_replicas)
     return MovingPartition(
         topic=topic,
-        partition=partition.index,
-        replicas=partition.replicas,
-        adding=partition.adding,
-        removing=partition.removing,
+        partition=partition.partition,
+        replicas=move.replicas,
+        adding=move.adding_replicas,
+        removing=move.removing_replicas,
         bytes_done=None if size is None else done,
-        bytes_total=None if size is None else size * len(partition.adding),
+        bytes_total=None if size is None else size * len(move.adding_replicas),
     )
 
 
-def _size(topic: str, partition: PartitionState, sizes: Sizes) -> int | None:
+def _size(topic: str, partition: PartitionMetadata, sizes: Sizes) -> int | None:
     """The size on the leader, otherwise on the largest in-sync replica."""
-    known = sizes.get(TopicPartition(topic, partition.index), {})
-    if partition.leader in known:
-        return known[partition.leader]
-    return max((known[node] for node in partition.isr if node in known), default=None)
-
-
-def _partitions(context: Context) -> Iterable[tuple[str, PartitionState]]:
-    for name, topic_id in sorted(context.image.topic_ids.items()):
-        for partition in context.image.topics[topic_id].partitions:
-            yield name, partition
+    known = sizes.get(TopicPartition(topic, partition.partition), {})
+    if partition.leader_id in known:
+        return known[partition.leader_id]
+    return max((known[node] for node in partition.isr_nodes if node in known), default=None)
 
 
 ROUTES: Final = (

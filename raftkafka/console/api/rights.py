@@ -6,12 +6,14 @@ A caller needs the same rights as with any other client: the broker checks them,
 from __future__ import annotations
 
 from enum import Enum
+from functools import partial
 from http import HTTPStatus
 from typing import Annotated, Any, Final, Literal
 
 from raftkafka.console.api.errors import refused_by
 from raftkafka.console.api.routes import Call, NoQuery, Nothing, Route
 from raftkafka.console.api.schema import Says, Size
+from raftkafka.console.own_broker import see
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.rights import (
@@ -64,7 +66,7 @@ class Password:
 
 
 async def list_rights(call: Call[NoQuery, None]) -> Rights:
-    if not call.context.node.settings.authorizer.enabled:
+    if not call.context.node.has_acls:
         return Rights(enabled=False, rights=())
     admin = await call.context.admin()
     return Rights(enabled=True, rights=tuple([_told(each) for each in await admin.describe_acls()]))
@@ -74,13 +76,18 @@ async def add_right(call: Call[NoQuery, Right]) -> None:
     admin = await call.context.admin()
     acl = AclBinding(**_numbers(call.body))
     await admin.create_acls([acl])
-    await call.context.see(lambda image: acl in image.acls)
+    await see(partial(call.context.broker.has_acl, acl))
 
 
 async def remove_right(call: Call[NoQuery, Right]) -> None:
     admin = await call.context.admin()
     if not await admin.delete_acls([AclFilter(**_numbers(call.body))]):
         raise refused_by(ErrorCode.RESOURCE_NOT_FOUND, "there is no such right")
+
+    async def is_gone() -> bool:
+        return not await call.context.broker.has_acl(AclBinding(**_numbers(call.body)))
+
+    await see(is_gone)
 
 
 async def list_users(call: Call[NoQuery, None]) -> Users:
@@ -143,7 +150,6 @@ ROUTES: Final = (
         summary="List access control entries",
         handler=list_rights,
         answer=Rights,
-        checked_by_broker=True,
     ),
     Route(
         method="POST",
@@ -152,7 +158,6 @@ ROUTES: Final = (
         handler=add_right,
         body=Right,
         status=HTTPStatus.NO_CONTENT,
-        checked_by_broker=True,
     ),
     Route(
         method="DELETE",
@@ -161,7 +166,6 @@ ROUTES: Final = (
         handler=remove_right,
         body=Right,
         status=HTTPStatus.NO_CONTENT,
-        checked_by_broker=True,
     ),
     Route(
         method="GET",
@@ -169,7 +173,6 @@ ROUTES: Final = (
         summary="List users that have a password",
         handler=list_users,
         answer=Users,
-        checked_by_broker=True,
     ),
     Route(
         method="POST",
@@ -178,7 +181,6 @@ ROUTES: Final = (
         handler=set_password,
         body=Password,
         status=HTTPStatus.NO_CONTENT,
-        checked_by_broker=True,
     ),
     Route(
         method="DELETE",
@@ -187,6 +189,5 @@ ROUTES: Final = (
         handler=delete_user,
         body=Nothing,
         status=HTTPStatus.NO_CONTENT,
-        checked_by_broker=True,
     ),
 )

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from http import HTTPStatus
 from typing import Annotated, Any, Final, Generic, Literal, TypeVar
 
+from starlette.types import ASGIApp
+
 from raftkafka.console.api.schema import Natural, Range, Size
 from raftkafka.console.context import Context
+from raftkafka.console.streams import Event
 from raftkafka.model.frozen import frozen
 from raftkafka.ports.access import Caller
 
@@ -33,6 +36,9 @@ class EventStream:
     """The response type for server-sent events."""
 
 
+Events = Callable[[], AsyncIterator[Event | None]]
+
+
 PATH_PARAMETERS: Final[Mapping[str, Any]] = {
     "topic": Annotated[str, Size(1, 1_000)],
     "group": Annotated[str, Size(1, 4_000)],
@@ -53,6 +59,8 @@ class Call(Generic[Q, B]):
     path: Mapping[str, Any]
     query: Q
     body: B
+    stream: Callable[[Events], ASGIApp]
+    """Makes the response that streams these events for as long as the caller is logged in."""
 
 
 @frozen
@@ -71,8 +79,6 @@ class Route:
     answer: Any = None
     status: HTTPStatus = HTTPStatus.OK
     refusals: tuple[HTTPStatus, ...] = ()
-    checked_by_broker: bool = False
-    """The route returns only data that is public or that the brokers authorize for the caller."""
 
     @property
     def names(self) -> tuple[str, ...]:

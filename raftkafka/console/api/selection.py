@@ -5,11 +5,13 @@ from __future__ import annotations
 from typing import Annotated, Final, Protocol
 
 from raftkafka.client.types import TopicPartition
-from raftkafka.console.api.errors import bad_request, refused_by, unknown_partition
+from raftkafka.console.api.errors import bad_request, refused_by
 from raftkafka.console.api.schema import INT64_MAX, Says, Size
 from raftkafka.console.context import Context
 from raftkafka.console.json_field import json_field
 from raftkafka.console.matching import Filter
+from raftkafka.console.own_broker import partition_of
+from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_NODE
 
@@ -60,20 +62,24 @@ def filter_of(query: Search) -> Filter:
     )
 
 
-def partitions_of(context: Context, name: str, which: str) -> list[TopicPartition]:
+async def readable_topic(context: Context, name: str) -> TopicMetadata:
+    """The broker's refusal comes here, because an empty topic needs no Fetch, and a stream has already sent its status."""
+    topic = await context.broker.topic(name)
+    await context.broker.admit_to_records(topic)
+    return topic
+
+
+def partitions_of(topic: TopicMetadata, which: str) -> list[TopicPartition]:
     """The partition that the query names, or for `all` those that have a leader."""
-    topic = context.topic(name)
+    name = topic.name
     if which == "all":
-        led = [TopicPartition(name, each.index) for each in topic.partitions if each.leader != NO_NODE]
+        led = [TopicPartition(name, each.partition) for each in topic.partitions if each.leader_id != NO_NODE]
         if not led:
             raise refused_by(ErrorCode.LEADER_NOT_AVAILABLE, f"no partition of {name} has a leader")
         return led
     if not is_number(which):
         raise bad_request("query.partition: has to be a number or all")
-    partition = topic.partition(int(which))
-    if partition is None:
-        raise unknown_partition(name, int(which))
-    if partition.leader == NO_NODE:
+    if partition_of(topic, int(which)).leader_id == NO_NODE:
         raise refused_by(ErrorCode.LEADER_NOT_AVAILABLE, f"{name}-{which} has no leader")
     return [TopicPartition(name, int(which))]
 

@@ -49,8 +49,8 @@ async def get_session(call: Call[NoQuery, None]) -> Response:
         login_required=node.sessions.login_required,
         has_users=node.sessions.has_users,
         user=caller.user,
-        node_id=node.settings.node_id,
-        cluster_id=call.context.image.cluster_id,
+        node_id=node.node_id,
+        cluster_id=node.cluster_id(),
         version=__version__,
     )
     answer = JSONResponse(as_json(session), headers={"cache-control": "no-store"})
@@ -77,7 +77,8 @@ async def log_in(call: Call[NoQuery, Login]) -> Response:
     if call.caller.session_id is not None:
         sessions.log_out(call.caller.session_id)
     answer = Response(status_code=HTTPStatus.NO_CONTENT, headers={"cache-control": "no-store"})
-    _set_cookie(answer, sessions.cookie_name, sessions.new_session(logged_in=True, user=given.user))
+    user = given.user if given.token is None else None  # a name beside the token has not been verified
+    _set_cookie(answer, sessions.cookie_name, sessions.new_session(logged_in=True, user=user))
     return answer
 
 
@@ -100,7 +101,6 @@ ROUTES: Final = (
         method="GET",
         path="/session",
         summary="The current session and its CSRF token",
-        checked_by_broker=True,
         handler=get_session,
         answer=Session,
     ),
@@ -108,7 +108,6 @@ ROUTES: Final = (
         method="POST",
         path="/login",
         summary="Log in with the token of http.auth.token.file, or with a user name and password",
-        checked_by_broker=True,
         handler=log_in,
         body=Login,
         status=HTTPStatus.NO_CONTENT,
@@ -117,7 +116,6 @@ ROUTES: Final = (
         method="POST",
         path="/logout",
         summary="End this session",
-        checked_by_broker=True,
         handler=log_out,
         body=Nothing,
         status=HTTPStatus.NO_CONTENT,

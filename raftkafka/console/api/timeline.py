@@ -1,6 +1,6 @@
 """The timeline: the events of all partitions in time order, and their state at a given moment. Layer 4.
 
-It reads the histories in the metadata (see `metadata.history`), which are bounded per partition, identical on every
+It asks this node's broker for the histories (see `metadata.history`), which are bounded per partition, identical on every
 node, and deleted with their topic. A scan runs in pieces, so that a large cluster does not delay other requests.
 """
 
@@ -13,19 +13,18 @@ from typing import Annotated, Final
 
 from raftkafka.client.admin.partition_history import cause_words, document, known_cause, sentences
 from raftkafka.client.types import TopicPartition
-from raftkafka.console.api.incidents import Incident, Past, TimelineEvent, as_told, incidents_of, node_or_none, told
+from raftkafka.console.api.incidents import Incident, Past, TimelineEvent, incidents_of, node_or_none, told
 from raftkafka.console.api.routes import Call, NoQuery, Route
 from raftkafka.console.api.schema import INT64_MAX, Natural, Range, Says, Size
 from raftkafka.console.context import Context
-from raftkafka.metadata.image import PartitionState
-from raftkafka.model.api.history import PartitionCause
+from raftkafka.model.api.history import DescribePartitionHistoryResponse, PartitionCause
 from raftkafka.model.frozen import frozen
 
 EVENTS_MAX: Final = 2_000
 PARTITIONS_MAX: Final = 1_000
 GATHERED_MAX: Final = 20_000
 """Events from which incidents are made: two for each partition of a large cluster."""
-PIECE: Final = 500
+PIECE: Final = 100
 """The number of partitions scanned before yielding to the event loop."""
 
 _Name = Annotated[str, Size(0, 249), Says("a case-insensitive substring of the topic name")]
@@ -111,17 +110,16 @@ async def get_timeline(call: Call[TimelineQuery, None]) -> Timeline:
     query = call.query
     now_ms = call.context.node.clock.now_ms()
     first_ms = now_ms
-    past: list[tuple[int, str, int, int, PartitionState]] = []
-    async for name, partition in _partitions(call.context, query.topic):
-        if partition.history:
-            first_ms = min(first_ms, partition.history[0].time_ms)
-        for number, event in enumerate(partition.history):
+    past: list[Past] = []
+    async for place, history in _histories(call.context, query.topic):
+        if history.events:
+            first_ms = min(first_ms, history.events[0].time_ms)
+        for number, event in enumerate(history.events):
             if query.from_ms <= event.time_ms <= query.to_ms:
-                past.append((event.time_ms, name, partition.index, number, partition))
+                past.append(Past(place.topic, place.partition, history, number))
         if len(past) > 2 * GATHERED_MAX:
             past = heapq.nlargest(GATHERED_MAX, past, key=_when)
-    past.sort(key=_when)
-    ordered = [Past(name, partition, number) for _, name, _, number, partition in past]
+    ordered = sorted(past, key=_when)
     return Timeline(
         first_ms=first_ms,
         last_ms=now_ms,
@@ -133,8 +131,8 @@ async def get_timeline(call: Call[TimelineQuery, None]) -> Timeline:
 async def get_moment(call: Call[MomentQuery, None]) -> Moment:
     query = call.query
     found: list[PartitionThen] = []
-    async for name, partition in _partitions(call.context, query.topic):
-        then = _then(name, partition, query.at_ms)
+    async for place, history in _histories(call.context, query.topic):
+        then = _then(place, history, query.at_ms)
         if then is not None:
             found.append(then)
             if len(found) == query.limit:
@@ -144,7 +142,7 @@ async def get_moment(call: Call[MomentQuery, None]) -> Moment:
 
 async def get_history(call: Call[NoQuery, None]) -> History:
     topic, index = call.path["topic"], call.path["partition"]
-    call.context.partition(topic, index)
+    await call.context.broker.partition(topic, index)
     admin = await call.context.clients.admin()
     past = await admin.describe_partition_history(TopicPartition(topic, index))
     return History(
@@ -161,39 +159,43 @@ async def get_history(call: Call[NoQuery, None]) -> History:
     )
 
 
-async def _partitions(context: Context, wanted: str) -> AsyncIterator[tuple[str, PartitionState]]:
-    """Yield partitions by name and number, internal topics last. The image is immutable, so pausing is safe."""
-    image, seen = context.image, 0
-    for name in context.names(wanted):
-        for partition in image.topics[image.topic_ids[name]].partitions:
-            yield name, partition
+async def _histories(
+    context: Context, wanted: str
+) -> AsyncIterator[tuple[TopicPartition, DescribePartitionHistoryResponse]]:
+    """Yield partitions by name and number, internal topics last."""
+    seen = 0
+    for topic in await context.broker.topics(wanted):
+        for each in topic.partitions:
+            history = await context.broker.history(topic.name, each.partition)
+            if history is not None:
+                yield TopicPartition(topic.name, each.partition), history
             seen += 1
             if seen % PIECE == 0:
                 await asyncio.sleep(0)
 
 
-def _when(past: tuple[int, str, int, int, PartitionState]) -> tuple[int, str, int, int]:
-    return past[:4]
+def _when(past: Past) -> tuple[int, str, int, int]:
+    return past.event.time_ms, past.topic, past.partition, past.number
 
 
-def _then(name: str, partition: PartitionState, at_ms: int) -> PartitionThen | None:
-    until = [event for event in partition.history if event.time_ms <= at_ms]
+def _then(place: TopicPartition, history: DescribePartitionHistoryResponse, at_ms: int) -> PartitionThen | None:
+    until = [event for event in history.events if event.time_ms <= at_ms]
     if not until:
         return None
     last = until[-1]
     # The first retained event of this leadership. If older events were dropped, it may not be the real start.
     began = next(event for event in until if event.leader_epoch == last.leader_epoch)
-    is_known = began is not partition.history[0] or began.cause == PartitionCause.CREATED
+    is_known = began is not history.events[0] or began.cause == PartitionCause.CREATED
     return PartitionThen(
-        topic=name,
-        partition=partition.index,
+        topic=place.topic,
+        partition=place.partition,
         leader=node_or_none(last.leader),
         leader_epoch=last.leader_epoch,
         isr=last.isr,
         since_ms=began.time_ms if is_known else None,
         cause=known_cause(began.cause).name.lower(),
         node_id=node_or_none(began.node_id),
-        text=cause_words(as_told(began)),
+        text=cause_words(began),
     )
 
 

@@ -11,10 +11,12 @@ from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.console.api.errors import bad_request
 from raftkafka.console.api.routes import Call, NoQuery, Route
 from raftkafka.console.api.schema import Range, Says, Size
-from raftkafka.model.api.configs import AlterableConfig, AlterOperation, ResourceType
+from raftkafka.console.own_broker import see
+from raftkafka.model.api.configs import AlterableConfig, AlterOperation, ConfigSource, ResourceType
 from raftkafka.model.api.partitions import NewPartitions
 from raftkafka.model.api.topics import NewTopic
 from raftkafka.model.frozen import frozen
+from raftkafka.model.rights import AclOperation, AclResourceType
 
 PARTITIONS_MAX: Final = 10_000
 NAME = Annotated[str, Size(1, 249)]
@@ -65,8 +67,14 @@ async def create_topic(call: Call[NoQuery, CreateTopic]) -> CreatedTopic:
         configs=tuple(wanted.configs.items()),
     )
     (created,) = await admin.create_topics([topic], validate_only=wanted.validate_only)
-    if not wanted.validate_only:
-        await context.see(lambda image: wanted.name in image.topic_ids)
+
+    async def is_shown() -> bool:
+        return bool(await context.broker.known([wanted.name]))
+
+    if not wanted.validate_only and context.broker.view.offers(
+        AclOperation.DESCRIBE, AclResourceType.TOPIC, wanted.name
+    ):
+        await see(is_shown)
     return CreatedTopic(
         name=created.name, partitions=created.num_partitions, replication_factor=created.replication_factor
     )
@@ -74,7 +82,7 @@ async def create_topic(call: Call[NoQuery, CreateTopic]) -> CreatedTopic:
 
 async def alter_topic_configs(call: Call[NoQuery, AlterConfigs]) -> None:
     context, wanted = call.context, call.body
-    topic = context.topic(call.path["topic"])
+    topic = await context.broker.topic(call.path["topic"])
     both = wanted.set.keys() & set(wanted.delete)
     if both or len(set(wanted.delete)) < len(wanted.delete):
         raise bad_request("name each config once: set it or delete it")
@@ -85,31 +93,37 @@ async def alter_topic_configs(call: Call[NoQuery, AlterConfigs]) -> None:
     admin = await context.admin()
     await admin.alter_configs({ConfigResource(ResourceType.TOPIC, topic.name): changes})
 
-    def shown(configs: Mapping[str, str] | None) -> bool:
-        return configs is None or all(configs.get(each.name) == each.value for each in changes)
+    async def is_shown() -> bool:
+        configs = await context.broker.configs(topic.name)
+        own = {each.name: each.value for each in configs or () if each.source == ConfigSource.DYNAMIC_TOPIC_CONFIG}
+        return configs is None or all(own.get(each.name) == each.value for each in changes)
 
-    await context.see(
-        lambda image: shown(found.configs if (found := image.topics.get(topic.topic_id)) is not None else None)
-    )
+    await see(is_shown)
 
 
 async def grow_topic(call: Call[NoQuery, Grow]) -> None:
     context, total = call.context, call.body.total
-    topic = context.topic(call.path["topic"])
+    topic = await context.broker.topic(call.path["topic"])
     admin = await context.admin()
     await admin.create_partitions([NewPartitions(name=topic.name, count=total)])
-    await context.see(
-        lambda image: (found := image.topics.get(topic.topic_id)) is None or len(found.partitions) >= total
-    )
+
+    async def is_shown() -> bool:
+        return all(len(each.partitions) >= total for each in await context.broker.known([topic.name]))
+
+    await see(is_shown)
 
 
 async def delete_topic(call: Call[NoQuery, Confirm]) -> None:
     context = call.context
-    topic = context.topic(call.path["topic"])
+    topic = await context.broker.topic(call.path["topic"])
     check_confirmed(topic.name, call.body)
     admin = await context.admin()
     await admin.delete_topics([topic.name])
-    await context.see(lambda image: topic.topic_id not in image.topics)
+
+    async def is_gone() -> bool:
+        return all(each.topic_id != topic.topic_id for each in await context.broker.known([topic.name]))
+
+    await see(is_gone)
 
 
 def check_confirmed(name: str, body: Confirm) -> None:
@@ -122,7 +136,6 @@ ROUTES: Final = (
     Route(
         method="POST",
         path="/topics",
-        checked_by_broker=True,
         summary="Create a topic",
         handler=create_topic,
         body=CreateTopic,

@@ -6,21 +6,22 @@ import asyncio
 from functools import partial
 from typing import Annotated, Final
 
-from raftkafka.broker.config_view import ConfigView
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.config_values import ConfigValue, config_values
+from raftkafka.console.api.errors import unknown_topic
 from raftkafka.console.api.routes import Call, NoQuery, Route
 from raftkafka.console.api.schema import Natural, Range, Says, Size
 from raftkafka.console.context import Context
 from raftkafka.console.offsets import extents
 from raftkafka.console.sizes import log_sizes, replica_sizes
 from raftkafka.console.throughput import Rate
-from raftkafka.metadata.image import Topic
+from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE
-from raftkafka.model.topics import INTERNAL_TOPICS
 
 PAGE_MAX: Final = 1_000
+PIECE: Final = 100
+"""The number of partitions described before yielding to the event loop."""
 
 
 @frozen
@@ -41,9 +42,12 @@ class TopicSummary:
     under_replicated: int
     offline: int
     records: Annotated[int | None, Says("the number of offsets in use; null unless every leader responds")]
-    size_bytes: Annotated[int | None, Says("the size of the leaders' logs; null unless every leader responds")]
+    size_bytes: Annotated[
+        int | None,
+        Says("the size of the leaders' logs; null unless every leader reports it, which needs DESCRIBE on the cluster"),
+    ]
     records_in_per_s: Annotated[float | None, Says("null until it has been measured, a second after the first request")]
-    bytes_in_per_s: Annotated[float | None, Says("null until it has been measured")]
+    bytes_in_per_s: Annotated[float | None, Says("null until it has been measured, and whenever the size is null")]
 
 
 @frozen
@@ -73,26 +77,36 @@ class TopicDescription:
     id: str
     internal: bool
     partitions: tuple[PartitionState, ...]
-    configs: tuple[ConfigValue, ...]
+    configs: Annotated[tuple[ConfigValue, ...], Says("empty without DESCRIBE_CONFIGS on the topic")]
 
 
 async def list_topics(call: Call[TopicsQuery, None]) -> Topics:
-    context, query, image = call.context, call.query, call.context.image
+    context, query = call.context, call.query
     context.throughput.look(partial(log_sizes, context))
-    names = [name for name in context.names(query.search) if query.internal or name not in INTERNAL_TOPICS]
-    page = [image.topics[image.topic_ids[name]] for name in names[query.offset : query.offset + query.limit]]
+    topics = [each for each in await context.broker.topics(query.search) if query.internal or not each.is_internal]
+    page = topics[query.offset : query.offset + query.limit]
     found, sizes = await asyncio.gather(extents(context, page), replica_sizes(context, [each.name for each in page]))
 
-    def summary(topic: Topic) -> TopicSummary:
-        names = [(each, TopicPartition(topic.name, each.index)) for each in topic.partitions]
+    async def summary(topic: TopicMetadata) -> TopicSummary:
+        names = [(each, TopicPartition(topic.name, each.partition)) for each in topic.partitions]
         return _summary(
             topic,
+            under_replicated=await _under_replicated(context, topic),
             records=_sum([found[each].latest - found[each].earliest if each in found else None for _, each in names]),
-            size_bytes=_sum([sizes.get(each, {}).get(partition.leader) for partition, each in names]),
+            size_bytes=_sum([sizes.get(each, {}).get(partition.leader_id) for partition, each in names]),
             rate=context.throughput.by_topic.get(topic.name),
         )
 
-    return Topics(total=len(names), topics=tuple([summary(topic) for topic in page]))
+    return Topics(total=len(topics), topics=tuple([await summary(topic) for topic in page]))
+
+
+async def _under_replicated(context: Context, topic: TopicMetadata) -> int:
+    """As in Kafka, replicas that a reassignment is still adding do not count as missing."""
+    short = [each.partition for each in topic.partitions if len(each.isr_nodes) < len(each.replica_nodes)]
+    if short:
+        await asyncio.sleep(0)  # after a broker's failure, this concerns thousands of partitions
+    states = [await context.broker.history(topic.name, each) for each in short]
+    return sum([len(each.isr) < len(each.replicas) - len(each.adding) for each in states if each is not None])
 
 
 def _sum(parts: list[int | None]) -> int | None:
@@ -102,14 +116,19 @@ def _sum(parts: list[int | None]) -> int | None:
 
 async def get_topic(call: Call[NoQuery, None]) -> TopicDescription:
     context = call.context
-    topic = context.topic(call.path["topic"])
+    topic = await context.broker.topic(call.path["topic"])
     found, sizes = await asyncio.gather(extents(context, [topic]), replica_sizes(context, [topic.name]))
     partitions = []
-    for each in topic.partitions:
-        extent = found.get(TopicPartition(topic.name, each.index))
+    for index in range(len(topic.partitions)):
+        if index % PIECE == 0:
+            await asyncio.sleep(0)
+        each = await context.broker.history(topic.name, index)
+        if each is None:
+            raise unknown_topic(topic.name)
+        extent = found.get(TopicPartition(topic.name, index))
         partitions.append(
             PartitionState(
-                partition=each.index,
+                partition=index,
                 leader=None if each.leader == NO_NODE else each.leader,
                 leader_epoch=each.leader_epoch,
                 replicas=each.replicas,
@@ -119,35 +138,33 @@ async def get_topic(call: Call[NoQuery, None]) -> TopicDescription:
                 removing=each.removing,
                 earliest=None if extent is None else extent.earliest,
                 latest=None if extent is None else extent.latest,
-                size_bytes=sizes.get(TopicPartition(topic.name, each.index), {}).get(each.leader),
+                size_bytes=sizes.get(TopicPartition(topic.name, index), {}).get(each.leader),
             )
         )
     return TopicDescription(
         name=topic.name,
         id=topic.topic_id.hex(),
-        internal=topic.name in INTERNAL_TOPICS,
+        internal=topic.is_internal,
         partitions=tuple(partitions),
-        configs=_configs(context, topic),
+        configs=config_values(await context.broker.configs(topic.name) or ()),
     )
 
 
-def _configs(context: Context, topic: Topic) -> tuple[ConfigValue, ...]:
-    return config_values(ConfigView(settings=context.node.settings, image=context.image).of_topic(topic))
-
-
-def _summary(topic: Topic, *, records: int | None, size_bytes: int | None, rate: Rate | None) -> TopicSummary:
+def _summary(
+    topic: TopicMetadata, *, under_replicated: int, records: int | None, size_bytes: int | None, rate: Rate | None
+) -> TopicSummary:
     return TopicSummary(
         name=topic.name,
         id=topic.topic_id.hex(),
-        internal=topic.name in INTERNAL_TOPICS,
+        internal=topic.is_internal,
         partitions=len(topic.partitions),
-        replication_factor=len(topic.partitions[0].replicas),
-        under_replicated=sum([len(each.isr) < len(each.replicas) - len(each.adding) for each in topic.partitions]),
-        offline=sum([each.leader == NO_NODE for each in topic.partitions]),
+        replication_factor=len(topic.partitions[0].replica_nodes),
+        under_replicated=under_replicated,
+        offline=sum([each.leader_id == NO_NODE for each in topic.partitions]),
         records=records,
         size_bytes=size_bytes,
         records_in_per_s=None if rate is None else round(rate.records_per_s, 1),
-        bytes_in_per_s=None if rate is None else round(rate.bytes_per_s, 1),
+        bytes_in_per_s=None if rate is None or size_bytes is None else round(rate.bytes_per_s, 1),
     )
 
 
@@ -155,7 +172,6 @@ ROUTES: Final = (
     Route(
         method="GET",
         path="/topics",
-        checked_by_broker=True,
         summary="Topics by name, internal ones last",
         handler=list_topics,
         query=TopicsQuery,

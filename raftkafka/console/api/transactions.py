@@ -19,7 +19,6 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE
 from raftkafka.model.rights import AclOperation, AclResourceType
-from raftkafka.model.topics import TRANSACTIONS_TOPIC
 
 TRANSACTIONS_MAX: Final = 500
 """Maximum number of transactions per response."""
@@ -111,7 +110,7 @@ async def find_hanging(call: Call[HangingQuery, None]) -> HangingTransactions:
     before_ms = call.query.written_before_ms
     if before_ms is None:
         before_ms = context.node.clock.now_ms() - HANGING_AFTER_MS
-    found = await open_transactions(await context.admin(), _readable(context), written_before_ms=before_ms)
+    found = await open_transactions(await context.admin(), await _readable(context), written_before_ms=before_ms)
     return HangingTransactions(
         hanging=tuple(
             [
@@ -131,26 +130,27 @@ async def find_hanging(call: Call[HangingQuery, None]) -> HangingTransactions:
 
 async def abort_transaction(call: Call[NoQuery, Nothing]) -> None:
     name = call.path["transaction"]
+    await call.context.broker.admit_to_transaction(name)
     # A coordinator lookup would create the transaction state topic.
-    if call.context.image.topic_by_name(TRANSACTIONS_TOPIC) is None:
+    if not call.context.broker.view.has_transactions:
         raise ApiError(ErrorCode.TRANSACTIONAL_ID_NOT_FOUND, f"there is no transactional id {name!r}")
     await abort(await call.context.admin(), name)
 
 
 async def abort_in_partition(call: Call[NoQuery, Nothing]) -> None:
     topic, partition = call.path["topic"], call.path["partition"]
-    call.context.partition(topic, partition)
+    await call.context.broker.partition(topic, partition)
     await abort_hanging(await call.context.admin(), TopicPartition(topic, partition), call.path["offset"])
 
 
-def _readable(context: Context) -> list[TopicPartition]:
+async def _readable(context: Context) -> list[TopicPartition]:
     """Partitions that have a leader and whose producers the caller may see."""
     return [
-        TopicPartition(name, number)
-        for name in context.names("")
-        if context.may(AclOperation.READ, AclResourceType.TOPIC, name)
-        for number, each in enumerate(context.topic(name).partitions)
-        if each.leader != NO_NODE
+        TopicPartition(topic.name, each.partition)
+        for topic in await context.broker.topics()
+        if context.broker.view.offers(AclOperation.READ, AclResourceType.TOPIC, topic.name)
+        for each in topic.partitions
+        if each.leader_id != NO_NODE
     ]
 
 
@@ -180,7 +180,6 @@ ROUTES: Final = (
         handler=list_transactions,
         query=TransactionsQuery,
         answer=Transactions,
-        checked_by_broker=True,
     ),
     Route(
         method="GET",
@@ -189,7 +188,6 @@ ROUTES: Final = (
         handler=find_hanging,
         query=HangingQuery,
         answer=HangingTransactions,
-        checked_by_broker=True,
     ),
     Route(
         method="POST",
@@ -198,7 +196,6 @@ ROUTES: Final = (
         handler=abort_transaction,
         body=Nothing,
         status=HTTPStatus.NO_CONTENT,
-        checked_by_broker=True,
     ),
     Route(
         method="POST",

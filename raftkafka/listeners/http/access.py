@@ -2,7 +2,8 @@
 
 Layer 4. There is one token, the operator's. With authorization enabled, users can also log in with their passwords.
 Invariants: the cookie, which a browser sends automatically, authorizes no change without the session's CSRF token,
-which only our pages can read; wrong tokens and passwords are rate-limited; all tables are bounded.
+which only our pages can read; wrong tokens and passwords are rate-limited and audited; a login ends when the password
+that it used is changed or deleted; all tables are bounded.
 """
 
 from __future__ import annotations
@@ -10,26 +11,42 @@ from __future__ import annotations
 import hashlib
 import hmac
 import secrets
-from collections import OrderedDict
-from collections.abc import Awaitable, Callable
-from typing import Final
+from collections import Counter
+from collections.abc import Callable
+from typing import Final, NamedTuple, Protocol
 
+from raftkafka.listeners.http.attempts import Attempts
+from raftkafka.listeners.http.refusals import HttpRefusals
 from raftkafka.ports.access import Caller, TooManyFailuresError
+from raftkafka.security.login import LoginState, session_of
 
 SESSION_S: Final = 12 * 3_600.0
 SESSIONS_MAX: Final = 1_000
-FAILURES_MAX: Final = 10
-"""An address may fail this many times in a row, and after that once every FAILURE_S seconds."""
-FAILURE_S: Final = 10.0
-ADDRESSES_MAX: Final = 1_000
 USER: Final = "admin"
 """The user name of a caller that presents the token."""
+
+
+class Users(Protocol):
+    """The users that have a password."""
+
+    async def is_right(self, user: str, password: str) -> bool: ...
+
+    def credential(self, user: str) -> bytes:
+        """A value that changes whenever the user's password is set or deleted."""
+        ...
+
+
+class _Login(NamedTuple):
+    state: LoginState
+    credential: bytes | None
+    """None for a login with the token."""
 
 
 class Access:
     """Implements `ports.access.Sessions`. If `token` is None, no token is required. `now` is the loop's clock.
 
-    `passwords` verifies a user's password; None disables user logins. `operator` is the user that the token stands for.
+    `users` is None if user logins are disabled. `operator` is the user that the token stands for. `listener` is the
+    listener's name in the audit log.
     """
 
     def __init__(
@@ -38,27 +55,28 @@ class Access:
         token: bytes | None,
         cookie_name: str,
         now: Callable[[], float],
-        passwords: Callable[[str, str], Awaitable[bool]] | None = None,
+        users: Users | None = None,
         operator: str = USER,
+        listener: str = "HTTP",
     ) -> None:
-        self._passwords = passwords
+        self.refusals = HttpRefusals(listener, now)
+        self._users = users
         self._operator = operator
         self._token = None if token is None else hashlib.sha256(token).digest()
         self._cookie_name = cookie_name
         self._now = now
         self._key = secrets.token_bytes(32)
-        self._logins: OrderedDict[str, tuple[float, str]] = OrderedDict()
-        """The expiry time and user of each logged-in session, oldest first."""
-        self._failures: OrderedDict[str, tuple[float, float]] = OrderedDict()
-        """For each address, the remaining attempts and the time when they were computed."""
+        self._logins: dict[str, _Login] = {}
+        """By session id, oldest first."""
+        self._attempts = Attempts(now)
 
     @property
     def login_required(self) -> bool:
-        return self._token is not None or self._passwords is not None
+        return self._token is not None or self._users is not None
 
     @property
     def has_users(self) -> bool:
-        return self._passwords is not None
+        return self._users is not None
 
     @property
     def operator(self) -> str:
@@ -79,14 +97,23 @@ class Access:
             return Caller(address=address, user=self._operator, by_token=True) if is_right else Caller(address=address)
         if cookie is None or not self._is_ours(cookie):
             return Caller(address=address)
-        ends, user = self._logins.get(cookie, (0.0, None))
-        if user is not None and ends <= self._now():
-            self.log_out(cookie)
-            user = None
-        return Caller(address=address, session_id=cookie, user=user)
+        return Caller(address=address, session_id=cookie, user=self._user_of(cookie))
+
+    async def caller_with_password(self, user: str, password: str, address: str) -> Caller:
+        """Identify a program that sends its password with each request. Raises TooManyFailuresError like `caller`."""
+        if not await self.is_password(user, password, address):
+            return Caller(address=address)
+        return Caller(address=address, user=user, by_token=True, credential=self._credential(user))
 
     def may_ask(self, caller: Caller) -> bool:
         return not self.login_required or caller.user is not None
+
+    def holds(self, caller: Caller) -> bool:
+        if caller.user is None:
+            return not self.login_required
+        if caller.session_id is not None:
+            return self._user_of(caller.session_id) is not None
+        return not caller.credential or caller.credential == self._credential(caller.user)
 
     def is_token(self, text: str, address: str) -> bool:
         """Compare `text` with the token in constant time. Return False if no token is configured.
@@ -94,46 +121,69 @@ class Access:
         Raises:
             TooManyFailuresError: the address is rate-limited.
         """
-        if self._token is None:
+        if not self.login_required:
             return False
-        self._check_patience(address)
+        self._charge(address, "", "token")
         given = hashlib.sha256(text.encode("utf-8", "surrogateescape")).digest()
-        return self._noted(address, is_right=hmac.compare_digest(given, self._token))
+        return self._settle(address, "", "token", is_right=hmac.compare_digest(given, self._token or b""))
 
     async def is_password(self, user: str, password: str, address: str) -> bool:
         """Verify a password; False if user logins are disabled. Raises TooManyFailuresError like `is_token`."""
-        if self._passwords is None:
+        if not self.login_required:
             return False
-        self._check_patience(address)
-        return self._noted(address, is_right=await self._passwords(user, password))
+        async with self._attempts.turn(address):
+            self._charge(address, user, "password")
+            before = self._credential(user)
+            is_right = self._users is not None and await self._users.is_right(user, password)
+            # The password may have been changed during the check.
+            return self._settle(address, user, "password", is_right=is_right and before == self._credential(user))
 
-    def _check_patience(self, address: str) -> None:
-        left = self._left(address)
-        if left < 1:
-            raise TooManyFailuresError((1 - left) * FAILURE_S)
+    def _charge(self, address: str, user: str, mechanism: str) -> None:
+        try:
+            self._attempts.charge(address)
+        except TooManyFailuresError:
+            self.refusals.login(address, user=user, mechanism=mechanism, reason="too many failed logins")
+            raise
 
-    def _noted(self, address: str, *, is_right: bool) -> bool:
+    def _settle(self, address: str, user: str, mechanism: str, *, is_right: bool) -> bool:
         if is_right:
-            self._failures.pop(address, None)
-            return True
-        self._failures[address] = (self._left(address) - 1, self._now())
-        self._failures.move_to_end(address)
-        if len(self._failures) > ADDRESSES_MAX:
-            self._failures.popitem(last=False)
-        return False
+            self._attempts.refund(address)
+        else:
+            self.refusals.login(address, user=user, mechanism=mechanism, reason="wrong credentials")
+        return is_right
 
     def new_session(self, *, logged_in: bool, user: str | None = None) -> str:
         """Return the cookie value of a new session. Every login starts one, which prevents session fixation."""
         nonce = secrets.token_urlsafe(24)
         session_id = f"{nonce}.{self._signed(b'session', nonce)}"
         if logged_in:
-            self._logins[session_id] = self._now() + SESSION_S, user or self._operator
+            name, mechanism = (self._operator, "token") if user is None else (user, "password")
+            state = session_of(name, mechanism, self._now(), SESSION_S)
+            self._logins[session_id] = _Login(state, None if user is None else self._credential(user))
             if len(self._logins) > SESSIONS_MAX:
-                self._logins.popitem(last=False)
+                self._make_room()
         return session_id
+
+    def _make_room(self) -> None:
+        """End the oldest session of the user who has the most, so that one user cannot log the others out."""
+        [(user, _)] = Counter(each.state.user for each in self._logins.values()).most_common(1)
+        self.log_out(next(key for key, each in self._logins.items() if each.state.user == user))
 
     def log_out(self, session_id: str) -> None:
         self._logins.pop(session_id, None)
+
+    def _user_of(self, session_id: str) -> str | None:
+        login = self._logins.get(session_id)
+        if login is None:
+            return None
+        user = login.state.user_at(self._now())
+        if user is None or login.credential not in (None, self._credential(user)):
+            self.log_out(session_id)
+            return None
+        return user
+
+    def _credential(self, user: str) -> bytes:
+        return b"" if self._users is None else self._users.credential(user)
 
     def csrf_token(self, session_id: str) -> str:
         return self._signed(b"csrf", session_id)
@@ -150,7 +200,3 @@ class Access:
     def _signed(self, purpose: bytes, text: str) -> str:
         message = purpose + b"\0" + text.encode("utf-8", "surrogateescape")
         return hmac.digest(self._key, message, "sha256").hex()
-
-    def _left(self, address: str) -> float:
-        left, at = self._failures.get(address, (float(FAILURES_MAX), self._now()))
-        return min(float(FAILURES_MAX), left + (self._now() - at) / FAILURE_S)

@@ -2,11 +2,12 @@
 
 The read-only endpoints `/metrics` and `/health/*` are served here. With authorization enabled, the metrics require the
 right to describe the cluster, because they contain names. All other paths go to the console, if enabled, which is
-created on first use.
+created on first use. Invariant: every response with a status of `AUDITED` is in the audit log, also one of the console.
 """
 
 from __future__ import annotations
 
+import json
 from asyncio.tasks import sleep
 from base64 import b64decode
 from collections.abc import Callable, Iterable
@@ -22,10 +23,14 @@ from raftkafka.listeners.http.connection import error_body
 from raftkafka.listeners.http.headers import SECURITY_HEADERS
 from raftkafka.listeners.http.hosts import AllowedHosts, is_same_origin
 from raftkafka.listeners.http.target import in_origin_form
+from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.ports.access import CALLER, Caller, TooManyFailuresError
 
 API: Final = "/api/"
 WITHOUT_LOGIN: Final = frozenset({"/api/v1/session", "/api/v1/login", "/api/v1/openapi.json"})
+AUDITED: Final = frozenset(
+    {HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN, HTTPStatus.MISDIRECTED_REQUEST, HTTPStatus.TOO_MANY_REQUESTS}
+)
 _SAFE: Final = frozenset({"GET", "HEAD"})
 _TEXT: Final = "text/plain; charset=utf-8"
 _METRICS_TEXT: Final = "text/plain; version=0.0.4; charset=utf-8"
@@ -52,7 +57,8 @@ class Console(Protocol):
 
 class NodeApp:
     """`metrics` renders the text in pieces, and `ready` returns (ready, one-line reason); both run on the loop.
-    `console` creates the console, or is None if it is disabled. If `may_read_metrics` is None, the metrics are public.
+    `console` creates the console, or is None if it is disabled. `check_metrics` raises ApiError for a user who may not
+    read the metrics. If it is None, the metrics are public.
     """
 
     def __init__(
@@ -63,9 +69,9 @@ class NodeApp:
         hosts: AllowedHosts,
         access: Access,
         console: Callable[[], Console] | None,
-        may_read_metrics: Callable[[Caller], bool] | None = None,
+        check_metrics: Callable[[Caller], None] | None = None,
     ) -> None:
-        self._may_read_metrics = may_read_metrics
+        self._check_metrics = check_metrics
         self._metrics = metrics
         self._ready = ready
         self._hosts = hosts
@@ -74,9 +80,15 @@ class NodeApp:
         self._console: Console | None = None
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        is_refusal = False
+
         async def with_headers(message: Message) -> None:
+            nonlocal is_refusal
             if message["type"] == "http.response.start":
                 message["headers"] = [*message["headers"], *SECURITY_HEADERS]
+                is_refusal = message["status"] in AUDITED
+            elif is_refusal:
+                self._audit(Request(scope), json.loads(message["body"])["error"]["code"])
             await send(message)
 
         try:
@@ -88,6 +100,29 @@ class NodeApp:
         except Refused as refused:
             app = _refusal(refused)
         await app(scope, receive, with_headers)
+
+    def _audit(self, request: Request, code: str) -> None:
+        """A request that was refused before its login was checked is named by its cookie, or by the name that it claims."""
+        caller = request.scope["state"].get(CALLER) or self._access.caller(
+            cookie=request.cookies.get(self._access.cookie_name), bearer=None, address=_address(request)
+        )
+        scheme, credentials = _authorization(request)
+        claimed = _user_and_password(credentials)[0] if scheme == "basic" else ""
+        api = f"{request.method} {request.scope['path']}"
+        self._access.refusals.request(caller, api=api, reason=code, claimed=claimed)
+
+    async def _admit_to_metrics(self, request: Request) -> None:
+        if self._check_metrics is None:
+            return
+        caller = await self._caller(request)
+        if caller.user is None:
+            raise self._unauthorized()
+        try:
+            self._check_metrics(caller)
+        except ApiError as error:
+            is_denied = error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+            status = HTTPStatus.FORBIDDEN if is_denied else HTTPStatus.SERVICE_UNAVAILABLE
+            raise Refused(status, error.code.name, error.message) from error
 
     async def _metrics_text(self) -> bytes:
         pieces = []
@@ -107,8 +142,7 @@ class NodeApp:
         path = request.scope["path"]
         if path == "/metrics":
             _check_reading(request)
-            if self._may_read_metrics is not None and not self._may_read_metrics(await self._caller(request)):
-                raise self._unauthorized()
+            await self._admit_to_metrics(request)
             return Response(await self._metrics_text(), media_type=_METRICS_TEXT, headers={"cache-control": "no-store"})
         if path == "/health/live":
             _check_reading(request)
@@ -141,7 +175,6 @@ class NodeApp:
         if request.headers.get("sec-fetch-site", "none") not in {"same-origin", "none"}:
             raise _forbidden("FORBIDDEN_ORIGIN", "cross-origin requests are not allowed")
         caller = await self._caller(request)
-        request.scope["state"][CALLER] = caller
         if request.scope["path"] not in WITHOUT_LOGIN and not self._access.may_ask(caller):
             raise self._unauthorized()
         if request.method not in _SAFE:
@@ -153,21 +186,21 @@ class NodeApp:
         return Refused(HTTPStatus.UNAUTHORIZED, "LOGIN_REQUIRED", text, www_authenticate="Bearer")
 
     async def _caller(self, request: Request) -> Caller:
-        scheme, _, credentials = request.headers.get("authorization", "").partition(" ")
-        bearer = credentials.strip() if scheme.lower() == "bearer" else None
-        address = "" if request.client is None else request.client.host
+        """Identify the caller, and record it in the request's state."""
+        (scheme, credentials), address = _authorization(request), _address(request)
         try:
-            if scheme.lower() == "basic" and self._access.has_users:
-                user, password = _user_and_password(credentials)
-                is_right = await self._access.is_password(user, password, address)
-                return Caller(address=address, user=user, by_token=True) if is_right else Caller(address=address)
-            return self._access.caller(
-                cookie=request.cookies.get(self._access.cookie_name), bearer=bearer, address=address
-            )
+            if scheme == "basic" and self._access.has_users:
+                caller = await self._access.caller_with_password(*_user_and_password(credentials), address)
+            else:
+                cookie = request.cookies.get(self._access.cookie_name)
+                bearer = credentials if scheme == "bearer" else None
+                caller = self._access.caller(cookie=cookie, bearer=bearer, address=address)
         except TooManyFailuresError as error:
             raise Refused(
                 HTTPStatus.TOO_MANY_REQUESTS, "TOO_MANY_REQUESTS", str(error), retry_after=error.retry_after
             ) from error
+        request.scope["state"][CALLER] = caller
+        return caller
 
     def _check_change(self, request: Request, caller: Caller) -> None:
         origin = request.headers.get("origin")
@@ -189,10 +222,20 @@ class NodeApp:
             )
 
 
+def _address(request: Request) -> str:
+    return "" if request.client is None else request.client.host
+
+
+def _authorization(request: Request) -> tuple[str, str]:
+    """The scheme in lower case, and the credentials."""
+    scheme, _, credentials = request.headers.get("authorization", "").partition(" ")
+    return scheme.lower(), credentials.strip()
+
+
 def _user_and_password(credentials: str) -> tuple[str, str]:
     """Parse Basic credentials (RFC 7617). Both values are empty if the input is malformed."""
     try:
-        user, _, password = b64decode(credentials.strip(), validate=True).decode().partition(":")
+        user, _, password = b64decode(credentials, validate=True).decode().partition(":")
     except ValueError:
         return "", ""
     return user, password

@@ -39,11 +39,18 @@ class HttpApp(Protocol):
 
 
 class HttpServer:
-    """Serves `app` at `listener`."""
+    """Serves `app` at `listener`. `on_refused_handshake` gets the address and the reason of a failed TLS handshake."""
 
     def __init__(
-        self, *, listener: Listener, app: HttpApp, limits: HttpLimits | None = None, tls: Tls | None = None
+        self,
+        *,
+        listener: Listener,
+        app: HttpApp,
+        limits: HttpLimits | None = None,
+        tls: Tls | None = None,
+        on_refused_handshake: Callable[[str, str], None] = lambda address, why: None,
     ) -> None:
+        self._on_refused_handshake = on_refused_handshake
         self._tls = tls
         self._listener = listener
         self._limits = limits or HttpLimits()
@@ -86,15 +93,18 @@ class HttpServer:
                 self._server = await loop.create_server(self._accept, host, self._listener.port)
             else:
                 complaints = LimitedLog(_LOG)
+
+                def refused(address: str, why: str) -> None:
+                    complaints.say(logging.WARNING, f"refusing {address} on {self._listener}: {why}", now=loop.time())
+                    self._on_refused_handshake(address, why)
+
                 self._server = await self._tls.serve(
                     self._accept,
                     host,
                     self._listener.port,
                     backlog=BACKLOG,
                     timeout_s=self._limits.idle_s,
-                    refused=lambda address, why: complaints.say(
-                        logging.WARNING, f"refusing {address} on {self._listener}: {why}", now=loop.time()
-                    ),
+                    refused=refused,
                 )
         except OSError as error:
             why = "the port is in use" if error.errno == errno.EADDRINUSE else (error.strerror or str(error))

@@ -2,26 +2,34 @@
 
 from __future__ import annotations
 
+import hashlib
 import socket
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
+from functools import cache
 from typing import TYPE_CHECKING, Final
 
 from raftkafka.adapters.prometheus import PrometheusProbe
+from raftkafka.broker.audit import visitor
 from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.replicas import ReplicaTable
+from raftkafka.broker.services import Services
 from raftkafka.listeners.http.access import USER, Access
-from raftkafka.model.context import ANONYMOUS, RequestContext
-from raftkafka.model.rights import CLUSTER_NAME, USER_PREFIX, AclOperation, AclResourceType
+from raftkafka.model.context import ANONYMOUS
+from raftkafka.model.rights import (
+    USER_PREFIX,
+    AclOperation,
+    CredentialKey,
+    ScramMechanism,
+)
 from raftkafka.model.settings.validate import is_every_interface, is_loopback
 from raftkafka.model.settings.values import Settings
 from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.security import Security
 from raftkafka.ports.access import Caller
-from raftkafka.ports.consensus import Consensus
 
 if TYPE_CHECKING:
+    from raftkafka.broker.caller_view import CallerViews, View
     from raftkafka.client.connection.pool import Channel, Connect
-    from raftkafka.console.callers import ConnectAs
+    from raftkafka.console.node import ConnectAs
     from raftkafka.listeners.http.app import Console
     from raftkafka.listeners.http.server import HttpServer
 
@@ -41,9 +49,8 @@ def serves_console(settings: Settings) -> bool:
 
 def http_port(
     given: Given,
+    services: Services,
     *,
-    consensus: Consensus,
-    replicas: ReplicaTable,
     probe: PrometheusProbe,
     ready: Callable[[], tuple[bool, str]],
     own_port: Callable[[], int],
@@ -64,42 +71,41 @@ def http_port(
         token=settings.http_auth_token or None,
         cookie_name=f"raftkafka_{listener.port or settings.node_id}",
         now=given.now,
-        passwords=_passwords(settings, store) if security.authorizer is not None else None,
+        users=_Users(settings, store) if security.authorizer is not None else None,
         operator=_operator(settings),
+        listener=listener.name,
     )
 
     def address() -> tuple[str, int]:
         host = settings.listeners[0].host
         return ("::1" if host == "::" else "127.0.0.1") if is_every_interface(host) else host, own_port()
 
-    def may(caller: Caller, operation: int, resource_type: int, name: str) -> bool:
-        if security.authorizer is None:
-            return True
-        context = RequestContext(
-            listener=listener.name,
-            client_address=caller.address,
-            client_host=caller.address,
-            principal=caller.user or ANONYMOUS,
-        )
-        return security.authorizer.allows(context, operation, resource_type, name)
+    @cache
+    def views() -> CallerViews:
+        from raftkafka.broker.caller_view import CallerViews
+
+        return CallerViews(services, security.authorizer, probe)
+
+    def view_of(caller: Caller) -> View:
+        return views().of(visitor(listener.name, caller.address, caller.user or ANONYMOUS))
 
     def console() -> Console:
         # Imported at the first request: most nodes never get one, and the console loads the client.
         from raftkafka.console.app import Console as RealConsole
-        from raftkafka.console.node import ConsoleNode
+        from raftkafka.console.node import ConsoleNode, NodeFacts
 
         return RealConsole(
             ConsoleNode(
-                settings=settings,
-                store=store,
-                replicas=replicas,
-                consensus=consensus,
-                latencies=probe,
-                sessions=access,
-                clock=given.clock,
+                facts=NodeFacts(
+                    node_id=settings.node_id,
+                    cluster_id=lambda: store.image.cluster_id,
+                    has_acls=security.authorizer is not None,
+                    sessions=access,
+                    clock=given.clock,
+                ),
                 address=address,
                 connect_as=_connect_as(given, security),
-                may=may,
+                view_of=view_of,
             )
         )
 
@@ -114,11 +120,14 @@ def http_port(
         ),
         access=access,
         console=console if serves_console(settings) else None,
-        may_read_metrics=None
-        if is_open
-        else lambda caller: may(caller, AclOperation.DESCRIBE, AclResourceType.CLUSTER, CLUSTER_NAME),
+        check_metrics=None if is_open else lambda caller: view_of(caller).demand(AclOperation.DESCRIBE, api="metrics"),
     )
-    return HttpServer(listener=listener, app=app, tls=security.tls.get(listener.name))
+    return HttpServer(
+        listener=listener,
+        app=app,
+        tls=security.tls.get(listener.name),
+        on_refused_handshake=lambda host, why: access.refusals.login(host, user="", mechanism="SSL", reason=why),
+    )
 
 
 def _operator(settings: Settings) -> str:
@@ -126,12 +135,23 @@ def _operator(settings: Settings) -> str:
     return next((each.removeprefix(USER_PREFIX) for each in settings.authorizer.super_users), USER)
 
 
-def _passwords(settings: Settings, store: MetadataStore) -> Callable[[str, str], Awaitable[bool]]:
-    from raftkafka.broker.passwords import Passwords
+class _Users:
+    """Implements `listeners.http.access.Users` for the users of the cluster and of the settings file."""
 
-    return Passwords(
-        store, {name: password for _, each in settings.sasl for name, password in each.plain_users}
-    ).is_right
+    def __init__(self, settings: Settings, store: MetadataStore) -> None:
+        from raftkafka.broker.passwords import Passwords
+
+        self._store = store
+        fixed = {name: password for _, each in settings.sasl for name, password in each.plain_users}
+        self._passwords = Passwords(store, fixed)
+
+    async def is_right(self, user: str, password: str) -> bool:
+        return await self._passwords.is_right(user, password)
+
+    def credential(self, user: str) -> bytes:
+        """A password in the settings file cannot change while the node runs."""
+        stored = [self._store.image.credentials.get(CredentialKey(user, each)) for each in ScramMechanism]
+        return hashlib.sha256(b"".join([each.stored_key for each in stored if each is not None])).digest()
 
 
 def _connect_as(given: Given, security: Security) -> ConnectAs | None:
@@ -142,12 +162,11 @@ def _connect_as(given: Given, security: Security) -> ConnectAs | None:
         return None
     tls = security.tls.get(listener)
 
-    def connect_as(caller: Caller | None) -> Connect:
+    def connect_as(caller: Caller) -> Connect:
         from raftkafka.client.connection.connection import Connection, NodeCredentials
         from raftkafka.wire.node_auth import Acting
 
-        user = _operator(settings) if caller is None else caller.user or ANONYMOUS
-        acting = Acting(user=user, host="127.0.0.1" if caller is None else caller.address)
+        acting = Acting(user=caller.user or ANONYMOUS, host=caller.address)
 
         async def connect(host: str, port: int) -> Channel:
             return await Connection.open(

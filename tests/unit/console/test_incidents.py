@@ -3,21 +3,27 @@
 from __future__ import annotations
 
 from raftkafka.console.api.incidents import GAP_MS, Incident, Past, incidents_of
-from raftkafka.metadata.image import Event, PartitionState
-from raftkafka.model.api.history import PartitionCause
-from raftkafka.model.ids import NO_NODE, LeaderEpoch, NodeId, PartitionIndex, TimestampMs
+from raftkafka.model.api.history import DescribePartitionHistoryResponse, PartitionCause, PartitionEvent
+from raftkafka.model.ids import NO_NODE, LeaderEpoch, NodeId
 
 CREATED, FENCED, BACK = PartitionCause.CREATED, PartitionCause.BROKER_SILENT, PartitionCause.BROKER_BACK
 
 
 def told(*events: tuple[str, int, int, PartitionCause, int, int]) -> list[Incident]:
     """Each event is (topic, partition, time, cause, affected broker, new leader)."""
-    histories: dict[tuple[str, int], list[Event]] = {}
+    histories: dict[tuple[str, int], list[PartitionEvent]] = {}
     for topic, index, time_ms, cause, node_id, leader in sorted(events, key=lambda each: each[2]):
-        event = Event(TimestampMs(time_ms), cause, NodeId(node_id), NodeId(leader), LeaderEpoch(1), (NodeId(1),))
+        event = PartitionEvent(
+            time_ms=time_ms,
+            cause=cause,
+            node_id=NodeId(node_id),
+            leader=NodeId(leader),
+            leader_epoch=LeaderEpoch(1),
+            isr=(NodeId(1),),
+        )
         histories.setdefault((topic, index), []).append(event)
     past = [
-        Past(topic, PartitionState(index=PartitionIndex(index), replicas=(), isr=(), history=tuple(history)), number)
+        Past(topic, index, DescribePartitionHistoryResponse(events=tuple(history)), number)
         for (topic, index), history in histories.items()
         for number in range(len(history))
     ]

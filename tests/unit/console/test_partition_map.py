@@ -3,7 +3,7 @@ from __future__ import annotations
 import pytest
 
 from raftkafka.console.api.partition_map import BrokerShare, beyond_even, shares
-from raftkafka.metadata.image import PartitionState
+from raftkafka.model.api.cluster import PartitionMetadata
 from raftkafka.model.ids import NO_NODE, NodeId, PartitionIndex
 
 
@@ -16,9 +16,11 @@ def test_skew_is_what_the_fullest_has_beyond_the_even_share(counts: list[int], s
 
 
 def test_shares_count_leaders_preferred_leaders_and_replicas() -> None:
-    def partition(index: int, leader: int, *replicas: int) -> PartitionState:
+    def partition(index: int, leader: int, *replicas: int) -> PartitionMetadata:
         nodes = tuple(NodeId(each) for each in replicas)
-        return PartitionState(index=PartitionIndex(index), replicas=nodes, isr=nodes, leader=NodeId(leader))
+        return PartitionMetadata(
+            partition=PartitionIndex(index), replica_nodes=nodes, isr_nodes=nodes, leader_id=NodeId(leader)
+        )
 
     found = shares([1, 2, 3], [partition(0, 1, 1, 2), partition(1, 1, 2, 1), partition(2, NO_NODE, 1, 2)])
     assert found == (

@@ -12,6 +12,7 @@ from raftkafka.console import streams as module
 from raftkafka.console.api.errors import HttpError
 from raftkafka.console.live import _quantile_ms
 from raftkafka.console.streams import Event, Streams
+from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.ports.access import CONNECTION
 
 
@@ -21,6 +22,7 @@ class Reader:
     def __init__(self) -> None:
         self.got: list[dict[str, Any]] = []
         self.stuck = False
+        self.logged_in = True
         self.cut_at = 0
 
     async def send(self, message: Any) -> None:
@@ -42,7 +44,7 @@ class Reader:
             await asyncio.Event().wait()
 
         async def run() -> None:
-            await streams.of(events)(scope, receive, self.send)
+            await streams.of(events, lambda: self.logged_in)(scope, receive, self.send)
 
         self.task = asyncio.get_running_loop().create_task(run())
         return self.task
@@ -85,7 +87,7 @@ async def test_there_are_so_many_and_no_more(monkeypatch: pytest.MonkeyPatch) ->
         while streams.open < 2:
             await asyncio.sleep(0)
     with pytest.raises(HttpError) as refused:
-        streams.of(endless)
+        streams.of(endless, lambda: True)
     assert refused.value.status == 429
     for task in tasks:
         task.cancel()
@@ -134,3 +136,27 @@ def test_quantiles_of_what_came_between() -> None:
     assert _quantile_ms(bounds, None, (0, 10, 0, 0), 1.0) == 10.0
     assert _quantile_ms(bounds, None, (50, 0, 50, 0), 0.99) == pytest.approx(98.2)
     assert _quantile_ms(bounds, None, (0, 0, 0, 5), 0.5) == 100.0
+
+
+async def test_no_event_follows_the_end_of_the_login() -> None:
+    reader = Reader()
+
+    async def events() -> AsyncIterator[Event | None]:
+        yield "before", None
+        reader.logged_in = False
+        yield "after", None
+
+    await reader.listen(Streams(), events)
+    assert reader.text == "retry: 2000\n\nevent: before\ndata: null\n\n"
+    assert reader.got[-1]["more_body"] is False
+
+
+async def test_a_refusal_of_the_broker_is_the_last_event() -> None:
+    async def events() -> AsyncIterator[Event | None]:
+        yield None
+        raise ApiError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, "no")
+
+    reader, streams = Reader(), Streams()
+    await reader.listen(streams, events)
+    assert reader.text.endswith('event: refused\ndata: {"code":"TOPIC_AUTHORIZATION_FAILED","message":"no"}\n\n')
+    assert (reader.got[-1]["more_body"], streams.open) == (False, 0)

@@ -15,6 +15,9 @@ export class ApiError extends Error {
   }
 }
 
+/** Whether a broker has refused the user for lack of a right. */
+export const isDenied = (error) => error.status === 403 && /_AUTHORIZATION_FAILED$/.test(error.code);
+
 const listeners = { unauthorized: () => {} };
 
 /** Sets the callback for when the node requires a login. */

@@ -2,7 +2,7 @@
 //
 // Events: the node's "stats", "metadata" and "lag", and "link" (true or false) on connect and disconnect.
 
-import { url } from "./api.js";
+import { openSession, url } from "./api.js";
 
 const KEPT = 300; // five minutes of `stats`: charts do not start empty after a change of page
 const FIRST_WAIT_MS = 500;
@@ -33,14 +33,23 @@ function connect() {
   if (source !== null || document.hidden) return;
   clearTimeout(timer);
   source = new EventSource(url("/events"));
+  let opened = false;
   source.addEventListener("open", () => {
+    opened = true;
     wait = FIRST_WAIT_MS;
     setLive(true);
   });
   // Retry here: the browser gives up on some responses, such as the 503 of a starting node.
-  source.addEventListener("error", () => {
+  source.addEventListener("error", async () => {
     stop();
-    setLive(false);
+    // The node also ends a stream after an hour, and when its login ends. Neither is a lost connection.
+    const now = await openSession().catch(() => null);
+    if (now?.login_required && now.user === null) {
+      location.reload(); // leads to the login, and drops what the page has shown
+      return;
+    }
+    if (source !== null) return;
+    if (now === null || !opened) setLive(false);
     timer = setTimeout(connect, wait);
     wait = Math.min(LONGEST_WAIT_MS, wait * 2);
   });

@@ -1,8 +1,10 @@
 // Refreshes a page on metadata changes, after a reconnect, and periodically.
 
+import { isDenied } from "./api.js";
 import { on } from "./events.js";
 import { problem } from "./components/notice.js";
 import { put } from "./dom.js";
+import { reopen } from "./router.js";
 
 const LEAST_GAP_MS = 400; // coalesces bursts, such as the 1,000 changes of a 1,000-partition reassignment
 const EVERY_MS = 5_000;
@@ -29,7 +31,9 @@ export async function keepFresh(signal, load, { every_ms = EVERY_MS, touches = (
       await load();
       if (!signal.aborted) put(line);
     } catch (error) {
-      if (!signal.aborted && error.name !== "AbortError") put(line, problem(error));
+      if (signal.aborted || error.name === "AbortError") return;
+      if (isDenied(error)) reopen(); // a right was withdrawn, so the old data must go too
+      else put(line, problem(error));
     } finally {
       running = false;
     }

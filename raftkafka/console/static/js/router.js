@@ -1,6 +1,7 @@
 // From #/topics/orders?tab=configs to a page. A page is a module with `open(view)`; the view ends when another opens.
 
 import { h, put } from "./dom.js";
+import { isDenied } from "./api.js";
 import { t } from "./i18n/texts.js";
 import { problem } from "./components/notice.js";
 
@@ -32,7 +33,7 @@ export function startRouter(main, onShow) {
   return show();
 }
 
-/** Reopens the page after a language change or a login. */
+/** Reopens the page after a change of language or of rights. */
 export const reopen = () => show();
 
 export function go(path, query = {}) {
@@ -98,7 +99,8 @@ async function show() {
     await (await found.load()).open(view);
   } catch (error) {
     if (signal.aborted || error.name === "AbortError") return;
-    put(root, h("div.head", {}, h("h1", {}, t("router.failed"))), problem(error), h("div.bar", {}, h("button.button", { onclick: () => show() }, t("again"))));
+    const heading = isDenied(error) ? t(`nav.${found.entry}`) : t("router.failed");
+    put(root, h("div.head", {}, h("h1", {}, heading)), problem(error), h("div.bar", {}, h("button.button", { onclick: () => show() }, t("again"))));
   } finally {
     clearTimeout(patience);
   }

@@ -7,7 +7,9 @@ import json
 import pytest
 
 from raftkafka.listeners.http import access as access_module
-from raftkafka.listeners.http.access import FAILURE_S, FAILURES_MAX, SESSION_S, Access
+from raftkafka.listeners.http import attempts
+from raftkafka.listeners.http.access import SESSION_S, Access
+from raftkafka.listeners.http.attempts import FAILURE_S, FAILURES_MAX
 from raftkafka.listeners.http.hosts import allowed_hosts, host_name, is_same_origin
 from raftkafka.model.settings.values import Listener
 from raftkafka.ports.access import TooManyFailuresError
@@ -75,15 +77,17 @@ def test_wrong_tokens_cost_time_and_only_their_sender() -> None:
     assert access.is_token(TOKEN.decode(), "2.2.2.2")
     clock[0] += FAILURE_S
     assert access.is_token(TOKEN.decode(), "1.1.1.1")
-    assert not access.is_token("wrong", "1.1.1.1"), "and the count begins anew"
+    assert not access.is_token("wrong", "1.1.1.1"), "the right token has cost no attempt"
+    with pytest.raises(TooManyFailuresError):
+        access.is_token("wrong", "1.1.1.1")
 
 
 def test_addresses_that_fail_are_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(access_module, "ADDRESSES_MAX", 10)
+    monkeypatch.setattr(attempts, "ADDRESSES_MAX", 10)
     access, _ = access_of()
     for number in range(100):
         access.is_token("wrong", str(number))
-    assert len(access._failures) == 10
+    assert len(access._attempts) == 10
 
 
 def test_without_a_token_nobody_has_one() -> None:

@@ -1,6 +1,7 @@
 // One-line notices: inline in a page or dialog (`problem`), or as a toast (`say`, `sayProblem`).
 
 import { h, icon } from "../dom.js";
+import { isDenied } from "../api.js";
 import { t } from "../i18n/texts.js";
 
 const SHOWN_MS = 5_000;
@@ -11,12 +12,15 @@ const MOST = 4;
 export function words(error) {
   if (typeof error === "string") return { code: null, text: error };
   if (error.status === 0) return { code: null, text: t("unreachable") };
+  if (isDenied(error)) return { code: error.code, text: t(`denied.${error.code.split("_")[0].toLowerCase()}`) };
   if (error.code) return { code: error.code, text: error.message };
   return { code: null, text: error.message };
 }
 
+/** A missing right is a note, not an alarm. */
 export function problem(error) {
   const { code, text } = words(error);
+  if (isDenied(error)) return h("div.problem.denied", { role: "status" }, text, " ", h("code", {}, code));
   return h("div.problem", { role: "alert" }, code === null ? null : [h("code", {}, code), " "], text);
 }
 

@@ -16,7 +16,7 @@ export async function open({ root, params, signal, title }) {
   const tiles = h("div.tiles");
   const address = h("p.muted.mono");
   const dirs = new Table({ label: t("log_dirs"), key: (row) => row.path, columns: dirColumns(), short: true });
-  const configs = new Table({ label: t("configs"), key: (row) => row.name, columns: configColumns() });
+  const configs = new Table({ label: t("configs"), key: (row) => row.name, columns: configColumns(), empty: t("broker.configs.none") });
   let all = [];
   let wanted = "";
   const showConfigs = () => configs.setRows(all.filter(({ name, value }) => `${name}=${value}`.toLowerCase().includes(wanted)));
@@ -26,8 +26,8 @@ export async function open({ root, params, signal, title }) {
     put(state, brokerState(broker.state));
     put(address, `${broker.host}:${broker.port}${broker.rack ? ` · ${t("rack")} ${broker.rack}` : ""}`);
     put(tiles, counted ? [countTile(t("leaders"), counted.leaders), countTile(t("replicas"), counted.replicas), sizeTile(t("size"), counted.size_bytes)] : null);
-    dirs.setRows(broker.log_dirs);
-    all = broker.configs;
+    dirs.setRows(broker.log_dirs ?? []);
+    all = broker.configs ?? [];
     showConfigs();
   });
   put(root, head(t("broker.title", { id }), { trail: [[t("nav.brokers"), "/brokers"]], actions: [state] }), line, address, tiles,

@@ -106,6 +106,11 @@ export async function open({ root, query, signal, title }) {
       follow.skipped += JSON.parse(event.data).count;
       tell();
     });
+    follow.source.addEventListener("refused", (event) => {
+      stop();
+      const error = JSON.parse(event.data);
+      put(line, problem({ ...error, status: 403 }));
+    });
     follow.source.addEventListener("error", () => {
       if (follow.source?.readyState !== EventSource.CLOSED) return; // the browser tries again by itself
       stop();

@@ -6,15 +6,24 @@ import { on, past } from "../events.js";
 import { h, put } from "../dom.js";
 import { Chart } from "../components/chart.js";
 import { Table } from "../components/table.js";
-import { get, session } from "../api.js";
+import { get, isDenied, session } from "../api.js";
 import { go } from "../router.js";
 import { keepFresh } from "../fresh.js";
 import { language, t } from "../i18n/texts.js";
 
 const FIRST_RATES_MS = 1_500; // the node measures the cluster only while a page wants it
 
-export async function open({ root, signal, title }) {
-  title(t("nav.overview"));
+export async function open(view) {
+  view.title(t("nav.overview"));
+  try {
+    await openCluster(view);
+  } catch (error) {
+    if (!isDenied(error)) throw error;
+    await (await import("./permitted.js")).open(view);
+  }
+}
+
+async function openCluster({ root, signal }) {
   const verdict = h("div");
   const tiles = h("div.tiles.ten");
   const brokers = new Table({ label: t("nav.brokers"), key: (row) => row.id, columns: brokerColumns().filter(({ name }) => name !== "rack" && name !== "size"), onOpen: (row) => go(`/brokers/${row.id}`), short: true });

@@ -4,7 +4,7 @@ import { brokerIds, button, card, check, field, head, meter, topicLink } from ".
 import { bytes, bytesRate, number, percent } from "../format.js";
 import { del, get, post } from "../api.js";
 import { h, put } from "../dom.js";
-import { problem, say } from "../components/notice.js";
+import { problem, say, sayProblem } from "../components/notice.js";
 import { Table } from "../components/table.js";
 import { allTopics } from "./topics.js";
 import { keepFresh } from "../fresh.js";
@@ -17,9 +17,9 @@ export async function open({ root, query, signal, title }) {
   title(t("nav.reassign"));
   const [{ topics }, cluster] = await Promise.all([allTopics({}, signal), get("/cluster", {}, signal)]);
   const asked = new Set((query.topics ?? "").split(",").filter(Boolean));
-  const running = new Table({ label: t("reassign.running"), key: (row) => `${row.topic}-${row.partition}`, columns: runningColumns((row) => cancel([row])), short: true, empty: t("reassign.idle") });
+  const running = new Table({ label: t("reassign.running"), key: (row) => `${row.topic}-${row.partition}`, columns: runningColumns((row) => cancel([row]).catch(sayProblem)), short: true, empty: t("reassign.idle") });
   const stop = button(t("reassign.cancel_all"), () => openDialog({ title: t("reassign.cancel_all"), body: h("p", {}, t("reassign.cancel.text")), actions: [{ label: t("reassign.cancel_all"), kind: "danger primary", run: () => cancel(null) }] }), { kind: "danger small" });
-  const free = button(t("reassign.unlimit"), () => unlimit(), { kind: "small", hidden: true });
+  const free = button(t("reassign.unlimit"), () => unlimit().catch(sayProblem), { kind: "small", hidden: true });
   const note = h("span");
   const line = await keepFresh(signal, async () => {
     const { partitions, throttle_bytes_per_s: limit } = await get("/reassignments", {}, signal);

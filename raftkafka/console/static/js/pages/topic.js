@@ -23,7 +23,7 @@ export async function open({ root, params, query, signal, title }) {
   title(name);
   const tiles = h("div.tiles");
   const partitions = new Table({ label: t("partitions"), key: (row) => row.partition, columns: partitionColumns(name), onOpen: (row) => showHistory(name, row.partition) });
-  const configs = new Table({ label: t("configs"), key: (row) => row.name, columns: configColumns((row) => editConfig(row, async (change) => {
+  const configs = new Table({ label: t("configs"), key: (row) => row.name, empty: t("topic.configs.denied"), columns: configColumns((row) => editConfig(row, async (change) => {
     await patch(`${base}/configs`, change);
     say(t("configs.saved", { name: row.name }));
     line.refresh();
@@ -67,7 +67,7 @@ function tilesOf({ partitions }) {
     countTile(t("partitions"), partitions.length),
     countTile(t("replication_factor"), Math.max(0, ...partitions.map((each) => each.replicas.length))),
     countTile(t("records"), sum((each) => (each.latest ?? 0) - (each.earliest ?? 0))),
-    sizeTile(t("size"), sum((each) => each.size_bytes)),
+    sizeTile(t("size"), partitions.every((each) => each.size_bytes === null) ? null : sum((each) => each.size_bytes)),
     countTile(t("under_replicated"), under, { kind: under ? "warn" : "" }),
     countTile(t("no_leader"), offline, { kind: offline ? "bad" : "" }),
     tile(t("not_preferred"), number(strange), { kind: strange ? "warn" : "", href: strange ? "#/election" : undefined }),

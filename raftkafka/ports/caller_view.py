@@ -1,0 +1,105 @@
+"""The node's own broker as one HTTP caller may see it. Layer 1, pure.
+
+This and the caller's clients are all that the console knows of the cluster. The broker judges every call by the caller's
+current rights.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Protocol
+
+from raftkafka.model.api import Request, Response
+from raftkafka.model.frozen import frozen
+from raftkafka.model.ids import NodeId
+from raftkafka.model.rights import CLUSTER_NAME
+
+
+@frozen
+class BrokerFigures:
+    node_id: NodeId
+    host: str
+    port: int
+    rack: str | None
+    fenced: bool
+    leaders: int
+    replicas: int
+
+
+@frozen
+class ClusterFigures:
+    """Counts of the whole cluster, and this node's view of Raft. They contain no names of topics."""
+
+    brokers: tuple[BrokerFigures, ...]
+    topics: int
+    partitions: int
+    under_replicated: int
+    under_min_isr: int
+    offline: int
+    term: int
+    leader_id: int | None
+    commit_index: int
+    voters: tuple[int, ...]
+
+
+@frozen
+class Traffic:
+    """This node's counters. A histogram has a count for each of the ascending `bounds` in seconds, and one beyond them."""
+
+    records_in: int
+    bytes_in: int
+    bytes_out: int
+    bounds: tuple[float, ...]
+    requests: Mapping[str, tuple[int, ...]]
+    """Latency histograms by the name of the API."""
+    loop_delays: tuple[int, ...]
+    term: int
+    leader_id: int | None
+
+
+@frozen
+class Changed:
+    """A change of the metadata. `topics` has the changed topics that the caller may describe; None asks for a full refresh."""
+
+    index: int
+    topics: frozenset[str] | None
+    rights: bool
+    """The ACLs have changed, so earlier answers may contain what the caller may no longer see."""
+
+
+class CallerView(Protocol):
+    """A call for which the caller lacks the right raises ApiError, and is written to the audit log."""
+
+    async def ask(self, request: Request) -> Response:
+        """Answer a request that only reads, as if the caller had sent it to this node."""
+        ...
+
+    def offers(self, operation: int, resource_type: int, name: str = CLUSTER_NAME) -> bool:
+        """Like Kafka's authorized operations (KIP-430): grants nothing, but spares a request that would be refused."""
+        ...
+
+    def cluster(self) -> ClusterFigures:
+        """Needs DESCRIBE on the cluster, like the metrics with the same figures."""
+        ...
+
+    def traffic(self) -> Traffic:
+        """Needs DESCRIBE on the cluster."""
+        ...
+
+    def broker_configs(self, names: tuple[str, ...]) -> Mapping[NodeId, Mapping[str, str]]:
+        """The values of these dynamic configs on each broker that has one, even a stopped broker. Needs DESCRIBE_CONFIGS."""
+        ...
+
+    @property
+    def has_groups(self) -> bool:
+        """Whether the topic of the group coordinators exists. Looking up a coordinator would create it."""
+        ...
+
+    @property
+    def has_transactions(self) -> bool:
+        """Whether the topic of the transaction coordinators exists."""
+        ...
+
+    def watch(self, told: Callable[[Changed], None]) -> Callable[[], None]:
+        """Call `told` after each change, until the returned function is called."""
+        ...
