@@ -1,0 +1,137 @@
+"""ACLs of release 0.2.0: `rk lint` reports those whose effect changes, and all others keep their effect on every node."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from raftkafka.cli.certs import issue_into
+from raftkafka.cli.up.layout import HOST
+from raftkafka.client import Admin
+from raftkafka.model.rights import AclFilter
+from tests.cluster_fixtures import assert_no_traceback
+from tests.compatibility.release import release
+from tests.compatibility.test_upgrade import MixedCluster
+from tests.named_callers import creatable, has_ipv6, presenting, rule
+from tests.secure_cluster import AUTHORIZER
+from tests.subjects import EMAIL, certify, former_spelling, java_spelling, with_email
+
+pytestmark = [
+    pytest.mark.integration,
+    pytest.mark.long,
+    pytest.mark.timeout(900),
+    pytest.mark.skipif(not has_ipv6(), reason="this machine has no IPv6"),
+]
+
+RELEASE_0_2_0 = "461d662e9b0d2110f086fdaa66a4c3fd951a8a25"
+KEPT = [
+    rule("ALLOW", "allowed", former_spelling("alice")),
+    rule("ALLOW", "mapped", "mail-bob"),
+    rule("ALLOW", "short-ipv6", host="::1"),
+    *[rule("ALLOW", each) for each in ("denied", "network", "host-name")],
+    rule("DENY", "denied", former_spelling("alice")),
+]
+CHANGED = [
+    rule("ALLOW", "java", java_spelling("alice")),
+    rule("ALLOW", "long-ipv6", host="0:0:0:0:0:0:0:1"),
+    rule("DENY", "network", host="127.0.0.0/8"),
+]
+IDLE = [rule("DENY", "host-name", host="localhost"), rule("DENY", "secret*")]
+TOPICS = {each.resource_name for each in (*KEPT, *CHANGED)}
+BEFORE = {
+    "alice": {"allowed", "network", "host-name"},
+    "bob": {"mapped", "denied", "network", "host-name"},
+    "root": TOPICS,
+    "::1": {"short-ipv6", "denied", "network", "host-name"},
+}
+AFTER = {
+    "alice": {"allowed", "java", "host-name"},
+    "bob": {"mapped", "denied", "host-name"},
+    "root": TOPICS,
+    "::1": BEFORE["::1"] | {"long-ipv6"},
+}
+
+
+class NamedCluster(MixedCluster):
+    """The first listener has no login, and its clients are super users. The other two require a certificate."""
+
+    def __init__(self, directory: Path) -> None:
+        super().__init__(directory, release(RELEASE_0_2_0))
+        certs = directory / "certs"
+        store = issue_into(certs, "node", hosts=[HOST, "::1"])
+        self.tls = {
+            each: presenting(certify(certs, each, with_email(each))) for each in ("alice", "bob", "eve", "root")
+        }
+        self.more = {each: self.more_ports() for each in self.node_ids}
+        for node_id, more in self.more.items():
+            listeners = f"PLAINTEXT://{self.place(node_id).address},SSL://{HOST}:{more.client},SIX://[::1]:{more.raft}"
+            settings = {
+                "listeners": listeners,
+                "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL,SIX:SSL",
+                "ssl.keystore.location": str(store),
+                "ssl.truststore.location": str(certs / "ca.pem"),
+                "ssl.client.auth": "required",
+                "ssl.principal.mapping.rules": f"RULE:^{EMAIL}=(bob)@example.com,.*$/mail-$1/,DEFAULT",
+                "authorizer.class.name": AUTHORIZER,
+                "super.users": f"User:ANONYMOUS;User:{former_spelling('root')}",
+            }
+            self.configure(node_id, settings)
+
+    async def verdicts(self, node_id: int) -> dict[str, set[str]]:
+        more = self.more[node_id]
+        found = {
+            each: await creatable(HOST, more.client, TOPICS, tls=self.tls[each]) for each in ("alice", "bob", "root")
+        }
+        return {**found, "::1": await creatable("::1", more.raft, TOPICS, tls=self.tls["eve"])}
+
+    async def check_verdicts(self) -> None:
+        """An old node asks a new controller on behalf of no user, so each node has the verdicts of its own release."""
+        for node_id in self.node_ids:
+            assert await self.verdicts(node_id) == (BEFORE if node_id in self.old else AFTER), (node_id, self.old)
+
+    async def warnings(self) -> list[str]:
+        command = [Path(sys.executable).with_name("rk"), "lint", "--json", *[each.properties for each in self.places]]
+        done = await asyncio.to_thread(subprocess.run, command, capture_output=True, text=True, check=False)
+        assert (done.returncode, done.stderr) == (0, ""), done.stdout
+        found = json.loads(done.stdout)["findings"]
+        return [each["text"] for each in found if each["level"] == "warning" and "the stored" in each["text"]]
+
+
+async def test_lint_reports_what_changes_and_the_former_spellings_keep_matching(tmp_path: Path) -> None:
+    cluster = NamedCluster(tmp_path / "cluster")
+    try:
+        cluster.start()
+        await cluster.ready()
+        async with Admin(cluster.bootstrap) as admin:
+            await admin.create_acls([*KEPT, *CHANGED, *IDLE])
+
+        async def has_arrived() -> bool:
+            return [await cluster.verdicts(each) for each in cluster.node_ids] == [BEFORE] * 3
+
+        await cluster.eventually(has_arrived, "the old nodes apply the ACLs")
+        warnings = await cluster.warnings()
+        assert len(warnings) == len(CHANGED) + len(IDLE), warnings
+        for acls, words in ((CHANGED, "has no effect in release 0.2.0"), (IDLE, "can never match")):
+            for acl in acls:
+                assert any(f"topic {acl.resource_name}" in each and words in each for each in warnings), acl
+
+        # The controller is upgraded last, so that new nodes forward to an old one.
+        controller = await cluster.controller()
+        for node_id in sorted(cluster.node_ids, key=lambda each: each == controller):
+            await cluster.restart(node_id, old=False)
+            await cluster.check_verdicts()
+        controller = await cluster.controller()
+        await cluster.restart(next(each for each in cluster.node_ids if each != controller), old=True)
+        await cluster.check_verdicts()
+
+        async with Admin(cluster.bootstrap) as admin:
+            filters = [AclFilter(resource_name=each.resource_name, host=each.host) for each in IDLE]
+            assert await admin.delete_acls(filters) == IDLE
+    finally:
+        cluster.close()
+    assert_no_traceback([cluster])
