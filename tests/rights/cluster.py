@@ -1,0 +1,88 @@
+"""A cluster with ACLs, and a super user who sets scenes on it and observes them."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import dataclasses
+
+from raftkafka.cli.up.layout import HOST
+from raftkafka.client.connection.connection import Connection
+from raftkafka.model.errors import ErrorCode
+from tests.clusters import Cluster, eventually
+from tests.secure_cluster import AUTHORIZER
+
+
+class GuardedCluster(Cluster):
+    """The usual ports belong to the operator, who is anonymous. Users log in at `for_users`."""
+
+    def __init__(self, directory, nodes, source=None):
+        """`source` is a checkout from which the nodes run, instead of this one."""
+        super().__init__(directory, nodes, {})
+        self._source = source
+        self.for_users = {place.node_id: self.more_ports().client for place in self.places}
+        for place in self.places:
+            settings = {
+                "listeners": f"PLAINTEXT://{place.address},USERS://{HOST}:{self.for_users[place.node_id]}",
+                "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,USERS:SASL_PLAINTEXT",
+                "authorizer.class.name": AUTHORIZER,
+                "super.users": "User:ANONYMOUS",
+                "cluster.secret.file": str(directory / "cluster.secret"),
+                "connection.failed.authentication.delay.ms": "0",
+                "auto.create.topics.enable": "true",
+                "auto.leader.rebalance.enable": "false",
+                "group.initial.rebalance.delay.ms": "0",
+                "offsets.topic.num.partitions": "3",
+                "transaction.state.log.num.partitions": "3",
+            }
+            self.configure(place.node_id, settings)
+
+    def command_prefix(self, node_id):
+        return () if self._source is None else ("env", f"PYTHONPATH={self._source}", "PYTHONSAFEPATH=1")
+
+
+def errors_in(value):
+    """The error codes anywhere in a response."""
+    if dataclasses.is_dataclass(value):
+        return {code for each in dataclasses.fields(value) for code in errors_in(getattr(value, each.name))}
+    if isinstance(value, tuple | list):
+        return {code for each in value for code in errors_in(each)}
+    return {int(value)} if isinstance(value, ErrorCode) and value else set()
+
+
+class Operator:
+    """Asks every node, so it need not find leaders and coordinators."""
+
+    def __init__(self, links):
+        self._links = links
+
+    @classmethod
+    @contextlib.asynccontextmanager
+    async def of(cls, cluster):
+        links = [await Connection.open(HOST, place.ports.client, client_id="operator") for place in cluster.places]
+        try:
+            yield cls(links)
+        finally:
+            await asyncio.gather(*[each.close() for each in links])
+
+    async def first(self, request):
+        """The response of the first node, which shows the changes that were sent to it."""
+        return await self._links[0].request(request)
+
+    async def every(self, request):
+        return await asyncio.gather(*[each.request(request) for each in self._links])
+
+    async def one(self, request):
+        """The first response without an error, from the node that is responsible."""
+
+        async def accepted():
+            for link in self._links:
+                if not errors_in(response := await link.request(request)):
+                    return response
+            return None
+
+        return await eventually(accepted, f"a node accepts {request}")
+
+    async def rows(self, request, field):
+        """The rows without an error from the responses of all nodes."""
+        return [row for each in await self.every(request) for row in getattr(each, field) if not errors_in(row)]

@@ -1,0 +1,111 @@
+"""The right that a change or a piece of information needs, whichever request brings it about."""
+
+from __future__ import annotations
+
+CLUSTER_ONLY = {
+    "DescribeQuorum": "DESCRIBE",
+    "DescribeAcls": "DESCRIBE",
+    "UpdateFeatures": "ALTER",
+    "AddRaftVoter": "ALTER",
+    "RemoveRaftVoter": "ALTER",
+    "ElectLeaders": "ALTER",
+}
+"""Requests whose effect the test does not observe. Without this right on the cluster, they must be refused."""
+
+NODES_ONLY = {
+    "BrokerRegistration",
+    "BrokerHeartbeat",
+    "AlterPartition",
+    "AllocateProducerIds",
+    "AlterZkSession",
+    "ChangeZnodes",
+    "TouchZkSessions",
+    "Envelope",
+}
+
+NAMES_ANY_TOPIC = {
+    "DescribeLogDirs": "DESCRIBE",
+    "ListPartitionReassignments": "DESCRIBE",
+    "ListConfigResources": "DESCRIBE_CONFIGS",
+    "ElectLeaders": "ALTER",
+    "GET /brokers/{broker}": "DESCRIBE",
+    "GET /reassignments": "DESCRIBE",
+    "DELETE /reassignments": "ALTER",
+    "POST /elections/preferred": "ALTER",
+}
+"""As in Apache Kafka, these requests name all topics to a user with this right on the cluster."""
+
+SERVED_AS = {"DescribeTopicPartitions": "Metadata", "AlterReplicaLogDirs": "DescribeLogDirs"}
+"""The audit log names the API that does the work."""
+
+LISTS_ACLS = {"DescribeAcls", "GET /rights"}
+
+
+def may_know(rights, action, secret):
+    """Whether the response to `action` may contain a secret of the scene."""
+    may = rights.may
+    if action in LISTS_ACLS and may("DESCRIBE"):
+        return secret[0] in ("topic", "group", "transaction", "user")
+    match secret:
+        case "topic" | "topic id", topic:
+            return may("DESCRIBE", "TOPIC", topic) or (action in NAMES_ANY_TOPIC and may(NAMES_ANY_TOPIC[action]))
+        case "record", topic:
+            return may("READ", "TOPIC", topic) or (action == "Fetch" and may("CLUSTER_ACTION"))
+        case "config", topic:
+            return may("DESCRIBE_CONFIGS", "TOPIC", topic)
+        case "group", group:
+            return may("DESCRIBE", "GROUP", group) or (action in ("ListGroups", "GET /groups") and may("DESCRIBE"))
+        case "member", group:
+            return may("DESCRIBE", "GROUP", group) or may("READ", "GROUP", group)
+        case "offset", group, topic:
+            return may("DESCRIBE", "GROUP", group) and may("DESCRIBE", "TOPIC", topic)
+        case "transaction", name:
+            return may("DESCRIBE", "TRANSACTIONAL_ID", name)
+        case "user", _:
+            return may("DESCRIBE") or (action == "DescribeClientQuotas" and may("DESCRIBE_CONFIGS"))
+    raise AssertionError(f"no rule for {secret}")
+
+
+def may_change(rights, scene, fact, before, after):
+    """Whether the user may have changed a fact. None stands for a fact that does not exist."""
+    may = rights.may
+    ends_transactions = (
+        may("ALTER")
+        or may("CLUSTER_ACTION")
+        or any(may("WRITE", "TRANSACTIONAL_ID", each) for each in scene.transactions)
+    )
+
+    def creates(topic):
+        return may("CREATE") or may("CREATE", "TOPIC", topic)
+
+    def replaces(topic):
+        """What belongs to a topic comes and goes with it."""
+        return may("DELETE", "TOPIC", topic) or (topic not in scene.topic_ids and creates(topic))
+
+    match fact:
+        case "topic", topic:
+            return (before is None or may("DELETE", "TOPIC", topic)) and (after is None or creates(topic))
+        case "partitions", topic:
+            return may("ALTER", "TOPIC", topic) or replaces(topic)
+        case "replicas", topic:
+            return may("ALTER") or replaces(topic)
+        case "config", topic:
+            return may("ALTER_CONFIGS", "TOPIC", topic) or replaces(topic)
+        case "start", topic:
+            return replaces(topic)
+        case "end", topic:
+            return may("WRITE", "TOPIC", topic) or replaces(topic) or (ends_transactions and topic in scene.topics)
+        case "open records", topic:
+            return ends_transactions or replaces(topic)
+        case "members", group:
+            return may("READ", "GROUP", group)
+        case "offset", group, topic:
+            is_deleted = after is None and (may("DELETE", "GROUP", group) or may("DELETE", "TOPIC", topic))
+            return is_deleted or (may("READ", "GROUP", group) and may("READ", "TOPIC", topic))
+        case "transaction", name:
+            return may("WRITE", "TRANSACTIONAL_ID", name)
+        case "acl" | "user", _:
+            return may("ALTER")
+        case "quota" | "broker config", _:
+            return may("ALTER_CONFIGS")
+    raise AssertionError(f"no rule for {fact}")
