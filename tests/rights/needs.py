@@ -47,6 +47,8 @@ def may_know(rights, action, secret):
     if action in LISTS_ACLS and may("DESCRIBE"):
         return secret[0] in ("topic", "group", "transaction", "user")
     match secret:
+        case "topic" | "topic id", topic if action == "DeleteTopics" and may("DELETE", "TOPIC", topic):
+            return True  # also where DESCRIBE is denied
         case "topic" | "topic id", topic:
             return may("DESCRIBE", "TOPIC", topic) or (action in NAMES_ANY_TOPIC and may(NAMES_ANY_TOPIC[action]))
         case "record", topic:
