@@ -13,8 +13,9 @@ import asyncio
 import logging
 from asyncio.tasks import sleep
 from collections.abc import Callable
+from functools import partial
 from random import Random
-from typing import Final
+from typing import Any, Final, Protocol
 
 from raftkafka.broker.background import Tasks
 from raftkafka.broker.broker_liveness import BrokerLiveness
@@ -67,6 +68,7 @@ from raftkafka.model.api.reassignments import AlterPartitionReassignments, ListP
 from raftkafka.model.api.scram import AlterUserScramCredentials
 from raftkafka.model.api.topics import CreateTopics, DeleteTopics
 from raftkafka.model.api.znodes import AlterZkSession, ChangeZnodes, TouchZkSessions
+from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import SUPPORTED, FeatureRange
 from raftkafka.model.ids import NodeId, Term, TimestampMs, TopicId
@@ -88,8 +90,19 @@ VOTER_PATIENCE_MAX_S: Final = 60.0
 """The longest wait for an observer to catch up, regardless of the request's timeout."""
 
 
+class Guard(Protocol):
+    """Checks a client's rights in `image`. Implemented by `authorization.changes.ChangeRights`."""
+
+    def __call__(self, caller: RequestContext, image: Image, request: Request, proceed: Callable[[Any], Any]) -> Any:
+        """What `proceed` returns for the permitted rows, with the refusals added; a response if no row is permitted.
+
+        Raises:
+            ApiError: the whole request is refused.
+        """
+
+
 class Controller:
-    """Active only on the node that leads Raft."""
+    """Active only on the node that leads Raft. `guard` is None if the node has no authorizer."""
 
     def __init__(
         self,
@@ -105,7 +118,9 @@ class Controller:
         new_cluster_id: Callable[[], str],
         new_topic_id: Callable[[], TopicId],
         now_ms: Callable[[], TimestampMs],
+        guard: Guard | None = None,
     ) -> None:
+        self.guard = guard
         self._settings = settings
         self._consensus = consensus
         self._queue = queue
@@ -139,65 +154,95 @@ class Controller:
         consensus.on_leader_change(self._leader_changed)
         consensus.on_peer_change(self._peer_changed)
 
-    async def handle(self, request: Request) -> Response:
-        """Handle a request to the controller.
+    async def handle(self, request: Request, caller: RequestContext | None = None) -> Response:
+        """Handle a request of the client `caller`, or of a node.
 
         Raises:
-            ApiError: NOT_CONTROLLER if this node is not the controller.
+            ApiError: NOT_CONTROLLER if this node is not the controller, or the caller lacks a right to the cluster.
         """
         if not self.active:
             raise ApiError(ErrorCode.NOT_CONTROLLER, "this node is not the controller")
         match request:
-            case BrokerHeartbeat():
+            case BrokerHeartbeat() if caller is None:
                 return await self._heartbeat(request)
-            case BrokerRegistration():
+            case BrokerRegistration() if caller is None:
                 return await self._register(request)
-            case AlterPartition():
-                return await self._submit(lambda image: partitions.decide_alter_partition(image, request))
+            case TouchZkSessions() if caller is None:
+                return self._zookeeper.heard(request)
             case AddRaftVoter() | RemoveRaftVoter():
-                return await self._change_voters(request)
-            case UpdateFeatures():
-                return await self._submit(
-                    lambda image: features.decide_update_features(image, request, known=self._features)
-                )
+                changed: Response = await self.check_here(caller, request, self._change_voters)
+                return changed
             case CreateTopics():
-                return await self._create_topics(request)
-            case DeleteTopics():
-                enabled = self._settings.delete_topic_enable
-                return await self._submit(
-                    lambda image: topics.decide_delete_topics(image, request, delete_topic_enable=enabled)
-                )
-            case AllocateProducerIds():
-                return await self._submit(lambda image: producers.decide_allocate_producer_ids(image, request))
+                default = self._settings.default_replication_factor
+                factors = [
+                    default if each.replication_factor == -1 else each.replication_factor for each in request.topics
+                ]
+                await self._brokers_registered(max(factors, default=1), timeout_ms=request.timeout_ms)
             case CreatePartitions():
                 await self._brokers_registered(1, timeout_ms=request.timeout_ms)
-                return await self._submit(
-                    lambda image: new_partitions.decide_create_partitions(image, request, random=self._random)
+
+        def decide(image: Image) -> Decision:
+            outcome = self._guarded(caller, image, request, partial(self._decide, image))
+            return outcome if isinstance(outcome, Decision) else Decision(respond=lambda _: outcome)
+
+        answer = await self._submit(decide)
+        if isinstance(request, ChangeZnodes):
+            self._look_for_resignation()
+        return answer
+
+    def check_here(self, caller: RequestContext | None, request: Request, proceed: Callable[[Any], Any]) -> Any:
+        """Apply the guard with this node's image, to a request that does not pass through this node's queue."""
+        return self._guarded(caller, self._store.image, request, proceed)
+
+    def _guarded(
+        self, caller: RequestContext | None, image: Image, request: Request, proceed: Callable[[Any], Any]
+    ) -> Any:
+        if caller is None or self.guard is None:
+            return proceed(request)
+        return self.guard(caller, image, request, proceed)
+
+    def _decide(self, image: Image, request: Request) -> Decision:
+        settings = self._settings
+        match request:
+            case AlterPartition():
+                return partitions.decide_alter_partition(image, request)
+            case UpdateFeatures():
+                return features.decide_update_features(image, request, known=self._features)
+            case CreateTopics():
+                return topics.decide_create_topics(
+                    image,
+                    request,
+                    default_partitions=settings.num_partitions,
+                    default_replication_factor=settings.default_replication_factor,
+                    new_topic_id=self._new_topic_id,
+                    random=self._random,
                 )
+            case DeleteTopics():
+                return topics.decide_delete_topics(image, request, delete_topic_enable=settings.delete_topic_enable)
+            case AllocateProducerIds():
+                return producers.decide_allocate_producer_ids(image, request)
+            case CreatePartitions():
+                return new_partitions.decide_create_partitions(image, request, random=self._random)
             case AlterPartitionReassignments():
-                return await self._submit(lambda image: reassignments.decide_reassign(image, request))
+                return reassignments.decide_reassign(image, request)
             case ListPartitionReassignments():
-                return await self._submit(lambda _: reassignments.decide_list_reassignments(request))
+                return reassignments.decide_list_reassignments(request)
             case IncrementalAlterConfigs():
-                return await self._submit(lambda image: configs.decide_alter_configs(image, request))
+                return configs.decide_alter_configs(image, request)
             case AlterClientQuotas():
-                return await self._submit(lambda image: quotas.decide_alter_quotas(image, request))
+                return quotas.decide_alter_quotas(image, request)
             case CreateAcls():
-                return await self._submit(lambda image: acls.decide_create_acls(image, request))
+                return acls.decide_create_acls(image, request)
             case DeleteAcls():
-                return await self._submit(lambda image: acls.decide_delete_acls(image, request))
+                return acls.decide_delete_acls(image, request)
             case AlterUserScramCredentials():
-                return await self._submit(lambda image: users.decide_alter_users(image, request))
+                return users.decide_alter_users(image, request)
             case AlterZkSession():
-                return await self._submit(lambda image: znodes.decide_alter_session(image, request))
+                return znodes.decide_alter_session(image, request)
             case ChangeZnodes():
-                answer = await self._submit(lambda image: znodes.decide_change_znodes(image, request, self._rules()))
-                self._look_for_resignation()
-                return answer
-            case TouchZkSessions():
-                return self._zookeeper.heard(request)
+                return znodes.decide_change_znodes(image, request, self._rules())
             case ElectLeaders():
-                return await self._submit(lambda image: elections.decide_elect_leaders(image, request))
+                return elections.decide_elect_leaders(image, request)
             case _:
                 raise ApiError(ErrorCode.INVALID_REQUEST, f"{type(request).__name__} is not for the controller")
 
@@ -409,24 +454,6 @@ class Controller:
             raise ApiError(ErrorCode.REQUEST_TIMED_OUT, f"the outcome is unknown: {error}") from error
 
     # Topics
-
-    async def _create_topics(self, request: CreateTopics) -> Response:
-        settings = self._settings
-        default = settings.default_replication_factor
-        factors = [default if each.replication_factor == -1 else each.replication_factor for each in request.topics]
-        await self._brokers_registered(max(factors, default=1), timeout_ms=request.timeout_ms)
-
-        def decide(image: Image) -> Decision:
-            return topics.decide_create_topics(
-                image,
-                request,
-                default_partitions=settings.num_partitions,
-                default_replication_factor=default,
-                new_topic_id=self._new_topic_id,
-                random=self._random,
-            )
-
-        return await self._submit(decide)
 
     async def _brokers_registered(self, wanted: int, *, timeout_ms: int) -> None:
         """While a cluster starts, wait for `wanted` brokers to register, if it has that many: ports open before

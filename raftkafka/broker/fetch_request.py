@@ -16,8 +16,10 @@ from raftkafka.broker.partition import Partition
 from raftkafka.broker.purgatory import WAIT_MAX_S, DelayedFetch, Turns
 from raftkafka.broker.replica_throttle import ReplicaThrottle
 from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartitionResponse, FetchResponse
+from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_NODE, NO_OFFSET, Offset
+from raftkafka.model.topics import absent_name
 from raftkafka.replica.fetch_session import NO_SESSION
 from raftkafka.storage.reading import ReadResult
 
@@ -37,6 +39,7 @@ class FetchRequest:
         "_cold",
         "_cold_rows",
         "_committed",
+        "_context",
         "_delayed",
         "_ends_segment",
         "_found_bytes",
@@ -56,9 +59,17 @@ class FetchRequest:
     )
 
     def __init__(
-        self, reader: FetchReader, request: Fetch, session: FetchSession, *, whole: bool, turns: Turns
+        self,
+        reader: FetchReader,
+        context: RequestContext,
+        request: Fetch,
+        session: FetchSession,
+        *,
+        whole: bool,
+        turns: Turns,
     ) -> None:
         self._reader = reader
+        self._context = context
         self._throttle: ReplicaThrottle | None = None
         self._turns = turns
         self._request = request
@@ -118,6 +129,13 @@ class FetchRequest:
     def _one(self, row: FetchRow, budget: int, *, first: bool) -> tuple[FetchPartitionResponse | None, int]:
         """The response for one partition (None if nothing changed) and its size in bytes."""
         wanted = row.asked
+        why_not_read = self._context.why_not_read
+        if why_not_read is not None:
+            topic = self._reader.store.image.topics.get(wanted.topic_id)
+            name = row.deleted_topic or absent_name(wanted.topic_id) if topic is None else topic.name
+            # Without a name, `check` below refuses the id.
+            if name is not None and (code := why_not_read(self._context, name)):
+                return FetchPartitionResponse(topic_id=wanted.topic_id, partition=wanted.partition, error_code=code), 0
         rack_id = self._request.rack_id
         try:
             partition = self._reader.check(row, replica=self._replica, rack_id=rack_id)

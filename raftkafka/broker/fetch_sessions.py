@@ -20,6 +20,7 @@ from raftkafka.broker.partition import Partition
 from raftkafka.broker.purgatory import DelayedFetch
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.fetch import Fetch, FetchPartition
+from raftkafka.model.context import ANONYMOUS
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import (
     NO_EPOCH,
@@ -105,7 +106,8 @@ class FetchRow:
 
 class FetchSession:
     """`due` holds the rows to examine for the next response. With `hurries`, a new high watermark alone triggers a
-    response. If the client names its topics, a row follows its name from one topic to the next.
+    response. If the client names its topics, a row follows its name from one topic to the next. Only `user` may
+    continue or close the session, because its responses name its topics.
     """
 
     __slots__ = (
@@ -122,9 +124,13 @@ class FetchSession:
         "rows",
         "session_id",
         "topics",
+        "user",
     )
 
-    def __init__(self, *, session_id: int, replica_id: NodeId, now: float, hurries: bool, topics: Topics) -> None:
+    def __init__(
+        self, *, session_id: int, replica_id: NodeId, now: float, hurries: bool, topics: Topics, user: str
+    ) -> None:
+        self.user = user
         self.topics = topics
         self.session_id = session_id
         self.replica_id = replica_id
@@ -210,7 +216,15 @@ class FetchSessions:
                 session.rebind(new_ids)
                 self.partitions += len(session.rows) - count
 
-    def open(self, request: Fetch, now: float, *, topics: Topics = Topics.NATIVE_IDS) -> FetchSession:
+    def rights_changed(self) -> None:
+        """Check each partition of a consumer again for its next response."""
+        for session in self._sessions.values():
+            if not session.is_follower:
+                session.due.update(dict.fromkeys(session.rows.values()))
+
+    def open(
+        self, request: Fetch, now: float, *, topics: Topics = Topics.NATIVE_IDS, user: str = ANONYMOUS
+    ) -> FetchSession:
         """Find and update the request's session. A sessionless request gets a temporary one without an id.
 
         Raises:
@@ -218,10 +232,10 @@ class FetchSessions:
         """
         if request.session_epoch in (FINAL_EPOCH, INITIAL_EPOCH):
             if request.session_id != NO_SESSION:
-                self._close_own(request)
-            return self._begin(request, now, topics=topics)
+                self._close_own(request, user)
+            return self._begin(request, now, topics=topics, user=user)
         session = self._sessions.get(request.session_id)
-        if session is None or session.replica_id != request.replica_id:
+        if session is None or session.replica_id != request.replica_id or session.user != user:
             raise ApiError(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
         if session.epoch != request.session_epoch:
             raise ApiError(ErrorCode.INVALID_FETCH_SESSION_EPOCH)
@@ -249,7 +263,7 @@ class FetchSessions:
         self._sessions[session.session_id] = self._sessions.pop(session.session_id)
         return session
 
-    def _begin(self, request: Fetch, now: float, *, topics: Topics) -> FetchSession:
+    def _begin(self, request: Fetch, now: float, *, topics: Topics, user: str) -> FetchSession:
         count = len(request.partitions)
         if request.session_epoch == INITIAL_EPOCH and request.replica_id != NO_NODE:
             self._make_followers_room(count)
@@ -264,6 +278,7 @@ class FetchSessions:
             now=now,
             hurries=self._hurries,
             topics=topics,
+            user=user,
         )
         session.isolation_level = request.isolation_level
         session.ask(request.partitions)
@@ -310,9 +325,9 @@ class FetchSessions:
             self.evictions += 1
             self.close(session)
 
-    def _close_own(self, request: Fetch) -> None:
+    def _close_own(self, request: Fetch, user: str) -> None:
         session = self._sessions.get(request.session_id)
-        if session is not None and session.replica_id == request.replica_id:
+        if session is not None and session.replica_id == request.replica_id and session.user == user:
             self.close(session)
 
     def close(self, session: FetchSession) -> None:

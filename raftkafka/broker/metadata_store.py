@@ -101,11 +101,6 @@ class MetadataStore:
         return endpoint.host, endpoint.port, broker.rack
 
     @staticmethod
-    def why_missing(name: str, operation: int) -> ErrorCode:
-        """As `authorization.authorizer.CallerNames`, without an authorizer."""
-        return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-
-    @staticmethod
     def allowed(resource_type: AclResourceType, name: str = CLUSTER_NAME) -> int:
         """Without an authorizer, all operations are allowed."""
         return sum([1 << each for each in OPERATIONS_OF[resource_type]])

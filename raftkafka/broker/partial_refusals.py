@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any, Final, cast
 
 from raftkafka.broker.services import Outcome
+from raftkafka.metadata.decide import Decision
 from raftkafka.model.api import Response, response_of
 from raftkafka.model.errors import ErrorCode
 
@@ -17,9 +18,12 @@ Proceed = Callable[[Any], Outcome]
 
 
 def after(outcome: Outcome, change: Callable[[Any], Response]) -> Outcome:
-    """Apply `change` to the response, now or when it is ready."""
+    """Apply `change` to the response, now or when it is ready. On the controller, `outcome` can be a `Decision`."""
     if outcome is None:
         return None
+    if isinstance(outcome, Decision):
+        respond = outcome.respond
+        return cast(Outcome, replace(outcome, respond=lambda image: change(respond(image))))
     if not hasattr(outcome, "__await__"):
         return change(outcome)
 

@@ -5,7 +5,7 @@ Layer 0.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Final
 
@@ -49,6 +49,8 @@ class RequestContext:
     """
     pace: ConsumerPace | None = None
     """Set while a librdkafka consumer reads a backlog."""
+    why_not_read: Callable[[RequestContext, str], ErrorCode] | None = None
+    """Checks the client's right to read a topic. Set before each Fetch reaches its handler, if ACLs apply to the client."""
 
     @property
     def is_node(self) -> bool:

@@ -242,9 +242,6 @@ class Names:
     def address(self, node_id: int, listener: str) -> None:
         return None
 
-    def why_missing(self, name: str, operation: int) -> ErrorCode:
-        return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-
     def allowed(self, resource_type: int, name: str = "") -> int:
         return 0
 

@@ -168,19 +168,15 @@ def test_metadata_creates_an_internal_topic_with_its_own_settings(link, topic, p
     assert link.ask("DescribeConfigs", 2, resources=rows).results[0].configs[0].value == "compact"
 
 
-@pytest.mark.parametrize("version", [12, 13])
-def test_a_session_never_keeps_a_missing_topic_that_its_client_may_not_read(rk_cluster, version):
+def test_a_session_does_not_read_a_forbidden_topic_that_appears_later(rk_cluster):
     rights = {"authorizer.class.name": "StandardAuthorizer", "allow.everyone.if.no.acl.found": "true"}
     with Link(rk_cluster(properties=rights).bootstrap) as link:
-        topic_id = link.create("orders")
+        link.create("orders")
         acl = {"resource_type": 2, "resource_name": "secret", "resource_pattern_type": 3, "host": "*"}
         acl |= {"principal": "User:ANONYMOUS", "operation": 3, "permission_type": 2}  # may not read
-        assert link.ask("CreateAcls", 1, creations=[acl]).results[0].error_code == 0
-        known, missing = (topic_id, uuid.uuid4()) if version in BY_ID else ("orders", "secret")
-        session = Session(link, version)
-        session.fetch(known)
+        assert link.ask("CreateAcls", 1, creations=[acl, acl | {"operation": 2, "permission_type": 3}]).results
+        session = Session(link, 12)
+        assert session.fetch("orders", "secret") == {"orders": (0, False), "secret": (29, False)}
         assert session.id
-        assert session.ask(missing).error_code == 70
-        session = Session(link, version)
-        assert session.fetch(missing) == {missing: (UNKNOWN_TOPIC_ID if version in BY_ID else 29, False)}
-        assert session.id == 0
+        link.create("secret")
+        assert session.fetch() == {"secret": (29, False)}

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections import OrderedDict
 from collections.abc import Callable
+from copy import copy
 from typing import Final
 
 from raftkafka.broker.audit import Refusals
@@ -11,7 +11,6 @@ from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
 from raftkafka.model.context import RequestContext
-from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NodeId, TopicId
 from raftkafka.model.rights import CLUSTER_NAME, OPERATIONS_OF, USER_PREFIX, AclOperation, AclResourceType
 from raftkafka.model.settings.values import AuthorizerSettings
@@ -20,53 +19,38 @@ from raftkafka.security.acls import Caller, Rights
 
 DECISIONS_MAX: Final = 10_000
 """The number of cached decisions. Clients repeat the same requests."""
-SESSIONS_MAX: Final = 10_000
-
-
-Owner = tuple[str, str, int]
-"""Principal and host of a client, and the generation of the ACLs."""
-
-
-class FetchSessionOwners:
-    """The owner of each fetch session."""
-
-    def __init__(self) -> None:
-        self._owners: OrderedDict[int, Owner] = OrderedDict()
-
-    def note(self, session_id: int, owner: Owner) -> None:
-        self._owners[session_id] = owner
-        if len(self._owners) > SESSIONS_MAX:
-            self._owners.popitem(last=False)
-
-    def get(self, session_id: int) -> Owner | None:
-        return self._owners.get(session_id)
 
 
 class Authorizer:
-    """`generation` rises whenever an ACL changes."""
+    """Follows the ACLs of the image in `store`."""
 
     def __init__(self, *, settings: AuthorizerSettings, store: MetadataStore, now: Callable[[], float]) -> None:
         self._settings = settings
         self._now = now
         self._refusals = Refusals()
-        self._decisions: dict[tuple[tuple[str, ...], str, int, int, str], bool] = {}
-        self.generation = 0
-        self.fetch_sessions = FetchSessionOwners()
-        self._rights = self._of(store.image)
+        self._adopt(store.image)
         store.subscribe(self._on_change)
 
-    def _of(self, image: Image) -> Rights:
-        return Rights(
+    def _adopt(self, image: Image) -> None:
+        self._acls = image.acls
+        self._rights = Rights(
             image.acls,
             super_users=self._settings.super_users,
             allow_without_acls=self._settings.allow_without_acls,
         )
+        self._decisions: dict[tuple[tuple[str, ...], str, int, int, str], bool] = {}
 
     def _on_change(self, image: Image, changes: Changes) -> None:
-        if changes.acls:
-            self._rights = self._of(image)
-            self._decisions.clear()
-            self.generation += 1
+        if image.acls is not self._acls:
+            self._adopt(image)
+
+    def at(self, image: Image) -> Authorizer:
+        """The rights in `image`, which may hold changes that are decided but not yet committed."""
+        if image.acls is self._acls:
+            return self
+        ahead = copy(self)
+        ahead._adopt(image)
+        return ahead
 
     def allows(self, context: RequestContext, operation: int, resource_type: int, name: str) -> bool:
         """Nodes of the cluster may do everything."""
@@ -121,11 +105,8 @@ class Latched:
 class CallerNames:
     """The topics as one Kafka client may see them; implements `wire.kafka.api.TopicNames`."""
 
-    def __init__(
-        self, store: MetadataStore, authorizer: Authorizer, is_current: Callable[[], bool], context: RequestContext
-    ) -> None:
+    def __init__(self, store: MetadataStore, authorizer: Authorizer, context: RequestContext) -> None:
         self._store = store
-        self._is_current = is_current
         self._authorizer = authorizer
         self._context = context
 
@@ -141,14 +122,6 @@ class CallerNames:
 
     def address(self, node_id: NodeId, listener: str) -> tuple[str, int, str | None] | None:
         return self._store.address(node_id, listener)
-
-    def why_missing(self, name: str, operation: int) -> ErrorCode:
-        """Hides from unauthorized clients whether the topic exists. Until the node has read the metadata, clients get a
-        retriable error.
-        """
-        if not self._is_current() or self._authorizer.allows(self._context, operation, AclResourceType.TOPIC, name):
-            return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-        return ErrorCode.TOPIC_AUTHORIZATION_FAILED
 
     def allowed(self, resource_type: AclResourceType, name: str = CLUSTER_NAME) -> int:
         """The operations that the client may carry out, as Kafka's bit field."""

@@ -17,11 +17,13 @@ from raftkafka.model.api import Request, Response, name_of
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode, InvariantViolationError
+from raftkafka.model.settings.values import Settings
 
 NOT_READY: Final = "this broker has not read the metadata yet"
 LOOK_S: Final = 0.01
 METADATA_WAIT_S: Final = 10.0
 """How long a request waits for a newly started node to load the ACLs."""
+_DEFAULTS: Final = Settings()
 
 
 class AuthorizedDispatch:
@@ -39,6 +41,7 @@ class AuthorizedDispatch:
         authorizer: Authorizer,
         store: MetadataStore,
         is_current: Callable[[], bool],
+        settings: Settings = _DEFAULTS,
     ) -> None:
         missing = [name_of(each) for each in routes if each not in RULES]
         if missing:
@@ -46,6 +49,7 @@ class AuthorizedDispatch:
         self._dispatch = dispatch
         self._authorizer = authorizer
         self._store = store
+        self._settings = settings
         self._is_current = is_current
         self._rules = {request: (name_of(request), rule) for request, rule in RULES.items()}
 
@@ -58,7 +62,9 @@ class AuthorizedDispatch:
         api, rule = row
         if not self._is_current() and rule is not unrestricted and not self._authorizer.is_super_user(context):
             return self._later(context, request)
-        access = Access(authorizer=self._authorizer, store=self._store, context=context, api=api)
+        access = Access(
+            authorizer=self._authorizer, image=self._store.image, settings=self._settings, context=context, api=api
+        )
         return rule(access, request, partial(self._dispatch, context))
 
     def _later(self, context: RequestContext, request: Request) -> Awaitable[Response]:

@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from raftkafka.broker.authorization.rules import SENTENCES, Access, on_each
+from raftkafka.broker.authorization.rules import SENTENCES, Access, on_each, on_group
+from raftkafka.broker.handlers.group_members import lacks_protocol
 from raftkafka.broker.partial_refusals import Proceed, after
 from raftkafka.broker.services import Outcome
 from raftkafka.model.api import Response
@@ -25,7 +26,9 @@ from raftkafka.model.api.committed_offsets import (
     OffsetFetchResponse,
     OffsetFetchTopicResponse,
 )
+from raftkafka.model.api.group_members import SyncGroup, SyncGroupResponse
 from raftkafka.model.api.groups import (
+    KEY_TYPE_GROUP,
     KEY_TYPE_TRANSACTION,
     Coordinator,
     DescribedGroup,
@@ -35,6 +38,7 @@ from raftkafka.model.api.groups import (
 )
 from raftkafka.model.api.transactions import TxnOffsetCommit, TxnOffsetCommitResponse
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
 
 _GROUP: Final = AclResourceType.GROUP
@@ -43,6 +47,8 @@ _NONE: Final = ErrorCode.NONE
 
 
 def check_find_coordinator(access: Access, request: FindCoordinator, proceed: Proceed) -> Outcome:
+    if request.key_type not in (KEY_TYPE_GROUP, KEY_TYPE_TRANSACTION):
+        return proceed(request)  # the handler refuses every key
     kind = AclResourceType.TRANSACTIONAL_ID if request.key_type == KEY_TYPE_TRANSACTION else _GROUP
     return on_each(
         "coordinator_keys",
@@ -58,6 +64,16 @@ check_describe: Final = on_each(
     lambda access, name: access.why_not(AclOperation.DESCRIBE, _GROUP, name),
     lambda name, code: DescribedGroup(group_id=name, error_code=code),
 )
+
+
+_read_group: Final = on_group(AclOperation.READ)
+
+
+def check_sync(access: Access, request: SyncGroup, proceed: Proceed) -> Outcome:
+    """Kafka reports a missing protocol before it checks the right."""
+    if lacks_protocol(access.context, request):
+        return SyncGroupResponse(error_code=ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
+    return _read_group(access, request, proceed)
 
 
 def check_list(access: Access, request: ListGroups, proceed: Proceed) -> Outcome:
@@ -91,13 +107,13 @@ def check_commit(
     if code is not _NONE:
         told = tuple([refusal(topic, code) for topic in request.topics])
         return (OffsetCommitResponse if isinstance(request, OffsetCommit) else TxnOffsetCommitResponse)(topics=told)
-    return on_each(
-        "topics",
-        "topics",
-        # The name is empty if the request used the id of a deleted topic.
-        lambda access, topic: access.why_not(AclOperation.READ, _TOPIC, topic.name) if topic.name else _NONE,
-        refusal,
-    )(access, request, proceed)
+    return on_each("topics", "topics", _why_not_commit, refusal)(access, request, proceed)
+
+
+def _why_not_commit(access: Access, topic: OffsetCommitTopic) -> ErrorCode:
+    if not topic.name and topic.topic_id != NO_TOPIC_ID:
+        return ErrorCode.UNKNOWN_TOPIC_ID  # the id has no name on this node
+    return access.why_not(AclOperation.READ, _TOPIC, topic.name)
 
 
 def check_offset_delete(access: Access, request: OffsetDelete, proceed: Proceed) -> Outcome:

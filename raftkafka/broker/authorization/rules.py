@@ -1,6 +1,8 @@
 """The kinds of rules: for the cluster, for one group, and for each row of a request. Layer 3.
 
-A rule passes the authorized rows on and adds errors for the others to the response.
+A rule passes the authorized rows on and adds errors for the others to the response. Invariant: a row is passed on only
+if the client has the right to its name. Rights belong to names and an id never changes its name, so the check holds
+however long the handler waits.
 """
 
 from __future__ import annotations
@@ -10,15 +12,16 @@ from functools import partial
 from typing import Any, Final
 
 from raftkafka.broker.authorization.authorizer import Authorizer
-from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partial_refusals import Proceed, refuse_rows
 from raftkafka.broker.services import Outcome
+from raftkafka.metadata.image import Image
 from raftkafka.model.api import Response, response_of
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import TopicId
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
+from raftkafka.model.settings.values import Settings
 from raftkafka.model.topics import absent_name
 
 ERRORS: Final[dict[int, ErrorCode]] = {
@@ -32,10 +35,11 @@ _NONE: Final = ErrorCode.NONE
 
 @frozen
 class Access:
-    """One request of one client."""
+    """One request of one client, and the image that it acts on."""
 
     authorizer: Authorizer
-    store: MetadataStore
+    image: Image
+    settings: Settings
     context: RequestContext
     api: str
 
@@ -50,10 +54,14 @@ class Access:
         self.authorizer.refused(self.context, operation, resource_type, name, api=self.api)
         return ERRORS[resource_type]
 
+    def topic_name(self, topic_id: TopicId) -> str | None:
+        topic = self.image.topics.get(topic_id)
+        return absent_name(topic_id) if topic is None else topic.name
+
     def why_not_topic(self, operation: int, topic_id: TopicId) -> ErrorCode:
-        """An unknown id passes, and the handler reports it."""
-        name = self.store.topic_name(topic_id) or absent_name(topic_id)
-        return _NONE if name is None else self.why_not(operation, AclResourceType.TOPIC, name)
+        """An unknown id is refused, because its topic may appear before the handler acts."""
+        name = self.topic_name(topic_id)
+        return ErrorCode.UNKNOWN_TOPIC_ID if name is None else self.why_not(operation, AclResourceType.TOPIC, name)
 
     def demand(self, operation: int, resource_type: int = AclResourceType.CLUSTER, name: str = CLUSTER_NAME) -> None:
         """Raises ApiError if the operation is not allowed."""
@@ -74,6 +82,11 @@ Rule = Callable[[Access, Any, Proceed], Outcome]
 
 def unrestricted(access: Access, request: Any, proceed: Proceed) -> Outcome:
     """The API needs no right, or its handler accepts only nodes."""
+    return proceed(request)
+
+
+def at_controller(access: Access, request: Any, proceed: Proceed) -> Outcome:
+    """The handler only forwards the request, and the controller applies the API's row of `CONTROLLER_RULES`."""
     return proceed(request)
 
 

@@ -1,6 +1,7 @@
 """The right that each API needs, as Apache Kafka's brokers demand it. Layer 3.
 
 If an API has no row here, a node with an authorizer does not start (see `AuthorizedDispatch`), and a test fails.
+`RULES` apply on the node that receives a request, and `CONTROLLER_RULES` when the controller decides a change.
 """
 
 from __future__ import annotations
@@ -8,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from raftkafka.broker.authorization import groups, topics, transactions
-from raftkafka.broker.authorization.fetch import check_fetch
+from raftkafka.broker.authorization import configs, groups, topic_changes, topics, transactions
 from raftkafka.broker.authorization.refusals import refused_election, refused_reassignment, refused_users
 from raftkafka.broker.authorization.rules import (
     Access,
     Rule,
+    at_controller,
     on_cluster,
     on_each,
     on_group,
@@ -29,16 +30,14 @@ from raftkafka.model.api.cluster import ApiVersions, DescribeCluster, DescribeQu
 from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetDelete, OffsetFetch
 from raftkafka.model.api.configs import (
     AlterConfigs,
-    AlteredResource,
     DescribeConfigs,
-    DescribedResource,
     IncrementalAlterConfigs,
     ListConfigResources,
-    ResourceType,
 )
 from raftkafka.model.api.delegation_tokens import DescribeDelegationToken
 from raftkafka.model.api.delete_records import DeleteRecords, DeleteRecordsPartitionResponse
 from raftkafka.model.api.elections import ElectLeaders
+from raftkafka.model.api.envelope import Envelope
 from raftkafka.model.api.features import UpdateFeatures
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.group_members import Heartbeat, JoinGroup, LeaveGroup, SyncGroup
@@ -52,7 +51,7 @@ from raftkafka.model.api.offsets import (
     OffsetForLeaderEpoch,
     OffsetForLeaderEpochPartitionResponse,
 )
-from raftkafka.model.api.partitions import CreatePartitions, GrownTopic
+from raftkafka.model.api.partitions import CreatePartitions
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.api.producers import AllocateProducerIds, DescribeProducers, InitProducerId, PartitionProducers
 from raftkafka.model.api.quorum import AddRaftVoter, RemoveRaftVoter
@@ -77,22 +76,6 @@ from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
 _O: Final = AclOperation
 
 
-def _config_rows(operation: AclOperation, refusal: Any) -> Rule:
-    """Topic configs need a right to the topic, and broker configs a right to the cluster."""
-
-    def why_not(access: Access, row: Any) -> ErrorCode:
-        if row.resource_type == ResourceType.TOPIC:
-            return access.why_not(operation, AclResourceType.TOPIC, row.resource_name)
-        return access.why_not(operation, AclResourceType.CLUSTER, CLUSTER_NAME)
-
-    return on_each(
-        "resources",
-        "resources",
-        why_not,
-        lambda row, code: refusal(resource_type=row.resource_type, resource_name=row.resource_name, error_code=code),
-    )
-
-
 _epoch_rows: Final = topic_rows(_O.DESCRIBE, OffsetForLeaderEpochPartitionResponse)
 
 
@@ -103,10 +86,20 @@ def _check_epochs(access: Access, request: OffsetForLeaderEpoch, proceed: Procee
     return _epoch_rows(access, request, proceed)
 
 
+def _check_log_dirs(access: Access, request: DescribeLogDirs, proceed: Proceed) -> Outcome:
+    access.demand(_O.ALTER if request.for_move else _O.DESCRIBE)
+    return proceed(request)
+
+
+def _refused_producers(*, error_code: ErrorCode, **place: Any) -> PartitionProducers:
+    is_unknown = error_code is ErrorCode.UNKNOWN_TOPIC_ID
+    return PartitionProducers(error_code=ErrorCode.UNKNOWN_TOPIC_OR_PARTITION if is_unknown else error_code, **place)
+
+
 RULES: Final[Mapping[type[Request], Rule]] = {
     # Records
     Produce: topics.check_produce,
-    Fetch: check_fetch,
+    Fetch: topics.check_fetch,
     ListOffsets: topic_rows(_O.DESCRIBE, ListOffsetsPartitionResponse),
     OffsetForLeaderEpoch: _check_epochs,
     DeleteRecords: topic_rows(_O.DELETE, DeleteRecordsPartitionResponse),
@@ -119,22 +112,17 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     DescribeTransactions: transactions.check_describe,
     TxnOffsetCommit: groups.check_commit_in_transaction,
     WriteTxnMarkers: transactions.check_markers,
-    DescribeProducers: topic_rows(_O.READ, PartitionProducers),
+    DescribeProducers: topic_rows(_O.READ, _refused_producers),
     # Topics
     Metadata: topics.check_metadata,
-    CreateTopics: topics.check_create,
-    DeleteTopics: topics.check_delete,
-    CreatePartitions: on_each(
-        "topics",
-        "topics",
-        lambda access, row: access.why_not(_O.ALTER, AclResourceType.TOPIC, row.name),
-        lambda row, code: GrownTopic(name=row.name, error_code=code),
-    ),
+    CreateTopics: topic_changes.check_created,
+    DeleteTopics: at_controller,
+    CreatePartitions: at_controller,
     DescribePartitionHistory: topics.check_history,
     # Groups
     FindCoordinator: groups.check_find_coordinator,
     JoinGroup: on_group(_O.READ),
-    SyncGroup: on_group(_O.READ),
+    SyncGroup: groups.check_sync,
     Heartbeat: on_group(_O.READ),
     LeaveGroup: on_group(_O.READ),
     OffsetCommit: groups.check_commit,
@@ -150,33 +138,35 @@ RULES: Final[Mapping[type[Request], Rule]] = {
         lambda name, code: DeletedGroup(group_id=name, error_code=code),
     ),
     # Configs and quotas
-    DescribeConfigs: _config_rows(_O.DESCRIBE_CONFIGS, DescribedResource),
-    AlterConfigs: _config_rows(_O.ALTER_CONFIGS, AlteredResource),
-    IncrementalAlterConfigs: _config_rows(_O.ALTER_CONFIGS, AlteredResource),
+    DescribeConfigs: configs.check_describe,
+    # The receiving broker acts on some configs itself, such as log levels.
+    AlterConfigs: configs.check_alter,
+    IncrementalAlterConfigs: configs.check_alter,
     ListConfigResources: on_cluster(_O.DESCRIBE_CONFIGS),
     DescribeClientQuotas: on_cluster(_O.DESCRIBE_CONFIGS),
-    AlterClientQuotas: on_cluster(_O.ALTER_CONFIGS),
+    AlterClientQuotas: at_controller,
     # The cluster
     DescribeCluster: unrestricted,
     DescribeQuorum: on_cluster(_O.DESCRIBE),
-    DescribeLogDirs: on_cluster(_O.DESCRIBE),
-    ListPartitionReassignments: on_cluster(_O.DESCRIBE),
-    AlterPartitionReassignments: on_cluster(_O.ALTER, refused_reassignment),
-    ElectLeaders: on_cluster(_O.ALTER, refused_election),
-    UpdateFeatures: on_cluster(_O.ALTER),
-    AddRaftVoter: on_cluster(_O.ALTER),
-    RemoveRaftVoter: on_cluster(_O.ALTER),
+    DescribeLogDirs: _check_log_dirs,
+    ListPartitionReassignments: at_controller,
+    AlterPartitionReassignments: at_controller,
+    ElectLeaders: at_controller,
+    UpdateFeatures: at_controller,
+    AddRaftVoter: at_controller,
+    RemoveRaftVoter: at_controller,
     DescribeAcls: on_cluster(_O.DESCRIBE),
-    CreateAcls: on_cluster(_O.ALTER),
-    DeleteAcls: on_cluster(_O.ALTER),
+    CreateAcls: at_controller,
+    DeleteAcls: at_controller,
     DescribeUserScramCredentials: on_cluster(_O.DESCRIBE, refused_users),
-    AlterUserScramCredentials: on_cluster(_O.ALTER),
+    AlterUserScramCredentials: at_controller,
     DescribeDelegationToken: unrestricted,  # refused to every client
     # Before a client has logged in
     ApiVersions: unrestricted,
     SaslHandshake: unrestricted,
     SaslAuthenticate: unrestricted,
     # Between nodes: their handlers refuse other callers
+    Envelope: unrestricted,
     BrokerRegistration: unrestricted,
     BrokerHeartbeat: unrestricted,
     AlterPartition: unrestricted,
@@ -184,4 +174,22 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     AlterZkSession: unrestricted,
     ChangeZnodes: unrestricted,
     TouchZkSessions: unrestricted,
+}
+
+CONTROLLER_RULES: Final[Mapping[type[Request], Rule]] = {
+    CreateTopics: topic_changes.check_create,
+    DeleteTopics: topic_changes.check_delete,
+    CreatePartitions: topic_changes.check_grow,
+    IncrementalAlterConfigs: configs.check_alter,
+    AlterClientQuotas: on_cluster(_O.ALTER_CONFIGS),
+    ListPartitionReassignments: on_cluster(_O.DESCRIBE),
+    AlterPartitionReassignments: on_cluster(_O.ALTER, refused_reassignment),
+    ElectLeaders: on_cluster(_O.ALTER, refused_election),
+    UpdateFeatures: on_cluster(_O.ALTER),
+    AddRaftVoter: on_cluster(_O.ALTER),
+    RemoveRaftVoter: on_cluster(_O.ALTER),
+    CreateAcls: on_cluster(_O.ALTER),
+    DeleteAcls: on_cluster(_O.ALTER),
+    AlterUserScramCredentials: on_cluster(_O.ALTER),
+    ChangeZnodes: on_cluster(_O.ALTER),
 }

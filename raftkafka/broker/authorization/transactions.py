@@ -14,6 +14,7 @@ from raftkafka.model.api.transactions import (
     AddPartitionsToTxn,
     AddPartitionsToTxnResponse,
     DescribedTransaction,
+    DescribeTransactions,
     EndTxn,
     EndTxnResponse,
     ListTransactions,
@@ -23,7 +24,9 @@ from raftkafka.model.api.transactions import (
     WriteTxnMarkers,
 )
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.ids import PartitionIndex
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
+from raftkafka.model.topics import INTERNAL_TOPICS
 
 _NONE = ErrorCode.NONE
 
@@ -35,11 +38,16 @@ def _why_not(access: Access, transactional_id: str) -> ErrorCode:
 def check_add_partitions(access: Access, request: AddPartitionsToTxn, proceed: Proceed) -> Outcome:
     """One unauthorized topic fails the whole request."""
     code = _why_not(access, request.transactional_id)
-    refused = {
-        each.name: access.why_not(AclOperation.WRITE, AclResourceType.TOPIC, each.name) for each in request.topics
-    }
+    refused = {} if code else {each.name: _why_not_add(access, each.name) for each in request.topics}
     if code is _NONE and not any(refused.values()):
         return proceed(request)
+
+    def why(name: str, partition: PartitionIndex) -> ErrorCode:
+        topic = access.image.topic_by_name(name)
+        exists = topic is not None and topic.partition(partition) is not None
+        skipped = ErrorCode.OPERATION_NOT_ATTEMPTED if exists else ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+        return code or refused[name] or skipped
+
     return AddPartitionsToTxnResponse(
         topics=tuple(
             [
@@ -47,10 +55,7 @@ def check_add_partitions(access: Access, request: AddPartitionsToTxn, proceed: P
                     name=topic.name,
                     partitions=tuple(
                         [
-                            TxnPartitionResult(
-                                partition=each,
-                                error_code=code or refused[topic.name] or ErrorCode.OPERATION_NOT_ATTEMPTED,
-                            )
+                            TxnPartitionResult(partition=each, error_code=why(topic.name, each))
                             for each in topic.partitions
                         ]
                     ),
@@ -59,6 +64,14 @@ def check_add_partitions(access: Access, request: AddPartitionsToTxn, proceed: P
             ]
         )
     )
+
+
+def _why_not_add(access: Access, topic: str) -> ErrorCode:
+    if topic not in INTERNAL_TOPICS:
+        return access.why_not(AclOperation.WRITE, AclResourceType.TOPIC, topic)
+    # No ACL lets a client's transaction write markers into the log of a coordinator.
+    access.authorizer.refused(access.context, AclOperation.WRITE, AclResourceType.TOPIC, topic, api=access.api)
+    return ErrorCode.TOPIC_AUTHORIZATION_FAILED
 
 
 def check_add_offsets(access: Access, request: AddOffsetsToTxn, proceed: Proceed) -> Outcome:
@@ -82,12 +95,25 @@ def check_list(access: Access, request: ListTransactions, proceed: Proceed) -> O
     return after(proceed(request), visible)
 
 
-check_describe: Final = on_each(
+_described_ids: Final = on_each(
     "transactional_ids",
     "transactions",
     lambda access, name: access.why_not(AclOperation.DESCRIBE, AclResourceType.TRANSACTIONAL_ID, name),
     lambda name, code: DescribedTransaction(transactional_id=name, error_code=code),
 )
+
+
+def check_describe(access: Access, request: DescribeTransactions, proceed: Proceed) -> Outcome:
+    """Topics that the client may not describe are left out."""
+
+    def visible(found: DescribedTransaction) -> DescribedTransaction:
+        topics = [each for each in found.topics if access.may(AclOperation.DESCRIBE, AclResourceType.TOPIC, each.name)]
+        return replace(found, topics=tuple(topics))
+
+    return after(
+        _described_ids(access, request, proceed),
+        lambda response: replace(response, transactions=tuple(map(visible, response.transactions))),
+    )
 
 
 def check_end(access: Access, request: EndTxn, proceed: Proceed) -> Outcome:

@@ -7,11 +7,14 @@ with its own id.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable
-from typing import TypeVar
+from typing import Final, TypeVar
 
+from raftkafka.broker.audit import Refusals
 from raftkafka.broker.controller import Controller
 from raftkafka.broker.services import Routes, Services
+from raftkafka.model.api import Request, name_of
 from raftkafka.model.api.broker_lifecycle import (
     AlterPartition,
     AlterPartitionResponse,
@@ -33,6 +36,8 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId
 
+_NODES_ONLY: Final = "only a cluster node may send this request, and only with its own id"
+
 _Answer = TypeVar("_Answer")
 _OfABroker = (
     BrokerRegistration
@@ -45,9 +50,29 @@ _OfABroker = (
 )
 
 
+class NodesOnly:
+    """Refuses clients, and nodes that give another node's id."""
+
+    def __init__(self) -> None:
+        self._refusals = Refusals()
+
+    def admits(self, context: RequestContext, request: Request, broker_id: NodeId) -> bool:
+        """A refusal is written to the audit log."""
+        if context.is_node and context.node_id == broker_id:
+            return True
+        self._refusals.note(context, asyncio.get_running_loop().time(), api=name_of(type(request)), reason=_NODES_ONLY)
+        return False
+
+    def demand(self, context: RequestContext, request: Request, broker_id: NodeId) -> None:
+        """Raises ApiError unless the request comes from the node `broker_id`."""
+        if not self.admits(context, request, broker_id):
+            raise ApiError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, _NODES_ONLY)
+
+
 class ControllerHandler:
     def __init__(self, *, controller: Controller) -> None:
         self._controller = controller
+        self._nodes = NodesOnly()
 
     async def register(self, context: RequestContext, request: BrokerRegistration) -> BrokerRegistrationResponse:
         return await self._answer(
@@ -97,20 +122,12 @@ class ControllerHandler:
     ) -> _Answer:
         """The controller's response of type `kind`, or on failure the one that `refused` builds from the error."""
         try:
-            _own_name(context, request.broker_id)
+            self._nodes.demand(context, request, request.broker_id)
             answer = await self._controller.handle(request)
         except ApiError as error:
             return refused(error)
         assert isinstance(answer, kind)
         return answer
-
-
-def _own_name(context: RequestContext, broker_id: NodeId) -> None:
-    if not context.is_node or context.node_id != broker_id:
-        raise ApiError(
-            ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
-            "only a cluster node may send this request, and only with its own id",
-        )
 
 
 def routes(services: Services) -> Routes:

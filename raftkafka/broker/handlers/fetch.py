@@ -13,6 +13,7 @@ from typing import Final
 from raftkafka.broker.fetch_reader import FetchReader, diverging
 from raftkafka.broker.fetch_request import FetchRequest
 from raftkafka.broker.fetch_sessions import FetchRow, FetchSession, FetchSessions, Topics
+from raftkafka.broker.handlers.controller import NodesOnly
 from raftkafka.broker.partition import Partition
 from raftkafka.broker.purgatory import Turns
 from raftkafka.broker.replica_selector import RackAwareReplicaSelector
@@ -44,6 +45,7 @@ class FetchHandler:
         self._sessions = sessions
         self._now = asyncio.get_running_loop().time
         self._turns = Turns()
+        self._nodes = NodesOnly()
         self._image = reader.store.image
         reader.store.subscribe(self._on_change)
 
@@ -54,7 +56,9 @@ class FetchHandler:
                 return FetchResponse(error_code=refused, partitions=())
         now = self._now()
         try:
-            session = self._sessions.open(request, now, topics=_topics_in(context.kafka_version))
+            session = self._sessions.open(
+                request, now, topics=_topics_in(context.kafka_version), user=context.principal
+            )
         except ApiError as error:
             return FetchResponse(error_code=error.code, partitions=())
         whole = request.session_epoch <= 0
@@ -67,7 +71,7 @@ class FetchHandler:
         if not whole and now - session.looked_at >= LOOK_AT_ALL_S:
             session.looked_at = now
             self._look_at_all(session, request)
-        read = FetchRequest(self.reader, request, session, whole=whole, turns=self._turns)
+        read = FetchRequest(self.reader, context, request, session, whole=whole, turns=self._turns)
         # Kafka answers a fetch without partitions at once.
         if not read.attempt() and request.max_wait_ms > 0 and (session.rows or context.kafka_version < 0):
             context.pace = None
@@ -84,6 +88,8 @@ class FetchHandler:
         before, self._image = self._image, image
         if changes.topics_created or changes.topics_deleted:
             self._sessions.topics_changed(before, image, [*changes.topics_created, *changes.topics_deleted])
+        if changes.acls:
+            self._sessions.rights_changed()
 
     def _pace(self, context: RequestContext, read: FetchRequest, asked_at: float) -> None:
         """Delay the connection's next request if the consumer's queue would otherwise fill up."""
@@ -98,7 +104,7 @@ class FetchHandler:
 
     def _why_no_replica(self, context: RequestContext, request: Fetch) -> ErrorCode:
         """Only an authenticated node may fetch as a replica, and only as itself in its present incarnation (KIP-903)."""
-        if context.node_id != request.replica_id:
+        if not self._nodes.admits(context, request, request.replica_id):
             return ErrorCode.CLUSTER_AUTHORIZATION_FAILED
         broker = self.reader.store.image.brokers.get(request.replica_id)
         if broker is not None and request.replica_epoch < broker.epoch:

@@ -38,16 +38,19 @@ async def forward(
 
     An Apache Kafka broker hides the election of a controller from its clients, and librdkafka does not retry after
     NOT_CONTROLLER. So the request of a Kafka client is sent again. The native client retries by itself.
+
+    Raises:
+        ApiError: CLUSTER_AUTHORIZATION_FAILED, which refuses the request as a whole.
     """
     now, timeout_s = asyncio.get_running_loop().time, patience_s(timeout_ms)
     retry_until = now() + (ELECTION_WAIT_S if context.kafka_version >= 0 else 0.0)
     while True:
         began = now()
         try:
-            answer = await channel.ask(
-                request, timeout_s=timeout_s, forward=not context.is_node, purpose=FORWARD_PURPOSE
-            )
+            answer = await channel.ask(request, timeout_s=timeout_s, caller=context, purpose=FORWARD_PURPOSE)
         except ApiError as error:
+            if error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+                raise
             # After a timeout, the controller may still be working on the request.
             if error.code is not ErrorCode.NOT_CONTROLLER or now() >= min(retry_until, began + timeout_s):
                 return refused(error)

@@ -57,7 +57,7 @@ class MembershipHandler:
     def sync(
         self, context: RequestContext, request: SyncGroup
     ) -> SyncGroupResponse | asyncio.Future[SyncGroupResponse]:
-        if context.kafka_version >= SYNC_NAMES_PROTOCOL_FROM and None in (request.protocol_type, request.protocol_name):
+        if lacks_protocol(context, request):
             return SyncGroupResponse(error_code=ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
         try:
             check_group_id(request.group_id)
@@ -107,6 +107,10 @@ def _check_names(request: JoinGroup) -> None:
 def _host(context: RequestContext) -> str:
     """The client's address as Kafka shows it: Java's format, without a host name."""
     return f"/{as_java_writes(context.client_address.rpartition(':')[0] or context.client_address)}"
+
+
+def lacks_protocol(context: RequestContext, request: SyncGroup) -> bool:
+    return context.kafka_version >= SYNC_NAMES_PROTOCOL_FROM and None in (request.protocol_type, request.protocol_name)
 
 
 def routes(services: Services) -> Routes:

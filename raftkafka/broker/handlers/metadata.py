@@ -77,7 +77,7 @@ class MetadataHandler:
             known = self._store.image.topic_ids
             missing = [name for name in dict.fromkeys(request.topics) if name not in known and not why_illegal(name)]
             if ordinary := [name for name in missing if name not in INTERNAL_TOPICS]:
-                refused = await self._create(ordinary)
+                refused = await self._create(context, ordinary)
             for name in missing:
                 if name in self._create_internal and self._may_exist(name):
                     await self._create_internal[name]()
@@ -94,11 +94,12 @@ class MetadataHandler:
         """Nodes of a release without transactions would treat their topic as an ordinary one."""
         return internal != TRANSACTIONS_TOPIC or self._store.feature_level >= TRANSACTIONS
 
-    async def _create(self, names: list[str]) -> dict[str, ErrorCode]:
+    async def _create(self, context: RequestContext, names: list[str]) -> dict[str, ErrorCode]:
         """Create missing topics with the broker's defaults. Returns the error to report for each that stays missing."""
         request = CreateTopics(topics=tuple(NewTopic(name=name) for name in names))
+        caller = None if context.is_node else context
         try:
-            answer = await self._channel.ask(request, timeout_s=self._timeout_s, purpose=FORWARD_PURPOSE)
+            answer = await self._channel.ask(request, timeout_s=self._timeout_s, caller=caller, purpose=FORWARD_PURPOSE)
         except ApiError:
             return dict.fromkeys(names, ErrorCode.LEADER_NOT_AVAILABLE)
         assert isinstance(answer, CreateTopicsResponse)

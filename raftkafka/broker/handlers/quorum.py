@@ -14,7 +14,7 @@ from raftkafka.model.api import Request
 from raftkafka.model.api.features import UpdateFeatures, UpdateFeaturesResponse
 from raftkafka.model.api.quorum import AddRaftVoter, AddRaftVoterResponse, RemoveRaftVoter, RemoveRaftVoterResponse
 from raftkafka.model.context import RequestContext
-from raftkafka.model.errors import ApiError
+from raftkafka.model.errors import ApiError, ErrorCode
 
 FORWARD_PURPOSE: Final = "forward-quorum"
 """A separate connection: adding a voter waits for it to catch up, which must not delay topic creation."""
@@ -41,10 +41,10 @@ class QuorumHandler:
     async def _ask(self, context: RequestContext, request: Request, timeout_ms: int, kind: type[_Answer]) -> _Answer:
         timeout_s = min(timeout_ms / 1000, PATIENCE_MAX_S) + _GRACE_S
         try:
-            answer = await self._channel.ask(
-                request, timeout_s=timeout_s, forward=not context.is_node, purpose=FORWARD_PURPOSE
-            )
+            answer = await self._channel.ask(request, timeout_s=timeout_s, caller=context, purpose=FORWARD_PURPOSE)
         except ApiError as error:
+            if error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+                raise
             return kind(error_code=error.code, error_message=error.message)
         assert isinstance(answer, kind)
         return answer

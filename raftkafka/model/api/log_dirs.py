@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from typing import ClassVar
+from typing import Annotated, ClassVar
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.fields import Size
+from raftkafka.model.fields import KAFKA_ONLY, Size
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_OFFSET, PartitionIndex
 
@@ -18,6 +18,8 @@ class DescribeLogDirs(Request):
     api_key: ClassVar[int] = 35
 
     topics: tuple[str, ...] | None = None
+    for_move: Annotated[bool, KAFKA_ONLY] = False
+    """The request stands for AlterReplicaLogDirs, which needs another right."""
 
 
 @frozen

@@ -58,15 +58,15 @@ def build_listeners(
         from raftkafka.broker.authorization.authorizer import CallerNames, Latched
         from raftkafka.broker.authorization.dispatch import AuthorizedDispatch
 
-        is_current = Latched(services.is_current)
         dispatch = AuthorizedDispatch(
             dispatch,
             routes=routes,
             authorizer=security.authorizer,
             store=given.store,
-            is_current=is_current,
+            is_current=Latched(services.is_current),
+            settings=settings,
         )
-        more = {"names_for": partial(CallerNames, given.store, security.authorizer, is_current)}
+        more = {"names_for": partial(CallerNames, given.store, security.authorizer)}
     if interceptor is not None:
         dispatch = interceptor.wrap(dispatch, services)
     if tracing is not None:

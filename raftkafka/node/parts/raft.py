@@ -8,13 +8,14 @@ from typing import Final
 from raftkafka.adapters.peers import NodePeers
 from raftkafka.adapters.raft.consensus import RaftConsensus
 from raftkafka.adapters.tracing import Tracing
-from raftkafka.broker.controller import Controller
+from raftkafka.broker.controller import Controller, Guard
 from raftkafka.broker.controller_channel import ControllerChannel
 from raftkafka.broker.controller_queue import ControllerQueue
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId, TopicId
 from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.security import CONTROLLER, Security
+from raftkafka.wire.native import envelope
 
 CONNECT_TIMEOUT_S: Final = 1.0
 
@@ -74,9 +75,19 @@ def build_raft(
         new_cluster_id=lambda: settings.initial_cluster_id or given.new_id().hex(),
         new_topic_id=lambda: TopicId(given.new_id()),
         now_ms=given.clock.now_ms,
+        guard=_guard(given, security),
     )
-    channel = ControllerChannel(consensus=consensus, controller=controller, peers=peers)
+    channel = ControllerChannel(consensus=consensus, controller=controller, peers=peers, envelopes=envelope)
     return Raft(consensus=consensus, peers=peers, controller=controller, channel=channel)
+
+
+def _guard(given: Given, security: Security) -> Guard | None:
+    if security.authorizer is None:
+        return None
+    # Imported only when authorization is enabled.
+    from raftkafka.broker.authorization.changes import ChangeRights
+
+    return ChangeRights(authorizer=security.authorizer, settings=given.settings)
 
 
 def _controller_queue(given: Given, consensus: RaftConsensus, tracing: Tracing | None) -> ControllerQueue:

@@ -6,16 +6,17 @@ Where the shapes agree, a layout over our value classes is enough; elsewhere `as
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable, Iterable
 from functools import cache
+from itertools import islice
 from typing import Any, Final, Protocol
 
 from raftkafka.model.api import Request
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import NO_TOPIC_ID, NodeId, TopicId
+from raftkafka.model.ids import NodeId, TopicId
 from raftkafka.model.rights import CLUSTER_NAME, AclResourceType
+from raftkafka.model.topics import absent_id
 from raftkafka.wire.kafka.layout import NEVER, Form, Read, Structure, Write, replaced_in
 
 UNKNOWN_TOPIC_ID_AS_NAME: Final = (ErrorCode.UNKNOWN_TOPIC_ID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, NEVER)
@@ -34,10 +35,6 @@ class TopicNames(Protocol):
 
     def address(self, node_id: NodeId, listener: str) -> tuple[str, int, str | None] | None:
         """Host, port and rack at which clients of `listener` reach a broker."""
-        ...
-
-    def why_missing(self, name: str, operation: int) -> ErrorCode:
-        """The error for a client that attempts `operation` on a topic that does not exist."""
         ...
 
     def allowed(self, resource_type: AclResourceType, name: str = CLUSTER_NAME) -> int:
@@ -104,24 +101,14 @@ class With:
 
 
 def resolve(topics: Iterable[dict[str, Any]], names: TopicNames) -> None:
-    """Add the current id to each requested topic, to match the response with it."""
+    """Add an id to each requested topic, to match the response with it. A missing topic has an `absent_id`, so that the
+    rights to its name are checked like those to any other.
+    """
     for topic in topics:
-        if topic.get("topic_id", NO_TOPIC_ID) == NO_TOPIC_ID:
-            topic["topic_id"] = names.topic_id(topic["name"])
+        topic["topic_id"] = names.topic_id(topic["name"]) or absent_id(topic["name"])
 
 
-def regroup(
-    topics: Iterable[dict[str, Any]], answered: Iterable[Any], missing: Callable[[str, int], Any]
-) -> tuple[dict[str, Any], ...]:
-    """The partitions of a response, topic by topic in the order of the request. `missing` answers for partitions of topics that do not exist."""
-    found: dict[tuple[TopicId, int], deque[Any]] = {}
-    for one in answered:
-        found.setdefault((one.topic_id, one.partition), deque()).append(one)
-
-    def of(topic: dict[str, Any]) -> tuple[Any, ...]:
-        """A partition that is named twice is answered twice, in that order."""
-        asked = [each["partition"] for each in topic["partitions"]]
-        waiting = [(each, found.get((topic["topic_id"], each))) for each in asked]
-        return tuple([answers.popleft() if answers else missing(topic["name"], each) for each, answers in waiting])
-
-    return tuple([{**topic, "partitions": of(topic)} for topic in topics])
+def regroup(topics: Iterable[dict[str, Any]], answered: Iterable[Any]) -> tuple[dict[str, Any], ...]:
+    """The partitions of a response, which has one for each of the request and in its order, topic by topic."""
+    answers = iter(answered)
+    return tuple([{**topic, "partitions": tuple(islice(answers, len(topic["partitions"])))} for topic in topics])

@@ -8,9 +8,10 @@ from __future__ import annotations
 from struct import Struct, error
 from typing import Final, NoReturn
 
-from raftkafka.model.errors import ErrorCode, ProtocolError
+from raftkafka.model.errors import ProtocolError
 from raftkafka.model.ids import TopicId
 from raftkafka.model.kafka_types import UUID_BYTES
+from raftkafka.model.topics import absent_id
 from raftkafka.wire.kafka.api import TopicNames
 
 _INT8: Final = Struct(">b").unpack_from
@@ -118,14 +119,15 @@ class Cursor:
             self.varint()
             self.take(self.varint())
 
-    def topic(self, names: TopicNames, operation: int, *, by_id: bool) -> tuple[bytes, TopicId | None, ErrorCode]:
-        """Read a topic. Returns its raw name or id to echo in the response, its id, and the error if it has no id."""
+    def topic(self, names: TopicNames, *, by_id: bool) -> tuple[bytes, TopicId, bool]:
+        """Read a topic. Returns its raw name or id to echo in the response, its id, and whether it exists.
+
+        The name of a missing topic gets an `absent_id`, so that the rights to it are checked like those to any other.
+        """
         if by_id:
             raw = bytes(self.take(UUID_BYTES))
-            if names.topic_name(TopicId(raw)) is not None:
-                return raw, TopicId(raw), ErrorCode.NONE
-            return raw, None, ErrorCode.UNKNOWN_TOPIC_ID
+            return raw, TopicId(raw), names.topic_name(TopicId(raw)) is not None
         start = self._at
         name = self.string() or ""
         key, topic_id = bytes(self._view[start : self._at]), names.topic_id(name)
-        return key, topic_id, ErrorCode.NONE if topic_id is not None else names.why_missing(name, operation)
+        return key, topic_id or absent_id(name), topic_id is not None

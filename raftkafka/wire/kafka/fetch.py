@@ -19,8 +19,7 @@ from raftkafka.model.api.fetch import (
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_EPOCH, NO_NODE, NO_OFFSET, LeaderEpoch, NodeId, Offset, PartitionIndex, TopicId
 from raftkafka.model.kafka_types import unsigned_varint
-from raftkafka.model.rights import AclOperation
-from raftkafka.model.topics import absent_id, absent_name
+from raftkafka.model.topics import absent_name
 from raftkafka.wire.kafka.api import TopicNames
 from raftkafka.wire.kafka.cursor import Cursor
 from raftkafka.wire.kafka.produce import Addresses, Asked, endpoints
@@ -60,7 +59,8 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], F
     topics: list[Asked] = []
     partitions: list[FetchPartition] = []
     for _ in range(given.count()):
-        key, topic_id = _topic(given, version, names)
+        # A topic that does not exist stays in the session, and may appear.
+        key, topic_id, _ = given.topic(names, by_id=version >= BY_ID)
         indexes = []
         for _ in range(given.count()):
             index = given.int32()
@@ -101,21 +101,10 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], F
     )
 
 
-def _topic(given: Cursor, version: int, names: TopicNames) -> tuple[bytes, TopicId]:
-    """The raw name or id, and the id. A topic that does not exist has one as well: it stays in the session, and may appear."""
-    key, topic_id, _ = given.topic(names, AclOperation.READ, by_id=version >= BY_ID)
-    if topic_id is None and version >= BY_ID:
-        topic_id = TopicId(key)
-    elif topic_id is None:
-        name = Cursor(memoryview(key), 0, flexible=version >= FLEXIBLE, elements_max=0).string()
-        topic_id = absent_id(name or "")
-    return key, topic_id
-
-
 def _forgotten(given: Cursor, version: int, names: TopicNames) -> tuple[ForgottenPartition, ...]:
     forgotten: list[ForgottenPartition] = []
     for _ in range(given.count()):
-        _, topic_id = _topic(given, version, names)
+        _, topic_id, _ = given.topic(names, by_id=version >= BY_ID)
         indexes = [PartitionIndex(given.int32()) for _ in range(given.count())]
         forgotten += [ForgottenPartition(topic_id=topic_id, partition=each) for each in indexes]
         given.tags()
@@ -237,9 +226,9 @@ def _whole(topics: list[Asked], response: FetchResponse, version: int, names: To
     ]
 
 
-def _missing(topic_id: TopicId | None, version: int, names: TopicNames) -> ErrorCode:
+def _missing(topic_id: TopicId, version: int, names: TopicNames) -> ErrorCode:
     """The error for a partition of this topic that does not exist."""
-    is_unknown_id = version >= BY_ID and topic_id is not None and names.topic_name(topic_id) is None
+    is_unknown_id = version >= BY_ID and names.topic_name(topic_id) is None
     return ErrorCode.UNKNOWN_TOPIC_ID if is_unknown_id else _UNKNOWN
 
 

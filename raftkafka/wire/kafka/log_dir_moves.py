@@ -12,13 +12,14 @@ from typing import Any, Final
 
 from raftkafka.model.api.log_dirs import DescribeLogDirs, DescribeLogDirsResponse
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.rights import AclOperation, AclResourceType
 from raftkafka.wire.kafka.api import Api, TopicNames
 from raftkafka.wire.kafka.layout import ERROR, INT32, STRING, Field, Structure, array
 
 
 def _describe(asked: dict[str, Any], names: TopicNames, version: int) -> DescribeLogDirs:
-    return DescribeLogDirs(topics=tuple([topic["name"] for each in asked["dirs"] for topic in each["topics"]]))
+    return DescribeLogDirs(
+        topics=tuple([topic["name"] for each in asked["dirs"] for topic in each["topics"]]), for_move=True
+    )
 
 
 def _results(asked: dict[str, Any], code_of: Callable[[str, str, int], ErrorCode]) -> dict[str, Any]:
@@ -35,14 +36,12 @@ def _results(asked: dict[str, Any], code_of: Callable[[str, str, int], ErrorCode
 def _answer(
     asked: dict[str, Any], response: DescribeLogDirsResponse, names: TopicNames, version: int
 ) -> dict[str, Any]:
-    may_alter = names.allowed(AclResourceType.CLUSTER) & (1 << AclOperation.ALTER)
-    refusal = response.error_code if may_alter else ErrorCode.CLUSTER_AUTHORIZATION_FAILED
     states = {each.log_dir: each.error_code for each in response.log_dirs}
     current = {(one.topic, int(one.partition)): each.log_dir for each in response.log_dirs for one in each.partitions}
 
     def code_of(path: str, topic: str, partition: int) -> ErrorCode:
-        if refusal is not ErrorCode.NONE:
-            return refusal
+        if response.error_code is not ErrorCode.NONE:
+            return response.error_code
         state = states.get(path, ErrorCode.LOG_DIR_NOT_FOUND)
         if state is not ErrorCode.NONE:
             return state

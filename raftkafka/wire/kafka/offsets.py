@@ -23,7 +23,6 @@ from raftkafka.model.api.offsets import (
 )
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID, PartitionIndex, TimestampMs
-from raftkafka.model.rights import AclOperation
 from raftkafka.wire.kafka.api import UNKNOWN_TOPIC_ID_AS_NAME, Api, TopicNames, regroup, resolve
 from raftkafka.wire.kafka.layout import ERROR, INT8, INT32, INT64, NEVER, STRING, Field, Structure, array
 
@@ -64,7 +63,6 @@ def _list(asked: dict[str, Any], names: TopicNames, version: int) -> ListOffsets
                 )
                 for topic in asked["topics"]
                 for each in topic["partitions"]
-                if topic["topic_id"] is not None and _has_meaning(each["timestamp"], version)
             ]
         ),
     )
@@ -88,11 +86,7 @@ def _listed(asked: dict[str, Any], response: ListOffsetsResponse, names: TopicNa
             return without_offset(found.partition, _E.UNSUPPORTED_VERSION)
         return without_offset(found.partition, found.error_code) if timestamp in _NOWHERE else found
 
-    topics = regroup(
-        asked["topics"],
-        response.partitions,
-        lambda topic, partition: without_offset(partition, names.why_missing(topic, AclOperation.DESCRIBE)),
-    )
+    topics = regroup(asked["topics"], response.partitions)
     for wanted, topic in zip(asked["topics"], topics, strict=True):
         pairs = zip(wanted["partitions"], topic["partitions"], strict=True)
         topic["partitions"] = tuple([told(each["timestamp"], found) for each, found in pairs])
@@ -145,7 +139,6 @@ def _epochs(asked: dict[str, Any], names: TopicNames, version: int) -> OffsetFor
                 )
                 for topic in asked["topics"]
                 for each in topic["partitions"]
-                if topic["topic_id"] is not None
             ]
         )
     )
@@ -174,15 +167,7 @@ OFFSET_FOR_LEADER_EPOCH: Final = Api(
     asks=_epochs,
     answers=lambda asked, response, names, version: {
         "throttle_time_ms": response.throttle_time_ms,
-        "topics": regroup(
-            asked["topics"],
-            response.partitions,
-            lambda topic, partition: OffsetForLeaderEpochPartitionResponse(
-                topic_id=NO_TOPIC_ID,
-                partition=PartitionIndex(partition),
-                error_code=names.why_missing(topic, AclOperation.DESCRIBE),
-            ),
-        ),
+        "topics": regroup(asked["topics"], response.partitions),
     },
     errors=(UNKNOWN_TOPIC_ID_AS_NAME,),
 )
@@ -197,7 +182,6 @@ def _delete(asked: dict[str, Any], names: TopicNames, version: int) -> DeleteRec
                 DeleteRecordsPartition(topic_id=topic["topic_id"], partition=each["partition"], offset=each["offset"])
                 for topic in asked["topics"]
                 for each in topic["partitions"]
-                if topic["topic_id"] is not None
             ]
         ),
     )
@@ -221,15 +205,7 @@ DELETE_RECORDS: Final = Api(
     asks=_delete,
     answers=lambda asked, response, names, version: {
         "throttle_time_ms": response.throttle_time_ms,
-        "topics": regroup(
-            asked["topics"],
-            response.partitions,
-            lambda topic, partition: DeleteRecordsPartitionResponse(
-                topic_id=NO_TOPIC_ID,
-                partition=PartitionIndex(partition),
-                error_code=names.why_missing(topic, AclOperation.DELETE),
-            ),
-        ),
+        "topics": regroup(asked["topics"], response.partitions),
     },
     errors=(UNKNOWN_TOPIC_ID_AS_NAME,),
 )

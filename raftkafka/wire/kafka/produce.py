@@ -16,7 +16,8 @@ from raftkafka.model.errors import ErrorCode, ProtocolError
 from raftkafka.model.frozen import frozen_tuple
 from raftkafka.model.ids import NO_EPOCH, NodeId, PartitionIndex, TopicId
 from raftkafka.model.kafka_types import FlexibleWriter, unsigned_varint
-from raftkafka.model.rights import AclOperation
+from raftkafka.model.rights import AclOperation, AclResourceType
+from raftkafka.model.topics import absent_name
 from raftkafka.wire.kafka.api import TopicNames
 from raftkafka.wire.kafka.cursor import Cursor
 from raftkafka.wire.native.codec import Buffer
@@ -47,6 +48,7 @@ _NONE: Final = ErrorCode.NONE
 _UNKNOWN: Final = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 _ATTRIBUTES_AT: Final = 22
 _ZSTD: Final = 4
+_NO_RECORDS: Final = memoryview(b"")
 _NOTHING: Final[Mapping[int, ErrorCode]] = MappingProxyType({})
 
 
@@ -55,15 +57,15 @@ Addresses = Callable[[NodeId], tuple[str, int, str | None] | None]
 
 @frozen_tuple
 class Asked(NamedTuple):
-    """A topic of the request: its raw name or id, its id (None if the topic does not exist), its partitions, the errors
-    of refused partitions, and the error for partitions that the broker's response omits.
+    """A topic of the request: its raw name or id, its id, its partitions, the errors of partitions that are refused for
+    their form, and the error for a topic that does not exist.
     """
 
     key: bytes
-    topic_id: TopicId | None
+    topic_id: TopicId
     partitions: list[int]
     refused: Mapping[int, ErrorCode] = _NOTHING
-    missing: ErrorCode = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    missing: ErrorCode = ErrorCode.NONE
 
 
 def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], Produce]:
@@ -76,7 +78,7 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], P
     topics: list[Asked] = []
     partitions: list[ProducePartition] = []
     for _ in range(given.count()):
-        key, topic_id, missing = given.topic(names, AclOperation.WRITE, by_id=version >= BY_ID)
+        key, topic_id, exists = given.topic(names, by_id=version >= BY_ID)
         indexes = []
         refused: dict[int, ErrorCode] = {}
         for _ in range(given.count()):
@@ -86,9 +88,12 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], P
             given.tags()
             if why_not is not _NONE:
                 refused[index] = why_not
-            elif topic_id is None:
-                pass  # the response says why
-            elif version < ZSTD_FROM and len(records) > _ATTRIBUTES_AT and records[_ATTRIBUTES_AT] & 7 == _ZSTD:
+            elif (
+                exists
+                and version < ZSTD_FROM
+                and len(records) > _ATTRIBUTES_AT
+                and records[_ATTRIBUTES_AT] & 7 == _ZSTD
+            ):
                 refused[index] = ErrorCode.UNSUPPORTED_COMPRESSION_TYPE
             else:
                 partitions.append(
@@ -96,8 +101,15 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], P
                         topic_id=topic_id, partition=PartitionIndex(index), leader_epoch=NO_EPOCH, records=records
                     )
                 )
+        if refused and not _may_write(topic_id, names):
+            # The lack of a right comes first, or the error would show that the topic exists. The broker reports it.
+            partitions += [
+                ProducePartition(topic_id=topic_id, partition=PartitionIndex(each), records=_NO_RECORDS)
+                for each in refused
+            ]
         given.tags()
-        topics.append(Asked(key, topic_id, indexes, refused or _NOTHING, missing or _UNKNOWN))
+        missing = _NONE if exists else ErrorCode.UNKNOWN_TOPIC_ID if version >= BY_ID else _UNKNOWN
+        topics.append(Asked(key, topic_id, indexes, refused or _NOTHING, missing))
     given.tags()
     return topics, Produce(
         acks=acks if why_not is _NONE else 1,
@@ -108,6 +120,11 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], P
     )
 
 
+def _may_write(topic_id: TopicId, names: TopicNames) -> bool:
+    name = names.topic_name(topic_id) or absent_name(topic_id)
+    return name is None or bool(names.allowed(AclResourceType.TOPIC, name) & 1 << AclOperation.WRITE)
+
+
 def write(topics: list[Asked], response: ProduceResponse, version: int, addresses: Addresses) -> bytes:
     flexible = version >= FLEXIBLE
     found = {(each.topic_id, each.partition): each for each in response.partitions}
@@ -115,8 +132,10 @@ def write(topics: list[Asked], response: ProduceResponse, version: int, addresse
     for topic in topics:
         out += (topic.key, _count(len(topic.partitions), flexible))
         for index in topic.partitions:
-            one = None if topic.topic_id is None else found.get((topic.topic_id, PartitionIndex(index)))
-            missing = _NONE if one is not None else topic.refused.get(index) or topic.missing
+            one = found.get((topic.topic_id, PartitionIndex(index)))
+            if one is not None and topic.missing and one.error_code is ErrorCode.UNKNOWN_TOPIC_ID:
+                one = None
+            missing = _NONE if one is not None else topic.refused.get(index) or topic.missing or _UNKNOWN
             out.append(_partition(index, one, missing, version))
         if flexible:
             out.append(b"\0")
@@ -223,7 +242,6 @@ def refused(topics: Any, code: ErrorCode) -> ProduceResponse:
             [
                 ProducePartitionResponse(topic_id=topic.topic_id, partition=PartitionIndex(index), error_code=code)
                 for topic in topics
-                if topic.topic_id is not None
                 for index in topic.partitions
             ]
         )

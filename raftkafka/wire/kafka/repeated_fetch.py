@@ -34,7 +34,7 @@ class RepeatedFetch:
 
     def _is_known(self, asked: produce.Asked) -> bool:
         """Whether the cached name or id still refers to the same topic."""
-        return asked.topic_id is not None and self._names.topic_name(asked.topic_id) is not None
+        return self._names.topic_name(asked.topic_id) is not None
 
     def remember(self, frame: memoryview, incoming: KafkaIncoming, request: Fetch) -> None:
         asked = incoming.asked

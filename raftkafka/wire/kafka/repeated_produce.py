@@ -58,6 +58,8 @@ class RepeatedProduce:
         version, asked = incoming.version, incoming.asked
         if version < ZSTD_FROM or len(request.partitions) != 1 or len(asked) != 1 or len(asked[0].partitions) != 1:
             return
+        if asked[0].refused or asked[0].missing:
+            return
         if len(self._seen) >= SEEN_MAX:
             self._seen.clear()
             self._places.clear()

@@ -177,7 +177,7 @@ class KafkaSession:
         assert isinstance(incoming, KafkaIncoming)
         if incoming.api_key != PRODUCE:
             return False
-        return error is not ErrorCode.NONE or any(topic.topic_id is None or topic.refused for topic in incoming.asked)
+        return error is not ErrorCode.NONE or any(topic.missing or topic.refused for topic in incoming.asked)
 
     def _encode_merged(self, incoming: MergedProduce, response: Response | ApiError) -> list[Buffer]:
         """A frame for each merged request, all in one buffer."""

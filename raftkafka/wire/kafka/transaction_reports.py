@@ -29,8 +29,7 @@ from raftkafka.model.api.transactions import (
     WriteTxnMarkersResponse,
 )
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.ids import NO_TOPIC_ID, PartitionIndex
-from raftkafka.model.rights import AclOperation
+from raftkafka.model.topics import absent_name
 from raftkafka.wire.kafka.api import Api, TopicNames, regroup, resolve
 from raftkafka.wire.kafka.layout import BOOL, ERROR, INT8, INT16, INT32, INT64, STRING, Field, Structure, array
 
@@ -115,7 +114,7 @@ def _markers(asked: dict[str, Any], names: TopicNames, version: int) -> WriteTxn
                         [
                             MarkedPartition(topic_id=topic["topic_id"], partition=each)
                             for topic in marker["topics"]
-                            if topic["topic_id"] is not None
+                            if absent_name(topic["topic_id"]) is None
                             for each in topic["indexes"]
                         ]
                     ),
@@ -139,7 +138,7 @@ def _marked(
                     {
                         "partition": each,
                         "error_code": ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-                        if topic["topic_id"] is None
+                        if absent_name(topic["topic_id"]) is not None
                         else next(codes),
                     }
                     for each in topic["indexes"]
@@ -224,7 +223,6 @@ def _producers(asked: dict[str, Any], names: TopicNames, version: int) -> Descri
             [
                 ProducersPartition(topic_id=topic["topic_id"], partition=each)
                 for topic in asked["topics"]
-                if topic["topic_id"] is not None
                 for each in topic["indexes"]
             ]
         )
@@ -234,12 +232,8 @@ def _producers(asked: dict[str, Any], names: TopicNames, version: int) -> Descri
 def _described(
     asked: dict[str, Any], response: DescribeProducersResponse, names: TopicNames, version: int
 ) -> dict[str, Any]:
-    def missing(topic: str, partition: int) -> PartitionProducers:
-        code = names.why_missing(topic, AclOperation.READ)
-        return PartitionProducers(topic_id=NO_TOPIC_ID, partition=PartitionIndex(partition), error_code=code)
-
     topics = [{**topic, "partitions": [{"partition": each} for each in topic["indexes"]]} for topic in asked["topics"]]
-    return {"throttle_time_ms": response.throttle_time_ms, "topics": regroup(topics, response.partitions, missing)}
+    return {"throttle_time_ms": response.throttle_time_ms, "topics": regroup(topics, response.partitions)}
 
 
 DESCRIBE_PRODUCERS: Final = Api(

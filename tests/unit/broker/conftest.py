@@ -70,6 +70,7 @@ from raftkafka.ports.disk import Bytes, File
 from raftkafka.ports.peer import PeerUnavailableError
 from raftkafka.ports.probe import NullProbe
 from raftkafka.record.build import encode_values
+from raftkafka.wire.native import envelope
 from tests.sync_then import SyncsThen
 
 
@@ -279,7 +280,9 @@ class World:
             new_topic_id=lambda: TopicId(Random(self.consensus.index).randbytes(16)),
             now_ms=lambda: TimestampMs(0),
         )
-        self.channel = ControllerChannel(consensus=self.consensus, controller=self.controller, peers=self.peers)
+        self.channel = ControllerChannel(
+            consensus=self.consensus, controller=self.controller, peers=self.peers, envelopes=envelope
+        )
         self.logs = self.open_log_dirs()
         self.fetchers = Fetchers(self.make_fetcher)
         uuids = iter(range(1, 1 << 30))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from raftkafka.model.api.broker_lifecycle import BrokerHeartbeat, BrokerHeartbeatResponse
+from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import BrokerEpoch, NodeId, RaftIndex
 
@@ -39,7 +40,9 @@ async def test_without_a_controller_nobody_is_asked(world, leader):
 async def test_what_was_forwarded_is_not_forwarded_again(world):
     world.consensus.elect(2)
     with pytest.raises(ApiError) as refused:
-        await world.channel.ask(QUESTION, timeout_s=1, forward=False)
+        await world.channel.ask(
+            QUESTION, timeout_s=1, caller=RequestContext(listener="L", client_address="", node_id=NodeId(3))
+        )
     assert refused.value.code is ErrorCode.NOT_CONTROLLER
     assert world.peers.asked == []
 

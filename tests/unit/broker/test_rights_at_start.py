@@ -7,13 +7,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftkafka.broker.authorization.authorizer import CallerNames, Latched
+from raftkafka.broker.authorization.authorizer import Latched
 from raftkafka.broker.authorization.dispatch import METADATA_WAIT_S, AuthorizedDispatch
 from raftkafka.model.api.cluster import ApiVersions, ApiVersionsResponse, DescribeQuorum
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.rights import AclOperation
 
 CLIENT = RequestContext(listener="SSL", client_address="10.0.0.1:1", principal="ann", client_host="10.0.0.1")
 
@@ -32,10 +31,9 @@ class World:
             lambda context, request: ApiVersionsResponse(api_keys=()),
             routes={},
             authorizer=authorizer,
-            store=SimpleNamespace(),
+            store=SimpleNamespace(image=None),
             is_current=Latched(lambda: self.current),
         )
-        self.names = CallerNames(SimpleNamespace(), authorizer, Latched(lambda: self.current), CLIENT)
 
 
 async def test_a_request_waits_for_the_rights() -> None:
@@ -70,8 +68,3 @@ async def test_producers_look_for_another_leader() -> None:
     with pytest.raises(ApiError) as refused:
         World().dispatch(CLIENT, Produce(acks=1, timeout_ms=1, partitions=()))
     assert refused.value.code is ErrorCode.NOT_LEADER_OR_FOLLOWER
-
-
-async def test_a_missing_topic_is_no_refusal() -> None:
-    world = World()
-    assert world.names.why_missing("orders", AclOperation.READ) is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION

@@ -255,7 +255,6 @@ class Names:
 
     feature_level = 2
 
-    why_missing = staticmethod(MetadataStore.why_missing)
     allowed = staticmethod(MetadataStore.allowed)
 
     def topic_id(self, name):

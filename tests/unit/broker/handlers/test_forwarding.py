@@ -45,7 +45,7 @@ async def test_topics_come_and_go_without_holding_up_heartbeats(context, call, r
     channel = Channel(answer)
     handler = TopicsHandler(channel=channel, store=MetadataStore())
     assert await getattr(handler, call)(context, request_) == answer
-    assert channel.asked == [{"timeout_s": 2.0, "forward": True, "purpose": "forward"}]
+    assert channel.asked == [{"timeout_s": 2.0, "caller": context, "purpose": "forward"}]
 
 
 async def test_a_controller_that_cannot_be_asked_refuses_each_topic(context):

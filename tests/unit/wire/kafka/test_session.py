@@ -14,6 +14,7 @@ from raftkafka.model.api.groups import FindCoordinatorResponse
 from raftkafka.model.api.produce import ProducePartitionResponse, ProduceResponse
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.ids import TopicId
+from raftkafka.model.topics import absent_id
 from raftkafka.wire.kafka.apis import VERSIONS
 from raftkafka.wire.kafka.session import KafkaSession
 from tests.kafka_messages import REQUESTS, anything, built, response_class
@@ -26,7 +27,6 @@ SENT = b"0123456789abcdef0123456789" * 3
 class Names:
     feature_level = 2
 
-    why_missing = staticmethod(MetadataStore.why_missing)
     allowed = staticmethod(MetadataStore.allowed)
 
     def topic_id(self, name: str) -> TopicId | None:
@@ -85,8 +85,9 @@ def test_produce(version):
     server, incoming = received(asked_to_produce(version))
     request = incoming.request
     assert (request.acks, request.timeout_ms) == (-1, 9)
-    [one] = request.partitions
+    one, missing = request.partitions
     assert (one.topic_id, one.partition, bytes(one.records)) == (ORDERS, 3, SENT)
+    unknown = ProducePartitionResponse(topic_id=missing.topic_id, partition=3, error_code=ErrorCode.UNKNOWN_TOPIC_ID)
     moved = ProducePartitionResponse(
         topic_id=ORDERS,
         partition=3,
@@ -94,7 +95,7 @@ def test_produce(version):
         current_leader=2,
         current_leader_epoch=5,
     )
-    told = answered(server, incoming, ProduceResponse(partitions=(moved,), throttle_time_ms=4))
+    told = answered(server, incoming, ProduceResponse(partitions=(moved, unknown), throttle_time_ms=4))
     assert told.throttle_time_ms == 4
     first, second = (topic.partition_responses[0] for topic in told.responses)
     assert (first.index, first.error_code, first.base_offset) == (3, 6, -1)
@@ -298,7 +299,7 @@ def test_a_topic_that_is_gone_is_not_remembered():
     data = framed(asked_to_produce(9, names=("orders",)))
     assert len(one_at_a_time(server, data).request.partitions) == 1
     names.topic_id = names.topic_name = lambda _: None
-    assert one_at_a_time(server, data).request.partitions == ()
+    assert [each.topic_id for each in one_at_a_time(server, data).request.partitions] == [absent_id("orders")]
 
 
 def test_names_of_software_have_a_form():

@@ -1,0 +1,78 @@
+"""Rules for configs: those of a topic or a group need a right to it, and all others a right to the cluster. Layer 3."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Any, Final
+
+from raftkafka.broker.authorization.rules import SENTENCES, Access
+from raftkafka.broker.partial_refusals import Proceed, refuse_rows
+from raftkafka.broker.services import Outcome
+from raftkafka.model.api.configs import (
+    AlterConfigs,
+    AlterConfigsResource,
+    AlteredResource,
+    AlterOperation,
+    DescribeConfigs,
+    DescribedResource,
+    IncrementalAlterConfigs,
+    ResourceType,
+)
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
+
+_CLIENT_METRICS: Final = 16
+_GROUP: Final = 32
+_NAMED: Final[dict[int, AclResourceType]] = {ResourceType.TOPIC: AclResourceType.TOPIC, _GROUP: AclResourceType.GROUP}
+_KNOWN: Final = frozenset({*_NAMED, ResourceType.BROKER, ResourceType.BROKER_LOGGER, _CLIENT_METRICS})
+_ROWS: Final = ("resources", "resources")
+
+
+def _why_not(access: Access, operation: AclOperation, row: Any) -> ErrorCode:
+    kind = _NAMED.get(row.resource_type)
+    if kind is None:
+        return access.why_not(operation, AclResourceType.CLUSTER, CLUSTER_NAME)
+    return access.why_not(operation, kind, row.resource_name)
+
+
+def _refusal(answer: Any, row: Any, code: ErrorCode, fault: str | None = None) -> Any:
+    """Kafka reports the `fault` of a row before it checks the right."""
+    if row.resource_type not in _KNOWN:
+        fault = f"There is no resource type {row.resource_type}."
+    return answer(
+        resource_type=row.resource_type,
+        resource_name=row.resource_name,
+        error_code=code if fault is None else ErrorCode.INVALID_REQUEST,
+        error_message=fault or SENTENCES[code],
+    )
+
+
+def check_describe(access: Access, request: DescribeConfigs, proceed: Proceed) -> Outcome:
+    return refuse_rows(
+        request,
+        proceed,
+        _ROWS,
+        lambda row: _why_not(access, AclOperation.DESCRIBE_CONFIGS, row),
+        lambda row, code: _refusal(DescribedResource, row, code),
+    )
+
+
+def check_alter(access: Access, request: AlterConfigs | IncrementalAlterConfigs, proceed: Proceed) -> Outcome:
+    named = Counter((each.resource_type, each.resource_name) for each in request.resources)
+
+    def fault(row: AlterConfigsResource) -> str | None:
+        if named[row.resource_type, row.resource_name] > 1:
+            return "Each resource must appear at most once."
+        if len({each.name for each in row.configs}) < len(row.configs):
+            return "Each config must appear at most once."
+        if any(each.value is None and each.operation != AlterOperation.DELETE for each in row.configs):
+            return "Only a config that is deleted may have no value."
+        return None
+
+    return refuse_rows(
+        request,
+        proceed,
+        _ROWS,
+        lambda row: _why_not(access, AclOperation.ALTER_CONFIGS, row),
+        lambda row, code: _refusal(AlteredResource, row, code, fault(row)),
+    )

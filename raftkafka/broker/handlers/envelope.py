@@ -1,0 +1,36 @@
+"""Envelope: the controller decides a request that another broker has received from a client. Layer 3."""
+
+from __future__ import annotations
+
+from raftkafka.broker.controller import Controller
+from raftkafka.broker.handlers.controller import NodesOnly
+from raftkafka.broker.services import Routes, Services
+from raftkafka.model.api.envelope import Envelope, EnvelopeResponse
+from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
+from raftkafka.ports.envelopes import Envelopes
+
+
+class EnvelopeHandler:
+    def __init__(self, *, controller: Controller, envelopes: Envelopes) -> None:
+        self._envelopes = envelopes
+        self._controller = controller
+        self._nodes = NodesOnly()
+
+    async def __call__(self, context: RequestContext, envelope: Envelope) -> EnvelopeResponse:
+        """Raises ApiError if the envelope is not opened. Errors of its request are part of the response."""
+        self._nodes.demand(context, envelope, context.node_id)
+        if self._controller.guard is None:
+            raise ApiError(ErrorCode.SECURITY_DISABLED, "this node has no authorizer")
+        try:
+            caller, request = self._envelopes.enclosed_request(envelope)
+        except ProtocolError as error:
+            return EnvelopeResponse(error_code=ErrorCode.INVALID_REQUEST, error_message=str(error))
+        try:
+            return self._envelopes.enclose_response(request, await self._controller.handle(request, caller))
+        except ApiError as error:
+            return EnvelopeResponse(error_code=error.code, error_message=error.message)
+
+
+def routes(services: Services) -> Routes:
+    return {Envelope: EnvelopeHandler(controller=services.controller, envelopes=services.channel.envelopes)}
