@@ -49,9 +49,10 @@ def _read_properties(context: click.Context, parameter: click.Parameter, path: s
 def _servers(context: click.Context, parameter: click.Parameter, servers: str) -> str:
     """The properties file may also supply the servers."""
     if context.meta and context.get_parameter_source("bootstrap_server") is click.core.ParameterSource.DEFAULT:
-        from raftkafka.cli.security import COMMAND_CONFIG
+        from raftkafka.cli.security import COMMAND_CONFIG, client_properties
 
-        return str(context.meta.get(COMMAND_CONFIG, {}).get("bootstrap.servers") or servers)
+        if properties := context.meta.get(COMMAND_CONFIG):
+            return client_properties(properties).take("bootstrap.servers") or servers
     return servers
 
 

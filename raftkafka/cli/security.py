@@ -1,44 +1,51 @@
-"""Converts Kafka's `security.protocol`, `ssl.*` and `sasl.*` properties to our clients' options. Layer 5.
+"""Converts the security properties of Kafka's clients and of librdkafka to our clients' options. Layer 5.
 
-The equivalent librdkafka keys also work, so that its users can keep their files.
+Invariant: no security key is dropped in silence. It is applied or refused, or there is a warning if it would have no
+effect in Kafka's clients either.
 """
 
 from __future__ import annotations
 
-import json
-from base64 import b64encode
-from collections.abc import Callable, Mapping
+import re
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
-from urllib.parse import urlencode
 
+from raftkafka.cli.scripts.entry import warn
 from raftkafka.model.errors import ConfigurationError
-from raftkafka.model.settings.sasl import OAUTHBEARER
-from raftkafka.model.settings.tls import SecurityProtocol
 
 if TYPE_CHECKING:
+    from raftkafka.cli.client_properties import ClientProperties
     from raftkafka.client.connection.security import SecurityOptions
 
-_LIBRDKAFKA: Final = {
-    "ssl.ca.location": "ssl.truststore.location",
-    "ssl.certificate.location": "ssl.keystore.location",
-    "ssl.key.location": "ssl.keystore.location",
-    "sasl.mechanisms": "sasl.mechanism",
-}
-_TOKEN_URL: Final = "sasl.oauthbearer.token.endpoint.url"  # noqa: S105 - the name of a key
-_SASL: Final = frozenset({"sasl.mechanism", "sasl.jaas.config", "sasl.username", "sasl.password", _TOKEN_URL})
-_WITHOUT_EFFECT: Final = frozenset(
-    {"ssl.keystore.type", "ssl.truststore.type", "ssl.protocol", "sasl.login.callback.handler.class"}
+COMMAND_CONFIG: Final = "raftkafka.command_config"
+"""Where the context of a command keeps the properties of its --command-config file."""
+_OPTIONS: Final = "raftkafka.security_options"
+
+_PROTOCOL: Final = "security.protocol"
+_TLS: Final = ("ssl.", "enable.ssl.")
+_SASL: Final = ("sasl.", "enable.sasl.", "https.ca.")
+_OF_OTHER_SETUPS: Final = re.compile(
+    r"sasl\.(?:kerberos|login\.(?:refresh|retry)|oauthbearer\.assertion)\..*|https\.ca\.(?:location|pem)"
+    r"|ssl\.ca\.certificate\.stores|ssl\.engine\.id"
 )
-"""Keys that are ignored because their values are detected automatically."""
-_TOKEN_TIMEOUT_S: Final = 10.0
-_TOKEN_MAX_BYTES: Final = 1 << 20
+"""Keys for other mechanisms or systems, and for the caching of tokens, which are fetched for each login here."""
 
 
 def is_security_key(key: str) -> bool:
-    from raftkafka.model.settings.protocols import KEYS
+    """True also for a key that only looks like one, because of its case, quotes or invisible characters."""
+    return _tidied(key).startswith(("security.", *_TLS, *_SASL))
 
-    key = _LIBRDKAFKA.get(key, key)
-    return key == "security.protocol" or key in KEYS or key in _SASL or key in _WITHOUT_EFFECT
+
+def _tidied(key: str) -> str:
+    return re.sub(r"[^a-z0-9.]", "", re.sub("[_-]", ".", key.lower()))
+
+
+def client_properties(given: Mapping[str, str]) -> ClientProperties:
+    """The properties, with the environment and the files of this process for their placeholders."""
+    from raftkafka.adapters.surroundings import OsSurroundings
+    from raftkafka.cli.client_properties import ClientProperties
+
+    return ClientProperties(given, OsSurroundings())
 
 
 def options_of(properties: Mapping[str, str]) -> SecurityOptions:
@@ -47,87 +54,56 @@ def options_of(properties: Mapping[str, str]) -> SecurityOptions:
     Raises:
         ConfigurationError: names the key and what is wrong with it.
     """
-    given = {_LIBRDKAFKA.get(key, key): value.strip() for key, value in properties.items()}
-    name = given.get("security.protocol", "PLAINTEXT").upper()
+    return take_options(client_properties(properties))
+
+
+def take_options(properties: ClientProperties) -> SecurityOptions:
+    """Like `options_of`, for a caller that reads the other keys."""
+    from raftkafka.model.settings.tls import SecurityProtocol
+
+    _check_known(properties, [key for key in properties.untaken if is_security_key(key) and key != _tidied(key)])
+    given = properties.take(_PROTOCOL)
+    name = "PLAINTEXT" if given is None else given.upper()
     if name not in SecurityProtocol.__members__:
-        raise ConfigurationError(
-            f"security.protocol must be one of {', '.join(SecurityProtocol.__members__)}, not {name}"
-        )
+        choices = ", ".join(SecurityProtocol.__members__)
+        raise ConfigurationError(f"{properties.label(_PROTOCOL)} must be one of {choices}, not {name or 'empty'}")
     protocol = SecurityProtocol[name]
-    options: SecurityOptions = {}
-    if protocol is not SecurityProtocol.PLAINTEXT:
-        options["security_protocol"] = name
+    properties.refuse("security.providers", "Java classes cannot be loaded, so remove it")
+    options: SecurityOptions = {} if protocol is SecurityProtocol.PLAINTEXT else {"security_protocol": name}
     if protocol.encrypts:
-        options["ssl_context"] = _context(given)
+        from raftkafka.cli.client_tls import context_of
+
+        options["ssl_context"] = context_of(properties)
     if protocol.has_logins:
-        options.update(_login(given))
+        from raftkafka.cli.client_login import login_of
+
+        options.update(login_of(properties))
+    switched_off = _TLS * (not protocol.encrypts) + _SASL * (not protocol.has_logins)
+    left = [key for key in properties.untaken if is_security_key(key)]
+    _check_known(properties, [key for key in left if not key.startswith(switched_off)])
+    for key in left:
+        reason = f"{_PROTOCOL} is {name}" if key.startswith(switched_off) else "this client does not need it"
+        warn(f"{properties.label(key)} has no effect, because {reason}")
     return options
 
 
-def _context(given: Mapping[str, str]) -> Any:
-    from raftkafka.client.connection.tls import client_context
-    from raftkafka.model.settings.protocols import KEYS, tls_of
+def _check_known(properties: ClientProperties, keys: list[str]) -> None:
+    """Refuse an unknown key: a misspelt one would leave a default in force. A broker's keys are known."""
+    if not keys:
+        return
+    import difflib
 
-    def value(key: str) -> Any:
-        text = given.get(key)
-        if text is None:
-            return None
-        try:
-            return KEYS[key](text)
-        except ValueError as error:
-            raise ConfigurationError(f"{key}: {error}") from error
+    from raftkafka.cli.client_login import LOGIN_KEYS
+    from raftkafka.cli.client_tls import TLS_KEYS
+    from raftkafka.cli.client_tokens import TOKEN_KEYS
+    from raftkafka.model.settings.kafka_key_names import NAMES
 
-    return client_context(tls_of(value))
-
-
-def _login(given: Mapping[str, str]) -> SecurityOptions:
-    from raftkafka.model.settings.logins import jaas_options
-
-    mechanism = given.get("sasl.mechanism", "GSSAPI").upper()
-    if mechanism == "GSSAPI":
-        raise ConfigurationError("sasl.mechanism: Kerberos (GSSAPI, Kafka's default) is not supported; name another")
-    try:
-        jaas = dict(jaas_options(given["sasl.jaas.config"])) if "sasl.jaas.config" in given else {}
-    except ValueError as error:
-        raise ConfigurationError(f"sasl.jaas.config: {error}") from error
-    if mechanism == OAUTHBEARER:
-        url = given.get(_TOKEN_URL, "")
-        if not url.startswith(("https://", "http://", "file:")):
-            raise ConfigurationError(f"{_TOKEN_URL} has to name where tokens come from, with https:// or file:")
-        return {"sasl_mechanism": mechanism, "sasl_oauth_token_provider": _provider(url, jaas)}
-    user = jaas.get("username", given.get("sasl.username"))
-    password = jaas.get("password", given.get("sasl.password"))
-    if user is None or password is None:
-        text = 'ScramLoginModule required username="alice" password="her password";'
-        raise ConfigurationError(f"sasl.jaas.config has to name the user, as in: {text}")
-    return {"sasl_mechanism": mechanism, "sasl_plain_username": user, "sasl_plain_password": password}
-
-
-def _provider(url: str, jaas: Mapping[str, str]) -> Callable[[], Any]:
-    """Tokens from a file, or from an address where a client id and its secret are exchanged for one (RFC 6749, section 4.4)."""
-    from urllib.request import Request, urlopen
-
-    def fetch() -> str:
-        request = Request(url)  # noqa: S310 - the scheme was checked
-        if not url.startswith("file:"):
-            fields = {"grant_type": "client_credentials"} | ({"scope": jaas["scope"]} if "scope" in jaas else {})
-            who = f"{jaas.get('clientId', '')}:{jaas.get('clientSecret', '')}".encode()
-            request.data = urlencode(fields).encode()
-            request.add_header("Authorization", f"Basic {b64encode(who).decode()}")
-            request.add_header("Accept", "application/json")
-        try:
-            with urlopen(request, timeout=_TOKEN_TIMEOUT_S) as answer:  # noqa: S310
-                content: bytes = answer.read(_TOKEN_MAX_BYTES)
-            return content.decode().strip() if url.startswith("file:") else str(json.loads(content)["access_token"])
-        except (OSError, ValueError, KeyError) as error:
-            raise ConfigurationError(f"{_TOKEN_URL}: no token from {url}: {error}") from error
-
-    async def token() -> str:
-        import asyncio
-
-        return await asyncio.to_thread(fetch)
-
-    return token
+    known = (_PROTOCOL, *TLS_KEYS, *LOGIN_KEYS, *TOKEN_KEYS)
+    for key in keys:
+        if not (key in known or _OF_OTHER_SETUPS.fullmatch(key) or key in NAMES.split()):
+            close = difflib.get_close_matches(_tidied(key), known, n=1, cutoff=0.8)
+            what = "unknown key" if key.isascii() else f"unknown key, written as {key!a}"
+            raise properties.error(key, f"{what}; did you mean '{close[0]}'?" if close else f"{what}; remove it")
 
 
 def client_options() -> dict[str, Any]:
@@ -135,9 +111,8 @@ def client_options() -> dict[str, Any]:
     import click
 
     context = click.get_current_context(silent=True)
-    properties = None if context is None else context.meta.get(COMMAND_CONFIG)
-    return {**options_of(properties)} if properties else {}
-
-
-COMMAND_CONFIG: Final = "raftkafka.command_config"
-"""Where the context of a command keeps the properties of that file."""
+    if context is None or not context.meta.get(COMMAND_CONFIG):
+        return {}
+    if _OPTIONS not in context.meta:
+        context.meta[_OPTIONS] = options_of(context.meta[COMMAND_CONFIG])
+    return {**context.meta[_OPTIONS]}

@@ -35,14 +35,10 @@ def read_file(path: str | None) -> dict[str, str]:
     """The properties of a file, none without one. Raises ConfigurationError with file and line, or OSError."""
     if path is None:
         return {}
-    from raftkafka.model.settings.properties import parse
+    from raftkafka.cli.client_properties import properties_in
 
-    with open(path, encoding="utf-8") as file:
-        try:
-            text = file.read()
-        except UnicodeDecodeError as error:
-            raise ConfigurationError(f"{path}: is not UTF-8 text: {error}") from error
-    return {each.key: each.value for each in parse(text, source=path)}
+    with open(path, "rb") as file:
+        return properties_in(file.read(), source=path, warn=warn)
 
 
 def arguments_for(client: type, properties: Mapping[str, str], *, beside: Collection[str] = ()) -> dict[str, Any]:
@@ -52,13 +48,16 @@ def arguments_for(client: type, properties: Mapping[str, str], *, beside: Collec
         ConfigurationError: a value of the wrong type, or a certificate or login that cannot be used.
     """
     parameters = inspect.signature(client).parameters
-    from raftkafka.cli.security import is_security_key, options_of
+    from raftkafka.cli.security import client_properties, is_security_key, take_options
 
-    arguments: dict[str, Any] = {}
-    for key, value in properties.items():
+    given = client_properties(properties)
+    # Security comes first: the lines of a private key that lack their backslashes must not be printed as unknown keys.
+    arguments: dict[str, Any] = {**take_options(given)}
+    for key in given.untaken:
         name = key.replace(".", "_")
         if key in beside or key == "bootstrap.servers" or is_security_key(key):
             continue
+        value = given.take(key) or ""
         if key == "partition.assignment.strategy" and name in parameters:
             classes = [each.strip().rpartition(".")[2] for each in value.split(",")]
             arguments[name] = [_ASSIGNORS.get(each, each) for each in classes]
@@ -66,7 +65,7 @@ def arguments_for(client: type, properties: Mapping[str, str], *, beside: Collec
             arguments[name] = _value(key, value, str(parameters[name].annotation))
         elif not (key in _SERIALIZERS and any(word in value for word in _BYTES)):
             warn(f"The configuration '{key}' was supplied but isn't a known config.")
-    return arguments | options_of(properties)
+    return arguments
 
 
 def _value(key: str, value: str, annotation: str) -> str | int | bool:

@@ -96,9 +96,9 @@ def create_user(directory: Path, place: NodePlace) -> None:
 
 def _login(path: Path) -> tuple[str, str]:
     from raftkafka.cli.scripts.settings import read_file
-    from raftkafka.model.settings.logins import jaas_options
+    from raftkafka.model.settings.jaas import parse_value
 
-    found = dict(jaas_options(read_file(str(path))["sasl.jaas.config"]))
+    found = parse_value(read_file(str(path))["sasl.jaas.config"]).options
     return found["username"], found["password"]
 
 

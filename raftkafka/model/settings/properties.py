@@ -69,7 +69,8 @@ def _logical_lines(text: str) -> Iterator[tuple[int, int, str]]:
     began = number = 0
     for number, natural in enumerate(natural_lines(text), start=1):
         line = natural.lstrip(_BLANKS)
-        if not parts:
+        if not any(parts):
+            parts = []
             if not line or line[0] in "#!":
                 continue
             began = number
@@ -128,7 +129,12 @@ def _unescape(raw: str) -> str:
             continue
         digits = raw[position : position + 4]
         if not _UNICODE_ESCAPE.fullmatch(digits):
-            raise ValueError(f"malformed escape '\\u{digits}': four hexadecimal digits must follow '\\u'")
+            # The text is not quoted, because it may be part of a password.
+            raise ValueError("malformed escape: four hexadecimal digits must follow '\\u'; write a backslash as '\\\\'")
         out.append(chr(int(digits, 16)))
         position += 4
-    return "".join(out)
+    try:
+        # Java writes a character beyond U+FFFF as two escapes.
+        return "".join(out).encode("utf-16", "surrogatepass").decode("utf-16")
+    except UnicodeDecodeError:
+        raise ValueError("malformed escape: '\\ud800' to '\\udfff' are valid only in pairs") from None

@@ -79,11 +79,12 @@ def main(arguments: argparse.Namespace) -> int:
     """Exit code 1 where records were not acknowledged."""
     from raftkafka.cli.scripts.entry import run_async
     from raftkafka.cli.scripts.settings import arguments_for, read_file, words
+    from raftkafka.cli.security import client_properties
     from raftkafka.client.producer.producer import Producer
 
     _check(arguments)
     properties = {"client.id": "perf-producer-client", **read_file(arguments.config), **words(arguments.properties)}
-    servers = arguments.bootstrap_server or properties.get("bootstrap.servers")
+    servers = arguments.bootstrap_server or client_properties(properties).take("bootstrap.servers")
     if not servers:
         raise UsageError(
             "At least one of --bootstrap-server, --command-property, --producer-props, --producer.config or "

@@ -23,8 +23,8 @@ def test_a_file(tmp_path: Path) -> None:
     assert read_file(None) == {}
     with pytest.raises(FileNotFoundError):
         read_file(str(tmp_path / "none"))
-    file.write_bytes(b"\xff\xfe")
-    with pytest.raises(ConfigurationError, match="is not UTF-8"):
+    file.write_bytes(b"\xff\xfea")
+    with pytest.raises(ConfigurationError, match="the file is damaged"):
         read_file(str(file))
 
 

@@ -34,6 +34,8 @@ def pairs(text: str) -> list[tuple[str, str, int]]:
         ("a\\=b=c", [("a=b", "c", 1)]),
         ("a=\\u00e9\\t.", [("a", "é\t.", 1)]),
         ("\ufeffa=1", [("a", "1", 1)]),
+        ("a=\\ud83d\\ude00", [("a", "😀", 1)]),
+        ("\\\n# a=1\nb=2", [("b", "2", 3)]),
         ("a=# no comment here", [("a", "# no comment here", 1)]),
     ],
 )
@@ -45,7 +47,7 @@ def test_repeated_keys_are_all_reported() -> None:
     assert pairs("a=1\na=2") == [("a", "1", 1), ("a", "2", 2)]
 
 
-@pytest.mark.parametrize(("text", "line"), [("ok=1\na=\\u12", 2), ("=1", 1)])
+@pytest.mark.parametrize(("text", "line"), [("ok=1\na=\\u12", 2), ("=1", 1), ("a=\\ud83d", 1)])
 def test_a_malformed_line_is_named(text: str, line: int) -> None:
     with pytest.raises(ConfigurationError, match=rf"^server\.properties:{line}: "):
         parse(text, source="server.properties")
