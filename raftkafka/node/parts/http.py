@@ -71,7 +71,7 @@ def http_port(
         token=settings.http_auth_token or None,
         cookie_name=f"raftkafka_{listener.port or settings.node_id}",
         now=given.now,
-        users=_Users(settings, store) if security.authorizer is not None else None,
+        users=_Users(settings, store, security.cover) if security.authorizer is not None else None,
         operator=_operator(settings),
         listener=listener.name,
     )
@@ -138,12 +138,12 @@ def _operator(settings: Settings) -> str:
 class _Users:
     """Implements `listeners.http.access.Users` for the users of the cluster and of the settings file."""
 
-    def __init__(self, settings: Settings, store: MetadataStore) -> None:
+    def __init__(self, settings: Settings, store: MetadataStore, cover: Callable[[], bytes]) -> None:
         from raftkafka.broker.passwords import Passwords
 
         self._store = store
         fixed = {name: password for _, each in settings.sasl for name, password in each.plain_users}
-        self._passwords = Passwords(store, fixed)
+        self._passwords = Passwords(store, fixed, cover=cover)
 
     async def is_right(self, user: str, password: str) -> bool:
         return await self._passwords.is_right(user, password)
