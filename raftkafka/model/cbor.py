@@ -22,7 +22,7 @@ def _refuse(*_: object) -> NoReturn:
 
 
 _NO_TAGS: Final[Mapping[int, Any]] = dict.fromkeys(
-    (*range(6), 25, 28, 29, 30, 35, 36, 37, 100, 256, 258, 260, 261, 1004, 43000, 55799), _refuse
+    (*range(6), 25, 28, 29, 30, 35, 36, 37, 52, 54, 100, 256, 258, 260, 261, 1004, 43000, 55799), _refuse
 )
 
 
