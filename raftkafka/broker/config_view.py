@@ -16,10 +16,10 @@ from raftkafka.model.api.configs import ConfigSource, ConfigSynonym, ConfigType,
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.dynamic import DYNAMIC
 from raftkafka.model.settings.keys import BY_NAME, HOUR_MS, KEYS, MINUTE_MS, Key
+from raftkafka.model.settings.security_keys import is_secret
 from raftkafka.model.settings.values import Settings, Voter
 
 _DEFAULTS: Final = Settings()
-_SECRET: Final = ("password", "secret", "jaas", "keystore.key", "credential")
 _OF_TOPICS: Final = {**TOPIC_CONFIGS, **{name: each for name, each in WITHOUT_EFFECT.items() if each.default}}
 _KAFKAS_DEFAULTS: Final = {
     "log.retention.hours": "168",
@@ -134,7 +134,7 @@ def _alone(name: str, value: str | None, source: ConfigSource, kind: ConfigType)
 
 
 def _broker_config(name: str, value: str | None, behind: list[ConfigSynonym], kind: ConfigType) -> DescribedConfig:
-    sensitive = any(word in name for word in _SECRET) and name not in BY_NAME
+    sensitive = is_secret(name)
     return DescribedConfig(
         name=name,
         value=None if sensitive else value,

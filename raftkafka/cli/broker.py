@@ -31,14 +31,15 @@ def broker(properties: str, check: bool, with_parent: int | None) -> int:
 
 
 def _check(path: str) -> int:
+    from raftkafka.adapters.settings_files import load_file
     from raftkafka.cli.ending import FAILED
     from raftkafka.cli.output import line, printable, say
-    from raftkafka.model.settings.load import UnusableSettingsError, load
+    from raftkafka.model.settings.load import UnusableSettingsError
 
     with open(path, "rb") as file:
         content = file.read()
     try:
-        loaded = load(content, source=path)
+        loaded = load_file(content, source=path)
     except UnusableSettingsError as error:
         for each in error.errors:
             say(printable(each.sentence))

@@ -25,10 +25,11 @@ import uvloop
 from raftkafka.adapters.disk import OsDisk
 from raftkafka.adapters.journal import JournalHandler, goes_to_journal
 from raftkafka.adapters.service_manager import ServiceManager
+from raftkafka.adapters.settings_files import load_file
 from raftkafka.broker.audit import AUDIT_LOG
 from raftkafka.broker.background import DUTY
 from raftkafka.model.errors import ConfigurationError, InvariantViolationError, RaftKafkaError
-from raftkafka.model.settings.load import UnusableSettingsError, load
+from raftkafka.model.settings.load import UnusableSettingsError
 from raftkafka.model.settings.values import Settings
 from raftkafka.node.collector import Collector
 from raftkafka.node.descriptors import files_within, raise_limit, within_limit
@@ -54,7 +55,7 @@ def load_settings(path: str, overrides: Mapping[str, str] = MappingProxyType({})
         content = Path(path).read_bytes()
     except OSError as error:
         raise ConfigurationError(f"{path}: cannot be read: {error.strerror}") from error
-    loaded = load(content, source=path, overrides=overrides)
+    loaded = load_file(content, source=path, overrides=overrides)
     for note in loaded.notes:
         _log.warning("%s", note)
     return with_secrets(loaded.settings)

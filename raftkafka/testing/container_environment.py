@@ -7,8 +7,14 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from raftkafka.model.settings.logins import JAAS
-from raftkafka.model.settings.recognition import SHAPING, is_known
+from raftkafka.model.errors import ConfigurationError
+from raftkafka.model.settings import server_jaas
+from raftkafka.model.settings.findings import Level
+from raftkafka.model.settings.jaas import parse_file
+from raftkafka.model.settings.java_options import JAAS_FILE, jaas_path, system_properties
+from raftkafka.model.settings.key_forms import PREFIX, is_about_security
+from raftkafka.model.settings.providers import Providers, is_provider_key
+from raftkafka.model.settings.recognition import SHAPING, is_known, is_read
 from raftkafka.testing.container_files import ContainerFiles
 from raftkafka.testing.errors import ClusterError
 from raftkafka.testing.properties import OWN_KEYS
@@ -26,8 +32,7 @@ _PASSWORD_FILES: Final = {
     f"ssl.{each}.credentials": f"ssl.{each}.password" for each in ("key", "keystore", "truststore")
 }
 
-_JAAS_OPTION: Final = re.compile(r"""-Djava\.security\.auth\.login\.config==?["']?([^\s"']+)""")
-_QUOTED: Final = r'"(?:\\.|[^"\\])*"'
+_OWN_PREFIX: Final = f"{PREFIX}plaintext."
 
 
 def properties_of(
@@ -39,37 +44,61 @@ def properties_of(
     """
     found: dict[str, str] = {}
     unused: list[str] = []
-    files = ContainerFiles(volumes)
-    for name, given in environment.items():
-        key = _key_of(name).replace(f"listener.name.{listener.lower()}.", "listener.name.plaintext.")
-        value = str(given)
+    variables = {name: str(value) for name, value in environment.items()}
+    files = ContainerFiles(volumes, variables)
+    providers = Providers({_key_of(name): value for name, value in variables.items()}, files)
+    for _, text in providers.mistakes():
+        raise ClusterError(text)
+    prefix = f"{PREFIX}{listener.lower()}."
+    for name, value in variables.items():
+        key = _key_of(name)
         if key == _PROTOCOLS:
             protocol = dict(re.findall(r"(\w+)\s*:\s*(\w+)", value)).get(listener, protocol)
         elif key in _STORE_NAMES:
             found[_STORE_NAMES[key]] = files.on_host(f"{_SECRETS}/{value}")
         elif key in _PASSWORD_FILES:
             found[_PASSWORD_FILES[key]] = files.text(f"{_SECRETS}/{value}", variable=name).rstrip("\r\n")
-        elif name == "KAFKA_OPTS" and (jaas := _JAAS_OPTION.search(value)):
-            if module := _plain_module(files.text(jaas[1], variable=name), listener):
-                found.setdefault(f"listener.name.plaintext.{JAAS}", module)
         elif name in _CLUSTER_IDS:
             found["initial.cluster.id"] = value
-        elif _applies(key):
-            found[key] = files.on_host(value)
+        elif is_provider_key(key) or JAAS_FILE in system_properties({name: value}):
+            continue
+        elif _applies(key, prefix):
+            found[key.replace(prefix, _OWN_PREFIX)] = files.on_host(
+                _resolved(providers, name, value) if is_read(key) else value
+            )
         elif name != _TOPICS and key not in _NODE_IDS:
             unused.append(f"the variable {name}")
+    for mechanism, module in _of_jaas_file(files, listener, has_logins=protocol.startswith("SASL")).items():
+        found.setdefault(f"{_OWN_PREFIX}{mechanism.lower()}.{server_jaas.KEY}", module)
     if protocol != "PLAINTEXT":
         found[_PROTOCOLS] = f"PLAINTEXT:{protocol}"
     return found, unused + [f"the volume {each}" for each in sorted(files.unused)]
 
 
-def _plain_module(jaas_file: str, listener: str) -> str | None:
-    """The entry of PlainLoginModule in the section of the listener, or else in the section KafkaServer."""
-    text = re.sub(rf"({_QUOTED})|//[^\n]*|/\*.*?\*/", lambda match: match[1] or " ", jaas_file, flags=re.DOTALL)
-    sections = dict(re.findall(rf'([\w.-]+)\s*\{{((?:{_QUOTED}|[^"}}])*)\}}', text))
-    section = sections.get(f"{listener.lower()}.KafkaServer", sections.get("KafkaServer", ""))
-    module = re.search(rf'PlainLoginModule\s(?:{_QUOTED}|[^";])*', section)
-    return None if module is None else module[0]
+def _resolved(providers: Providers, variable: str, value: str) -> str:
+    """Placeholders refer to the container's variables and volumes, which the node does not see."""
+    try:
+        return providers.resolve(value).strip()
+    except ValueError as error:
+        raise ClusterError(f"{variable}: {error}") from None
+
+
+def _of_jaas_file(files: ContainerFiles, listener: str, *, has_logins: bool) -> dict[str, str]:
+    """The listener's login modules by mechanism."""
+    properties = system_properties(files.environment)
+    try:
+        path = jaas_path(properties)
+        if path is None:
+            return {}
+        sections = parse_file(files.text(path, variable="KAFKA_OPTS").encode(), source=path, properties=properties)
+    except (ValueError, ConfigurationError) as error:
+        raise ClusterError(f"KAFKA_OPTS: {error}") from None
+    modules = server_jaas.section_of(sections, listener) if has_logins else ()
+    for module in modules:
+        for level, text in server_jaas.objections(module):
+            if level is Level.ERROR:
+                raise ClusterError(f"{path}:{module.line}: {text}")
+    return server_jaas.as_settings(modules)
 
 
 def node_id_of(environment: Mapping[str, object]) -> int:
@@ -88,10 +117,14 @@ def _key_of(variable: str) -> str:
     return re.sub("_{1,3}", lambda match: _SEPARATORS[match[0]], name)
 
 
-def _applies(key: str) -> bool:
-    """False for settings that describe the container's own addresses, roles and further listeners."""
-    is_other_listener = key.startswith("listener.name.") and not key.startswith("listener.name.plaintext.")
-    return is_known(key) and not (key in OWN_KEYS | SHAPING or key.startswith("zookeeper.") or is_other_listener)
+def _applies(key: str, prefix: str) -> bool:
+    """False for settings that describe the container's own addresses, roles and further listeners.
+
+    An unknown security key applies, so that the node refuses it. `security.protocol` is for the image's own tools.
+    """
+    is_other_listener = key.startswith(PREFIX) and not key.startswith(prefix)
+    is_wanted = is_known(key) or (is_about_security(key) and key != "security.protocol")
+    return is_wanted and not (key in OWN_KEYS | SHAPING or key.startswith("zookeeper.") or is_other_listener)
 
 
 def topics_of(environment: Mapping[str, object]) -> list[tuple[str, int, dict[str, str]]]:

@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
+import posixpath
 from collections.abc import Mapping
 from pathlib import Path, PurePosixPath
 
+from raftkafka.model.text_files import text_of
 from raftkafka.testing.errors import ClusterError
 
 
 class ContainerFiles:
-    """`mounts` maps a path in the container to a file or directory of the host."""
+    """`mounts` maps a path in the container to a file or directory of the host.
 
-    def __init__(self, mounts: Mapping[str, Path]) -> None:
+    With the container's `environment`, this implements `model.settings.surroundings.Surroundings`.
+    """
+
+    def __init__(self, mounts: Mapping[str, Path], environment: Mapping[str, str]) -> None:
+        self.environment = environment
         self._mounts = mounts
         self.unused = set(mounts)
 
@@ -24,10 +30,16 @@ class ContainerFiles:
         self.unused.discard(inside)
         return str(self._mounts[inside].absolute() / path.relative_to(inside))
 
+    def read(self, path: str) -> bytes:
+        return Path(self.on_host(path)).read_bytes()
+
+    def real_path(self, path: str) -> str:
+        return posixpath.normpath(path)
+
     def text(self, path: str, *, variable: str) -> str:
         """The content of the file that `variable` names. Raises ClusterError."""
         try:
-            return Path(self.on_host(path)).read_text(encoding="utf-8")
-        except (OSError, UnicodeDecodeError) as error:
-            why = error.strerror if isinstance(error, OSError) else "it is not UTF-8"
+            return text_of(self.read(path))
+        except (OSError, ValueError) as error:
+            why = error.strerror if isinstance(error, OSError) else f"it {error}"
             raise ClusterError(f"{variable}: {path} cannot be read ({why}); is it in a volume?") from None

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
+from raftkafka.adapters.settings_files import load_file
 from raftkafka.cli.as_node import as_node
 from raftkafka.cli.up.layout import NodePlace, Ports, write_secret
 from raftkafka.client.connection.pool import Connect
-from raftkafka.model.settings.load import load
 from raftkafka.node.main import with_secrets
 from raftkafka.testing.errors import ClusterError
 from raftkafka.testing.in_process import InProcessNodes
@@ -39,7 +39,7 @@ def make_nodes(directory: Path, ports: Mapping[int, NodePorts], *, processes: bo
         place.properties.write_text(text_of(properties), encoding="utf-8")
     # Load the settings for processes too, so that a wrong key is reported before any node starts.
     settings = {
-        node_id: with_secrets(load(place.properties.read_text(encoding="utf-8"), source=str(place.properties)).settings)
+        node_id: with_secrets(load_file(place.properties.read_bytes(), source=str(place.properties)).settings)
         for node_id, place in places.items()
     }
     return ProcessNodes(places) if processes else InProcessNodes(settings)

@@ -14,10 +14,10 @@ from pathlib import Path
 
 import click
 
+from raftkafka.adapters.settings_files import lint_files
 from raftkafka.cli.output import as_json, line, printable, say
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.findings import Finding, Level
-from raftkafka.model.settings.lint import lint
 from raftkafka.model.settings.parsers import integer, listener
 from raftkafka.model.settings.properties import natural_lines
 from raftkafka.model.settings.repair import Draft, Known, Repair, repair
@@ -55,7 +55,7 @@ def fix_files(
         repaired = repair(list(contents.items()), known)
     except ValueError as error:
         raise click.BadParameter(str(error), param_hint="SERVER.PROPERTIES") from error
-    after = lint([(draft.name, draft.content) for draft in repaired.drafts])
+    after = lint_files([(draft.name, draft.content) for draft in repaired.drafts])
     left = [each for each in after if each.level is Level.ERROR or (strict and each.level is Level.WARNING)]
     changed = [draft for draft in repaired.drafts if draft.text != draft.original]
     is_complete = not left and not repaired.questions

@@ -179,12 +179,15 @@ def _is_wanted(broker: RunningBroker, node_id: int | None, roles: str | None) ->
 
 
 def _settings(broker: RunningBroker) -> Settings | None:
-    """Return None if the file is missing or unreadable; such a broker matches no filter."""
-    from raftkafka.model.errors import ConfigurationError
-    from raftkafka.model.settings.load import load
+    """Return None if the file is missing or unreadable, or if a provider gives the id; such a broker matches no filter."""
+    from raftkafka.model.settings.findings import Level
+    from raftkafka.model.settings.reading import Reading
 
     try:
         content = broker.properties.read_bytes()
-        return load(content, source=str(broker.properties), overrides=broker.overrides).settings
-    except (OSError, ConfigurationError):
+    except OSError:
         return None
+    # The broker has its own variables and working directory, and stopping it needs none of its secrets.
+    reading = Reading(content, source=str(broker.properties), overrides=broker.overrides, is_elsewhere=True)
+    has_errors = any(each.level is Level.ERROR for each in reading.findings)
+    return None if has_errors or reading.is_wrong("node.id") or reading.is_wrong("broker.id") else reading.settings

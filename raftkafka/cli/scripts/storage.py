@@ -95,10 +95,10 @@ def random_uuid() -> str:
 
 def _settings(path: str) -> Settings:
     """Load the settings without warnings about differences from Kafka. Raises OSError and ConfigurationError."""
-    from raftkafka.model.settings.load import load
+    from raftkafka.adapters.settings_files import load_file
 
     with open(path, "rb") as file:
-        return load(file.read(), source=path).settings
+        return load_file(file.read(), source=path).settings
 
 
 def _format(arguments: argparse.Namespace) -> int:

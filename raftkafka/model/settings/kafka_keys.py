@@ -68,10 +68,6 @@ _METRICS: Final = "metrics are served for Prometheus at http.listener"
 _JAVA: Final = "Java classes cannot be loaded, so their checks do not run"
 _VERSIONS: Final = "nodes agree on versions among themselves"
 _TRANSACTIONS: Final = "the transaction coordinator needs no such setting"
-_NO_TOKENS: Final = "there are no delegation tokens"
-_NODES: Final = "nodes log in to each other with the cluster secret"
-_OPENSSL: Final = "OpenSSL has its own defaults"
-_STORES: Final = "the type of a store is recognized by its content"
 _SHARE_GROUPS: Final = "there are no share groups"
 _MOVES: Final = "replicas do not move between the log directories of a broker"
 _PURGATORY: Final = "completed requests are purged immediately"
@@ -87,16 +83,13 @@ _REASONS: Final = {
     "client.quota.callback.": _JAVA,
     "client.telemetry.": _METRICS,
     "compression.": "codecs use their default compression level",
-    "config.providers": "values are taken literally; ${...} is not expanded",
     "controlled.shutdown.": "a clean stop has a fixed time to move leaders away",
     "controller.message.queue.": _EVENT_LOOP,
     "controller.quorum.": _RAFT,
     "controller.quorum.auto.join.enable": "rk cluster add-voter adds voters",
     "cordoned.log.dirs": "new partitions go to the emptiest log directory",
     "create.topic.policy.": _JAVA,
-    "delegation.": _NO_TOKENS,
     "delete.records.purgatory.": _PURGATORY,
-    "early.start.listeners": "all listeners open together",
     "eligible.leader.replicas.enable": "eligible leader replicas are always kept",
     "errors.deadletterqueue.": _SHARE_GROUPS,
     "fetch.max.bytes": "the consumer's own limit applies",
@@ -112,7 +105,6 @@ _REASONS: Final = {
     "inter.broker.protocol.version": _VERSIONS,
     "internal.metadata.": _RAFT,
     "kafka.metrics.": _METRICS,
-    "listener.name.": _NODES,
     "log.cleaner.": "the cleaner has no such threads, buffers and limits",
     "log.local.": _TIERED,
     "log.message.downconversion.enable": "records go to consumers as they are stored",
@@ -129,7 +121,6 @@ _REASONS: Final = {
     "num.replica.alter.": _MOVES,
     "offsets.commit.required.acks": "a commit waits for all in-sync replicas",
     "password.encoder.": "no passwords are stored",
-    "principal.builder.": _JAVA,
     "producer.purgatory.": _PURGATORY,
     "queued.": _EVENT_LOOP,
     "quota.consumer.default": "rk config set consumer_byte_rate=N --default-client-id sets it",
@@ -141,16 +132,11 @@ _REASONS: Final = {
     "reserved.broker.max.id": "ids are not generated",
     "rlmm.config.": _TIERED,
     "rsm.config.": _TIERED,
-    "sasl.": _NODES,
-    "security.providers": _JAVA,
     "server.max.startup.": _PATIENCE,
     "share.": _SHARE_GROUPS,
     "socket.": "the operating system sizes the socket buffers",
     "socket.connection.": "failed connections are retried after a short delay",
     "socket.listen.backlog.size": "the queue of new connections has a fixed length",
-    "ssl.": _OPENSSL,
-    "ssl.keystore.type": _STORES,
-    "ssl.truststore.type": _STORES,
     "telemetry.": _METRICS,
     "transaction.": _TRANSACTIONS,
     "unstable.": _VERSIONS,
@@ -158,8 +144,6 @@ _REASONS: Final = {
 """Why a key has no effect, by prefix. The longest matching prefix wins."""
 
 _OPEN_FAMILIES: Final = (
-    "config.providers.",
-    "listener.name.",
     "remote.log.metadata.common.client.",
     "remote.log.metadata.consumer.",
     "remote.log.metadata.producer.",
@@ -167,7 +151,7 @@ _OPEN_FAMILIES: Final = (
     "rsm.config.",
 )
 """Prefixes followed by user-defined names."""
-_FAMILIES: Final = ("ssl.", "sasl.", "zookeeper.", "remote.log.", "log.remote.", "group.share.")
+_FAMILIES: Final = ("zookeeper.", "remote.log.", "log.remote.", "group.share.")
 """Keys with these prefixes are accepted even if no Kafka version has them."""
 
 

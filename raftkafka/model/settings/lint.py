@@ -15,7 +15,9 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.findings import Finding, Level
 from raftkafka.model.settings.parsers import split_list
 from raftkafka.model.settings.properties import Property
-from raftkafka.model.settings.reading import Reading
+from raftkafka.model.settings.providers import has_placeholder
+from raftkafka.model.settings.reading import NO_CHECKS, Checks, Reading
+from raftkafka.model.settings.surroundings import NOTHING, Surroundings
 from raftkafka.model.settings.values import Settings
 
 __all__ = ["Finding", "Level", "lint"]
@@ -40,18 +42,30 @@ _DEFAULT_ID: Final = Property(key="broker.id", value=str(Settings().node_id), li
 _AT_BOOT: Final = ("/tmp/", "/var/tmp/", "/dev/shm/")  # noqa: S108 - a log directory there gets a warning
 
 
-def lint(files: Sequence[tuple[str, str | bytes]]) -> list[Finding]:
-    """The findings for these (name, content) pairs, ordered by file and line."""
+def lint(
+    files: Sequence[tuple[str, str | bytes]], surroundings: Surroundings = NOTHING, checks: Checks = NO_CHECKS
+) -> list[Finding]:
+    """The findings for these (name, content) pairs, ordered by file and line. Those in a JAAS file come last.
+
+    The nodes may have other `surroundings`, so a missing file or variable is only a warning.
+    """
     findings: list[Finding] = []
     read: list[_File] = []
     for name, content in files:
-        reading = Reading(content, source=name, overrides=MappingProxyType({}))
+        reading = Reading(
+            content,
+            source=name,
+            overrides=MappingProxyType({}),
+            surroundings=surroundings,
+            checks=checks,
+            is_elsewhere=True,
+        )
         file = _File(name=name, found=reading.found)
         read.append(file)
-        findings += [*reading.findings, *_of_zookeeper(file), *_of_places(file)]
+        findings += [*reading.findings, *reading.changes, *_of_zookeeper(file), *_of_places(file)]
     findings += [*_same_ids(read), *_same_addresses(read), *_other_voters(read), *_without_secret(read)]
     order = {name: at for at, (name, _) in enumerate(files)}
-    return sorted(dict.fromkeys(findings), key=lambda each: (order[each.file], each.line))
+    return sorted(dict.fromkeys(findings), key=lambda each: (order.get(each.file, len(order)), each.line))
 
 
 # One file
@@ -125,7 +139,12 @@ def _endpoints(text: str) -> Iterator[tuple[str, int]]:
     """The advertised addresses, even if Markdown surrounds them."""
     for part in split_list(text.replace("*", "")):
         match = _ENDPOINT.fullmatch(part)
-        if match is not None and match["host"] not in _EVERY_INTERFACE and len(match["port"]) <= 5:
+        if (
+            match is not None
+            and not has_placeholder(part)
+            and match["host"] not in _EVERY_INTERFACE
+            and len(match["port"]) <= 5
+        ):
             yield match["host"].lower(), int(match["port"])
 
 

@@ -12,8 +12,9 @@ from types import MappingProxyType
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.findings import Finding, Level
-from raftkafka.model.settings.reading import Reading
+from raftkafka.model.settings.reading import NO_CHECKS, Checks, Reading
 from raftkafka.model.settings.recognition import is_known, nearest
+from raftkafka.model.settings.surroundings import NOTHING, Surroundings
 from raftkafka.model.settings.values import Settings
 
 __all__ = ["Loaded", "UnusableSettingsError", "is_known", "load", "nearest"]
@@ -37,15 +38,23 @@ class UnusableSettingsError(ConfigurationError):
         self.errors = tuple(errors)
 
 
-def load(content: str | bytes, *, source: str, overrides: Mapping[str, str] = MappingProxyType({})) -> Loaded:
+def load(
+    content: str | bytes,
+    *,
+    source: str,
+    overrides: Mapping[str, str] = MappingProxyType({}),
+    surroundings: Surroundings = NOTHING,
+    checks: Checks = NO_CHECKS,
+) -> Loaded:
     """Settings of a `server.properties`; `source` is its name in messages. An empty file gives a one-node cluster on loopback.
 
-    `overrides` replace what the file says for their keys, as kafka-server-start's `--override`.
+    `overrides` replace what the file says for their keys, as kafka-server-start's `--override`. `surroundings` supply
+    the values of config providers and the JAAS file.
 
     Raises:
         UnusableSettingsError: "server.properties:12: ..." in one line.
     """
-    reading = Reading(content, source=source, overrides=overrides)
+    reading = Reading(content, source=source, overrides=overrides, surroundings=surroundings, checks=checks)
     errors = [each for each in reading.findings if each.level is Level.ERROR]
     if errors:
         raise UnusableSettingsError(errors)

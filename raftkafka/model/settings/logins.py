@@ -1,24 +1,27 @@
-"""How clients log in at a listener: `sasl.*` and the JAAS configs of Kafka's brokers. Layer 0.
-
-As in Kafka, `listener.name.NAME.sasl...` overrides `sasl...`, and PLAIN users are defined in the JAAS config of the
-listener. Users that are created while the cluster runs are stored in the metadata, and log in with PLAIN as well as
-with SCRAM.
-"""
+"""The values of Kafka's `sasl.*` keys, and of the keys that name Java classes for logins. Layer 0."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
-from typing import Any, Final
+from collections.abc import Mapping
+from typing import Final
 
-from raftkafka.model.settings import parsers
-from raftkafka.model.settings.sasl import MECHANISMS, PLAIN, OAuthSettings, SaslSettings
+from raftkafka.model.rights import SCRAM_MECHANISMS
+from raftkafka.model.settings import jaas, parsers
+from raftkafka.model.settings.sasl import MECHANISMS, OAUTHBEARER, PLAIN
 
-_LOGIN_MODULE: Final = re.compile(
-    r"\s*(?P<module>[\w.$]+)\s+(?:required|requisite|sufficient|optional)\b(?P<options>.*)", re.DOTALL
-)
-_OPTION: Final = re.compile(r'\s*(?P<name>[\w.-]+)\s*=\s*(?:"(?P<quoted>(?:\\.|[^"\\])*)"|(?P<plain>[^\s;"]+))')
-_USER: Final = "user_"
+PACKAGE: Final = "org.apache.kafka.common.security"
+_NO_JAVA: Final = "Java classes cannot be loaded, so the checks of this one would not run; remove this line"
+
+_SERVER_HANDLERS: Final[Mapping[str, tuple[str, ...]]] = {
+    PLAIN: ("plain.internals.PlainServerCallbackHandler",),
+    **dict.fromkeys(SCRAM_MECHANISMS, ("scram.internals.ScramServerCallbackHandler",)),
+    OAUTHBEARER: (
+        "oauthbearer.OAuthBearerValidatorCallbackHandler",
+        "oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
+    ),
+}
+"""The classes in `PACKAGE` that check a login as a node does."""
 
 
 def mechanisms(text: str) -> tuple[str, ...]:
@@ -29,62 +32,74 @@ def mechanisms(text: str) -> tuple[str, ...]:
     return found
 
 
-def plain_users(text: str) -> tuple[tuple[str, str], ...]:
-    """The users in a JAAS config of `PlainLoginModule`: its options `user_NAME="password"`."""
-    return tuple([(name.removeprefix(_USER), value) for name, value in jaas_options(text) if name.startswith(_USER)])
-
-
-def jaas_options(text: str) -> tuple[tuple[str, str], ...]:
-    """The options of the login module, `name="value"`. Raises ValueError."""
-    found = _LOGIN_MODULE.fullmatch(text.strip().removesuffix(";"))
-    if found is None:
-        raise ValueError('is not of the form: PlainLoginModule required user_alice="her password";')
-    options, at = found["options"], 0
-    read: list[tuple[str, str]] = []
-    while options[at:].strip():
-        option = _OPTION.match(options, at)
-        if option is None:
-            raise ValueError(f'option {len(read) + 1} of the login module is not of the form name="value"')
-        value = option["plain"] if option["quoted"] is None else re.sub(r"\\(.)", r"\1", option["quoted"])
-        read.append((option["name"], value))
-        at = option.end()
-    return tuple(read)
-
-
 def _url(text: str) -> str:
     if text and not re.match(r"https?://[^/]|file:", text):
         raise ValueError(f"must begin with https:// or file:, not {text!r}")
     return text
 
 
+def _one_of_classes(*names: str) -> parsers.Parser:
+    """Accept these classes of `PACKAGE`, and an empty value."""
+
+    def parse(text: str) -> str:
+        if text and text not in [f"{PACKAGE}.{each}" for each in names]:
+            raise ValueError(f"{text}: {_NO_JAVA}" + (f", or set {PACKAGE}.{names[0]}" if names else ""))
+        return text
+
+    return parse
+
+
+def _login_class(text: str) -> str:
+    """Kafka's own classes only obtain a broker's credentials, which the cluster secret replaces."""
+    if text and not text.startswith(f"{PACKAGE}."):
+        raise ValueError(
+            f"{text}: Java classes cannot be loaded; remove this line: nodes log in with the cluster secret"
+        )
+    return text
+
+
+def _server_handler(text: str) -> tuple[str, ...]:
+    """The mechanisms that this class can serve."""
+    served = [
+        name for name, known in _SERVER_HANDLERS.items() if text in ["", *[f"{PACKAGE}.{each}" for each in known]]
+    ]
+    if not served:
+        users = "create users with rk user set, or check tokens with sasl.oauthbearer.jwks.endpoint.url"
+        raise ValueError(f"{text}: {_NO_JAVA}, and {users}")
+    return tuple(served)
+
+
 KEYS: Final[Mapping[str, parsers.Parser]] = {
     "sasl.enabled.mechanisms": mechanisms,
+    "sasl.jaas.config": str,
+    "sasl.server.max.receive.size": parsers.integer(1),
+    "connections.max.reauth.ms": parsers.integer(0, parsers.INT64_MAX),
     "sasl.oauthbearer.jwks.endpoint.url": _url,
     "sasl.oauthbearer.jwks.endpoint.refresh.ms": parsers.duration(1),
+    "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms": parsers.integer(0, parsers.INT64_MAX),
+    "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms": parsers.integer(0, parsers.INT64_MAX),
     "sasl.oauthbearer.expected.audience": parsers.names,
     "sasl.oauthbearer.expected.issuer": str,
+    "sasl.oauthbearer.allow.unverified.audience": parsers.boolean,
+    "sasl.oauthbearer.allow.unverified.issuer": parsers.boolean,
     "sasl.oauthbearer.clock.skew.seconds": parsers.integer(0),
     "sasl.oauthbearer.scope.claim.name": parsers.word,
     "sasl.oauthbearer.sub.claim.name": parsers.word,
+    "sasl.oauthbearer.jwt.validator.class": _one_of_classes(
+        "oauthbearer.DefaultJwtValidator", "oauthbearer.BrokerJwtValidator"
+    ),
+    "sasl.oauthbearer.jwt.retriever.class": _login_class,
+    "sasl.login.class": _login_class,
+    "sasl.login.callback.handler.class": _login_class,
+    "sasl.client.callback.handler.class": _login_class,
+    "principal.builder.class": _one_of_classes(
+        "authenticator.DefaultKafkaPrincipalBuilder", "auth.DefaultPrincipalBuilder"
+    ),
+    "security.providers": _one_of_classes(),
+    "sasl.server.callback.handler.class": _server_handler,
 }
-JAAS: Final = "plain.sasl.jaas.config"
-"""Valid only with a listener prefix, as in Kafka."""
 
 
-def sasl_of(value: Callable[[str], Any], jaas: tuple[tuple[str, str], ...] | None, *, encrypts: bool) -> SaslSettings:
-    """`value` gives the parsed value of a key, None where the file does not have it."""
-    default = SaslSettings().mechanisms
-    oauth = {
-        "jwks_url": value("sasl.oauthbearer.jwks.endpoint.url"),
-        "audiences": value("sasl.oauthbearer.expected.audience"),
-        "issuer": value("sasl.oauthbearer.expected.issuer"),
-        "clock_skew_s": value("sasl.oauthbearer.clock.skew.seconds"),
-        "refresh_ms": value("sasl.oauthbearer.jwks.endpoint.refresh.ms"),
-        "scope_claim": value("sasl.oauthbearer.scope.claim.name"),
-        "sub_claim": value("sasl.oauthbearer.sub.claim.name"),
-    }
-    return SaslSettings(
-        mechanisms=value("sasl.enabled.mechanisms") or ((*default, PLAIN) if encrypts else default),
-        plain_users=jaas or (),
-        oauth=OAuthSettings(**{name: given for name, given in oauth.items() if given is not None}),
-    )
+def jaas_options(text: str) -> tuple[tuple[str, str], ...]:
+    """The options of the login module, `name="value"`. Raises ValueError."""
+    return tuple(jaas.parse_value(text).options.items())

@@ -11,6 +11,7 @@ from typing import Final
 from raftkafka.model.settings.dynamic import CLUSTER_WIDE, DYNAMIC
 from raftkafka.model.settings.kafka_keys import EXPLAINED, UNUSED
 from raftkafka.model.settings.keys import HOUR_MS, KEYS, MINUTE_MS, Key
+from raftkafka.model.settings.security_page import security_sections
 from raftkafka.model.settings.values import Settings
 
 _PREAMBLE: Final = """\
@@ -42,33 +43,6 @@ As in Kafka, `listeners=PLAINTEXT://:9092` binds every interface. Client listene
 
 `controller.listener.names` selects the controller listener from `listeners`. Clients never receive its address. `process.roles` is `broker,controller` for a
 voter and `broker` for any other node. Every node is a broker and needs a client listener.
-
-"""
-
-_SECURITY: Final = """\
-## TLS and logins
-
-`listener.security.protocol.map` assigns each listener a protocol: `PLAINTEXT`, `SSL`, `SASL_PLAINTEXT` or `SASL_SSL`. A listener named after its protocol needs
-no entry. Prefix a key below with `listener.name.NAME.` to apply it to one listener.
-
-| key | default | meaning |
-|---|---|---|
-| `ssl.keystore.location` | | file with the node's certificate and key |
-| `ssl.truststore.location` | | file with the trusted certificate authorities |
-| `ssl.keystore.password`, `ssl.key.password`, `ssl.truststore.password` | | passwords for the stores and the key |
-| `ssl.keystore.certificate.chain`, `ssl.keystore.key`, `ssl.truststore.certificates` | | PEM text to use instead of files |
-| `ssl.client.auth` | `none` | whether client certificates are `required` or `requested` |
-| `ssl.principal.mapping.rules` | `DEFAULT` | rules that map certificate names to users |
-| `ssl.enabled.protocols` | `TLSv1.2,TLSv1.3` | allowed TLS versions |
-| `ssl.cipher.suites` | OpenSSL's defaults | allowed ciphers, by OpenSSL name |
-| `ssl.endpoint.identification.algorithm` | `https` | host name verification between nodes (empty disables it) |
-| `sasl.enabled.mechanisms` | `SCRAM-SHA-256,SCRAM-SHA-512`, plus `PLAIN` with TLS | allowed mechanisms, which may include `OAUTHBEARER` |
-| `listener.name.NAME.plain.sasl.jaas.config` | | additional `PLAIN` users: `PlainLoginModule required user_alice="password";` |
-| `sasl.oauthbearer.jwks.endpoint.url` | | `https:` or `file:` URL of the token issuer's keys |
-| `sasl.oauthbearer.jwks.endpoint.refresh.ms` | `3600000` | how long the issuer's keys are cached |
-| `sasl.oauthbearer.expected.audience`, `sasl.oauthbearer.expected.issuer` | | required claim values (empty accepts any) |
-| `sasl.oauthbearer.clock.skew.seconds` | `30` | allowed clock difference between issuer and broker |
-| `sasl.oauthbearer.scope.claim.name`, `sasl.oauthbearer.sub.claim.name` | `scope`, `sub` | claims that hold the scopes and the user |
 
 """
 
@@ -123,7 +97,7 @@ def page() -> str:
             _PREAMBLE,
             *rows,
             _LISTENERS,
-            _SECURITY,
+            security_sections(),
             "## Files from Apache Kafka\n\n",
             f"A node accepts a `server.properties` from Kafka 2.4 to 4.4. It ignores the ZooKeeper connection keys and {len(UNUSED)} others,\n",
             "such as `num.recovery.threads.per.data.dir`, and reports them in a note. These Kafka keys are ignored or work differently:\n\n",

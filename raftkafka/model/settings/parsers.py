@@ -23,6 +23,7 @@ _INTEGER: Final = re.compile(r"[+-]?[0-9]+")
 _HOST: Final = re.compile(r"[A-Za-z0-9._-]*|\[[0-9A-Fa-f:.]+(%[A-Za-z0-9._-]+)?\]")
 _LISTENER: Final = re.compile(r"(?P<name>[^:/\s]*)://(?P<host>.*):(?P<port>[^:\]]*)")
 _AUTHORIZERS: Final = ("StandardAuthorizer", "AclAuthorizer", "SimpleAclAuthorizer")
+_KAFKAS_PACKAGES: Final = ("org.apache.kafka.", "kafka.")
 _LISTENER_NAME: Final = re.compile(r"[A-Za-z0-9_.-]+")
 _HTTP_URL: Final = re.compile(r"https?://[A-Za-z0-9._\[\]:%-]+(/[!-~]*)?")
 _VOTER: Final = re.compile(r"(?P<id>[^@]*)@(?P<host>.*):(?P<port>[^:\]]*)")
@@ -226,7 +227,8 @@ def addresses(text: str) -> tuple[tuple[str, int], ...]:
 
 def authorizer(text: str) -> str:
     """One of Kafka's built-in authorizer classes, which are equivalent here; empty for none."""
-    if text and text.rpartition(".")[2] not in _AUTHORIZERS:
+    package, _, name = text.rpartition(".")
+    if text and (name not in _AUTHORIZERS or (package and not text.startswith(_KAFKAS_PACKAGES))):
         raise ValueError(f"must be one of Kafka's own ({', '.join(_AUTHORIZERS)}), not {text!r}")
     return text
 

@@ -1,77 +1,41 @@
-"""The security protocol and certificates of each listener: `listener.security.protocol.map` and `ssl.*`.
+"""The security protocol, certificates and logins of each listener.
 
-Layer 0. As in Kafka, `listener.name.NAME.ssl...` overrides `ssl...` for that listener, and a listener named after a
-protocol uses that protocol unless the map says otherwise.
+Layer 0. As in Kafka, a listener named after a protocol uses that protocol unless `listener.security.protocol.map` says
+otherwise. Users that are created while the cluster runs are stored in the metadata, and log in with PLAIN as well as
+with SCRAM.
 """
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Mapping
-from pathlib import Path
-from typing import Any, Final, Protocol
+from typing import Final
 
-from raftkafka.model.settings import logins, parsers
-from raftkafka.model.settings.sasl import OAUTHBEARER, SaslSettings
-from raftkafka.model.settings.tls import ClientAuth, SecurityProtocol, StoreSettings, TlsSettings
+from raftkafka.model.settings import parsers
+from raftkafka.model.settings.lookup import Keys, Lookup
+from raftkafka.model.settings.sasl import OAUTHBEARER, PLAIN, OAuthSettings, SaslSettings
+from raftkafka.model.settings.security_keys import SECURITY_KEYS, Fate
+from raftkafka.model.settings.server_jaas import Entry, ServerJaas
+from raftkafka.model.settings.tls import KEYS, ClientAuth, SecurityProtocol, TlsSettings, conflicts, tls_of
+from raftkafka.model.settings.unread import account_for_unread
+from raftkafka.model.settings.upgrade import report_changes
 from raftkafka.model.settings.values import Listener
 
-_PREFIXED: Final = re.compile(r"listener\.name\.[^.]+\.((?:ssl|sasl|plain)\..+)")
+__all__ = ["KEYS", "ListenerSecurity", "tls_of"]
+
 _MAP: Final = "listener.security.protocol.map"
-
-
-def _choice(values: type[ClientAuth]) -> parsers.Parser:
-    def parse(text: str) -> ClientAuth:
-        found = {each.value: each for each in values}.get(text.strip().lower())
-        if found is None:
-            raise ValueError(f"{text!r} is none of {', '.join(each.value for each in values)}")
-        return found
-
-    return parse
-
-
-def _words(text: str) -> tuple[str, ...]:
-    return tuple([each.strip() for each in text.split(",") if each.strip()])
-
-
-def _algorithm(text: str) -> str:
-    if text.strip().lower() not in {"", "https"}:
-        raise ValueError("must be https, or empty to skip host name verification")
-    return text.strip().lower()
-
-
-KEYS: Final[Mapping[str, parsers.Parser]] = {
-    "ssl.keystore.location": lambda text: Path(text.strip()),
-    "ssl.keystore.password": str,
-    "ssl.keystore.certificate.chain": str,
-    "ssl.keystore.key": str,
-    "ssl.key.password": str,
-    "ssl.truststore.location": lambda text: Path(text.strip()),
-    "ssl.truststore.password": str,
-    "ssl.truststore.certificates": str,
-    "ssl.client.auth": _choice(ClientAuth),
-    "ssl.enabled.protocols": _words,
-    "ssl.cipher.suites": _words,
-    "ssl.principal.mapping.rules": str,
-    "ssl.endpoint.identification.algorithm": _algorithm,
+_MECHANISMS: Final = "sasl.enabled.mechanisms"
+_HANDLER: Final = "sasl.server.callback.handler.class"
+_OAUTH: Final = "sasl.oauthbearer"
+_OAUTH_FIELDS: Final = {
+    "jwks_url": "jwks.endpoint.url",
+    "refresh_ms": "jwks.endpoint.refresh.ms",
+    "retry_backoff_ms": "jwks.endpoint.retry.backoff.ms",
+    "retry_backoff_max_ms": "jwks.endpoint.retry.backoff.max.ms",
+    "audiences": "expected.audience",
+    "issuer": "expected.issuer",
+    "clock_skew_s": "clock.skew.seconds",
+    "scope_claim": "scope.claim.name",
+    "sub_claim": "sub.claim.name",
 }
-
-
-class Keys(Protocol):
-    """The keys of a file; see `reading.Reading`."""
-
-    def parsed(self, name: str, parser: parsers.Parser) -> Any: ...
-
-    def error(self, name: str, text: str, *others: str) -> None: ...
-
-    def note(self, name: str, text: str) -> None: ...
-
-
-def is_security_key(name: str) -> bool:
-    """Whether this is a security key, with or without a listener prefix."""
-    found = _PREFIXED.fullmatch(name)
-    base = name if found is None else found[1]
-    return base in KEYS or base in logins.KEYS or (found is not None and base == logins.JAAS)
 
 
 class ListenerSecurity:
@@ -80,7 +44,9 @@ class ListenerSecurity:
     def __init__(self, keys: Keys, controllers: set[str]) -> None:
         self._keys = keys
         self._controllers = controllers
-        self._map = dict(keys.parsed(_MAP, parsers.protocol_map) or ())
+        self._map: dict[str, str] = dict(keys.parsed(_MAP, parsers.protocol_map) or ())
+        self._jaas = ServerJaas(keys)
+        self._lookups: list[Lookup] = []
         self.tls: dict[str, TlsSettings] = {}
         self.sasl: dict[str, SaslSettings] = {}
         self.protocols: dict[str, SecurityProtocol] = {}
@@ -94,10 +60,22 @@ class ListenerSecurity:
             self._keys.error(key, text, _MAP)
             return
         self.protocols[name] = protocol
+        lookup = Lookup(self._keys, name, protocol)
+        self._lookups.append(lookup)
         if protocol.encrypts:
-            self._add_tls(key, name)
+            self.tls[name] = _tls(lookup, key)
         if protocol.has_logins and name not in self._controllers:
-            self._add_sasl(name, protocol)
+            self.sasl[name] = self._sasl(lookup)
+        for each in SECURITY_KEYS.values():
+            if each.fate is Fate.CHECKED and lookup.has(each.need):
+                for mechanism in lookup.mechanisms_for(each):
+                    lookup.value(each.name, mechanism)
+
+    def finish(self) -> None:
+        """Report the security keys that no listener has read. Call this after the last `add`."""
+        if not any(map(self._keys.is_wrong, ("listeners", _MAP))):
+            account_for_unread(self._keys, self._lookups, elsewhere={*self._map, *self._controllers})
+        report_changes(self._keys, self._lookups)
 
     def _protocol(self, name: str, default: str) -> SecurityProtocol | None:
         if name in self._controllers:
@@ -105,51 +83,55 @@ class ListenerSecurity:
         text = self._map.get(name) or (name if name in SecurityProtocol.__members__ else default)
         return SecurityProtocol(text) if text in SecurityProtocol.__members__ else None
 
-    def _value(self, listener: str, key: str, parser: parsers.Parser) -> Any:
-        found = self._keys.parsed(f"listener.name.{listener.lower()}.{key}", parser)
-        return self._keys.parsed(key, parser) if found is None else found
-
-    def _add_tls(self, key: str, name: str) -> None:
-        tls = self.tls[name] = tls_of(lambda each: self._value(name, each, KEYS[each]))
-        if not tls.keystore.is_given:
-            self._keys.error(key, f"{key}: {name} needs a certificate; set ssl.keystore.location", *KEYS)
-        elif tls.client_auth is not ClientAuth.NONE and not tls.truststore.is_given:
-            text = f"ssl.client.auth: {name} needs the certificates to trust; set ssl.truststore.location"
-            self._keys.error("ssl.client.auth", text, *KEYS)
-
-    def _add_sasl(self, name: str, protocol: SecurityProtocol) -> None:
-        jaas = self._keys.parsed(f"listener.name.{name.lower()}.{logins.JAAS}", logins.plain_users)
-        sasl = self.sasl[name] = logins.sasl_of(
-            lambda each: self._value(name, each, logins.KEYS[each]), jaas, encrypts=protocol.encrypts
+    def _sasl(self, lookup: Lookup) -> SaslSettings:
+        default = (*SaslSettings().mechanisms, *[PLAIN] * lookup.protocol.encrypts)
+        mechanisms = lookup.mechanisms = lookup.value(_MECHANISMS) or default
+        entries = {each: self._jaas.entries(lookup, each) for each in mechanisms}
+        for each in mechanisms:
+            if each not in (lookup.value(_HANDLER, each) or mechanisms):
+                name = lookup.name(_HANDLER, each)
+                self._keys.error(name, f"{name}: this class does not check logins with {each}; remove this line")
+        lifetimes = [(each, lookup.value("connections.max.reauth.ms", each)) for each in mechanisms]
+        return SaslSettings(
+            mechanisms=mechanisms,
+            plain_users=self._jaas.plain_users(entries.get(PLAIN, [])),
+            oauth=self._oauth(lookup, entries[OAUTHBEARER]) if OAUTHBEARER in mechanisms else OAuthSettings(),
+            reauth_max_ms=tuple([(each, limit) for each, limit in lifetimes if limit is not None]),
+            receive_max_bytes=lookup.value("sasl.server.max.receive.size"),
         )
-        if OAUTHBEARER in sasl.mechanisms and not sasl.oauth.jwks_url:
-            text = (
-                "sasl.enabled.mechanisms: OAUTHBEARER needs the issuer's keys; set sasl.oauthbearer.jwks.endpoint.url"
-            )
-            self._keys.error("sasl.enabled.mechanisms", text, "sasl.oauthbearer.jwks.endpoint.url")
+
+    def _oauth(self, lookup: Lookup, entries: list[Entry]) -> OAuthSettings:
+        fields = {field: lookup.value(f"{_OAUTH}.{key}", OAUTHBEARER) for field, key in _OAUTH_FIELDS.items()}
+        given = {field: value for field, value in fields.items() if value is not None}
+        oauth = OAuthSettings(tls=self._jaas.issuer_tls(entries), **given)
+        name = lookup.name(_MECHANISMS)
+        if not oauth.jwks_url and not lookup.has_failed:
+            self._keys.error(name, f"{name}: OAUTHBEARER needs the issuer's keys; set {_OAUTH}.jwks.endpoint.url")
+        for claim, expected in (("audience", oauth.audiences), ("issuer", oauth.issuer)):
+            waiver = f"{_OAUTH}.allow.unverified.{claim}"
+            is_waived = lookup.value(waiver, OAUTHBEARER)
+            if expected or is_waived or lookup.has_failed:
+                continue
+            remedy = f"set {_OAUTH}.expected.{claim}, or {waiver}=true"
+            if is_waived is None:
+                # Kafka refuses to start here, but earlier releases of raftkafka did not.
+                self._keys.warning(name, f"{lookup.listener} accepts tokens of any {claim}; {remedy}")
+            else:
+                strict = lookup.name(waiver, OAUTHBEARER)
+                self._keys.error(strict, f"{strict}: {lookup.listener} has no {claim} to verify; {remedy}")
+        return oauth
 
 
-def tls_of(value: Callable[[str], Any]) -> TlsSettings:
-    """`value` gives the parsed value of a key of `KEYS`, None where there is none."""
-    given: dict[str, Any] = {
-        "key_password": value("ssl.key.password"),
-        "client_auth": value("ssl.client.auth"),
-        "protocols": value("ssl.enabled.protocols"),
-        "ciphers": value("ssl.cipher.suites"),
-        "principal_mapping_rules": value("ssl.principal.mapping.rules"),
-    }
-    algorithm = value("ssl.endpoint.identification.algorithm")
-    return TlsSettings(
-        keystore=StoreSettings(
-            location=value("ssl.keystore.location"),
-            password=value("ssl.keystore.password"),
-            pem="\n".join(filter(None, (value("ssl.keystore.key"), value("ssl.keystore.certificate.chain")))),
-        ),
-        truststore=StoreSettings(
-            location=value("ssl.truststore.location"),
-            password=value("ssl.truststore.password"),
-            pem=value("ssl.truststore.certificates") or "",
-        ),
-        checks_host=algorithm != "",
-        **{name: found for name, found in given.items() if found is not None},
-    )
+def _tls(lookup: Lookup, listed_in: str) -> TlsSettings:
+    tls = tls_of(lookup.value)
+    if lookup.has_failed:
+        return tls
+    keys, listener = lookup.keys, lookup.listener
+    if not tls.keystore.is_given:
+        keys.error(listed_in, f"{listed_in}: {listener} needs a certificate; set ssl.keystore.location")
+    elif tls.client_auth is not ClientAuth.NONE and not tls.truststore.is_given:
+        name = lookup.name("ssl.client.auth")
+        keys.error(name, f"{name}: {listener} needs the certificates to trust; set ssl.truststore.location")
+    for base, text in conflicts(tls):
+        keys.error(lookup.name(base), lookup.name(base) + text.removeprefix(base))
+    return tls

@@ -15,7 +15,7 @@ from typing import Final
 from raftkafka.model.settings.parsers import split_list
 from raftkafka.model.settings.properties import scan
 from raftkafka.model.settings.surroundings import Surroundings, UnavailableError
-from raftkafka.model.text_files import as_latin_1, decode
+from raftkafka.model.text_files import text_of
 
 PROVIDERS: Final = "config.providers"
 
@@ -133,7 +133,7 @@ class Providers:
 
     def _text(self, path: str) -> str:
         try:
-            return as_latin_1(decode(self._surroundings.read(path)).text)
+            return text_of(self._surroundings.read(path))
         except OSError as error:
             raise UnavailableError(f"{path}: {error.strerror}") from None
         except ValueError as error:

@@ -6,17 +6,21 @@ invalid, because that setting then has its default and the message would mislead
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from types import MappingProxyType
 from typing import Any, Final
 
+from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings import kafka_keys, parsers
 from raftkafka.model.settings.findings import Finding, Level
-from raftkafka.model.settings.keys import BY_NAME, KEYS, Key
+from raftkafka.model.settings.keys import KEYS, Key
 from raftkafka.model.settings.properties import Property, natural_lines, scan
-from raftkafka.model.settings.protocols import is_security_key
-from raftkafka.model.settings.recognition import SHAPING, nearest
+from raftkafka.model.settings.providers import Providers, has_placeholder
+from raftkafka.model.settings.recognition import is_read, nearest, note_on
 from raftkafka.model.settings.roles import with_roles
+from raftkafka.model.settings.security_keys import is_secret
+from raftkafka.model.settings.surroundings import NOTHING, Surroundings, UnavailableError
 from raftkafka.model.settings.validate import advise, faults
 from raftkafka.model.settings.values import Settings
 from raftkafka.model.text_files import TextFile, as_latin_1, decode, has_foreign_bytes
@@ -24,11 +28,36 @@ from raftkafka.model.text_files import TextFile, as_latin_1, decode, has_foreign
 OVERRIDE: Final = "--override"
 """Stands for the file in messages about overrides."""
 
+Checks = Mapping[str, Callable[[str], Sequence[str]]]
+"""Checks of values whose syntax a higher layer knows, by the key without a prefix. Each returns notes about an upgrade or
+raises ConfigurationError, and its messages begin with that key.
+"""
+NO_CHECKS: Final[Checks] = MappingProxyType({})
+
 
 class Reading:
-    """`settings` are usable if no finding is an error. `found` has the effective properties, overrides included."""
+    """`settings` are usable if no finding is an error. `found` has the effective properties, overrides included, with
+    their placeholders unresolved. `changes` are notes about an upgrade.
 
-    def __init__(self, content: str | bytes, *, source: str, overrides: Mapping[str, str]) -> None:
+    `is_elsewhere`: the node may have other files and variables than `surroundings`, so a missing one is only a warning.
+    The setting that needs it then has its default.
+    """
+
+    def __init__(
+        self,
+        content: str | bytes,
+        *,
+        source: str,
+        overrides: Mapping[str, str],
+        surroundings: Surroundings = NOTHING,
+        checks: Checks = NO_CHECKS,
+        is_elsewhere: bool = False,
+    ) -> None:
+        self.surroundings = surroundings
+        self.changes: list[Finding] = []
+        self._checks = checks
+        self._is_elsewhere = is_elsewhere
+        self._unavailable: set[str] = set()
         self._source = source
         self._findings: list[Finding] = []
         self._wrong: set[str] = set()
@@ -39,6 +68,9 @@ class Reading:
         if file is None:
             return
         self._collect(file)
+        self._providers = Providers({name: each.value for name, each in self.found.items()}, surroundings)
+        for name, text in self._providers.mistakes():
+            self.error(name, text)
         for name in self.found:
             self._recognise(name)
         self.settings = with_roles(self._assemble(self._field_values()), self)
@@ -51,17 +83,26 @@ class Reading:
         """The findings in line order, without duplicates."""
         return sorted(dict.fromkeys(self._findings), key=lambda each: (each.file != self._source, each.line))
 
-    # The interface that `roles` uses
+    # The interface `lookup.Keys`. The name "" stands for the file as a whole.
 
     def parsed(self, name: str, parser: parsers.Parser) -> Any:
         """The parsed value of a key; None if the file does not have it, or an error was noted."""
         if name not in self.found:
             return None
-        try:
-            return parser(self.found[name].value)
-        except ValueError as error:
-            self.error(name, f"{name}: {error}")
+        text = self._resolved(name)
+        if text is None:
             return None
+        try:
+            self._check(name, text)
+            return parser(text)
+        except ValueError as error:
+            # A parser's message quotes the value, and a provider's value may be a secret.
+            why = "the value from the config provider is not valid here" if text != self.found[name].value else error
+            self.error(name, f"{name}: {why}")
+            return None
+
+    def is_wrong(self, name: str) -> bool:
+        return name in self._wrong
 
     def error(self, name: str, text: str, *others: str) -> None:
         """Report an error for `name`, unless that key or one of `others` already has one."""
@@ -73,7 +114,50 @@ class Reading:
     def note(self, name: str, text: str) -> None:
         self._say(name, Level.NOTE, text)
 
+    def warning(self, name: str, text: str) -> None:
+        self._say(name, Level.WARNING, text)
+
+    def changed(self, name: str, text: str) -> None:
+        """Report that the key has another effect than in earlier releases."""
+        self.changes.append(self._finding(name, Level.NOTE, f"upgrade: {text}"))
+
+    def unavailable(self, name: str, text: str) -> None:
+        """Report a missing file or variable."""
+        if self._is_elsewhere:
+            self._wrong.add(name)
+            self._unavailable.add(name)
+            self.warning(name, f"{text}; the node does not start if it is missing there as well")
+        else:
+            self.error(name, text)
+
+    def add(self, finding: Finding) -> None:
+        """Report a finding in another file."""
+        self._findings.append(finding)
+
     # The steps
+
+    def _resolved(self, name: str) -> str | None:
+        text = self.found[name].value
+        if not has_placeholder(text):
+            return text
+        self.changed(
+            name, f"{name}: ${{...}} is now replaced by the provider's value; earlier releases took it literally"
+        )
+        try:
+            return self._providers.resolve(text).strip()
+        except UnavailableError as error:
+            self.unavailable(name, f"{name}: {error}")
+        except ValueError as error:
+            self.error(name, f"{name}: {error}")
+        return None
+
+    def _check(self, name: str, text: str) -> None:
+        for base, check in self._checks.items():
+            try:
+                for note in check(text) if name.endswith(base) else ():
+                    self.changed(name, name.removesuffix(base) + note)
+            except ConfigurationError as error:
+                raise ValueError(str(error).removeprefix(f"{base}: ")) from None
 
     def _decoded(self, content: str | bytes) -> TextFile | None:
         if isinstance(content, str):
@@ -97,17 +181,20 @@ class Reading:
                 self._findings.append(Finding(file=self._source, line=found.line, level=Level.NOTE, text=text))
             self.found[found.key] = found
             if has_foreign_bytes("".join(lines[found.line - 1 : found.last_line])):
-                text = f"{found.key}: {found.value!r} is read as ISO 8859-1, as Java does; save the file as UTF-8 if that is wrong"
+                shown = "the value" if is_secret(found.key) else repr(found.value)
+                text = (
+                    f"{found.key}: {shown} is read as ISO 8859-1, as Java does; save the file as UTF-8 if that is wrong"
+                )
                 self._findings.append(Finding(file=self._source, line=found.line, level=Level.NOTE, text=text))
         self.found |= {key: Property(key=key, value=value, line=0) for key, value in self._overrides.items()}
 
     def _recognise(self, name: str) -> None:
-        if name in BY_NAME or name in SHAPING or is_security_key(name):
+        if is_read(name):
             value = self.found[name].value
             if len(value) > 1 and value[0] == value[-1] == '"':
                 self.note(name, f"{name}: the quotation marks are part of the value")
             return
-        note = kafka_keys.note_on(name)
+        note = note_on(name)
         if note is None:
             self.error(name, f"unknown key '{name}'{nearest(name)}")
         else:
@@ -148,7 +235,7 @@ class Reading:
         return replace(settings, **top)
 
     def _judge(self) -> None:
-        for fault in faults(self.settings):
+        for fault in () if self._unavailable - {""} else faults(self.settings):
             # Kafka's files list the controller listener in `listeners`.
             listed = fault.key == "controller.listener" and fault.key not in self.found
             key, text = ("listeners", fault.text.partition(": ")[2]) if listed else (fault.key, fault.text)
@@ -158,11 +245,17 @@ class Reading:
             return
         for name, sentence in advise(self.settings):
             self.note(name, sentence)
+        for name in ("super.users", "allow.everyone.if.no.acl.found"):
+            if name in self.found and not self.settings.authorizer.enabled:
+                self.note(name, f"'{name}' is ignored: without authorizer.class.name every client may do everything")
         if "zookeeper.connect" in self.found and not self.settings.voters:
             self.note("zookeeper.connect", "without controller.quorum.voters this node is a cluster of its own")
 
     def _say(self, name: str, level: Level, text: str) -> None:
+        self._findings.append(self._finding(name, level, text))
+
+    def _finding(self, name: str, level: Level, text: str) -> Finding:
         found = self.found.get(name)
         overridden = name in self._overrides
         line = 0 if found is None else found.line
-        self._findings.append(Finding(file=OVERRIDE if overridden else self._source, line=line, level=level, text=text))
+        return Finding(file=OVERRIDE if overridden else self._source, line=line, level=level, text=text)

@@ -7,9 +7,10 @@ chooses the one that brokers use, and controller addresses are not advertised. U
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Any, Final, Protocol, TypeVar
+from typing import Final, TypeVar
 
 from raftkafka.model.settings import parsers
+from raftkafka.model.settings.lookup import Keys
 from raftkafka.model.settings.protocols import ListenerSecurity
 from raftkafka.model.settings.tls import SecurityProtocol
 from raftkafka.model.settings.validate import controller_listener, is_every_interface, is_loopback
@@ -19,17 +20,8 @@ _T = TypeVar("_T")
 
 CONTROLLER: Final = "CONTROLLER"
 _BOTH: Final = frozenset({"broker", "controller"})
+_INTER_BROKER: Final = "security.inter.broker.protocol"
 _BOOTSTRAP: Final = "controller.quorum.bootstrap.servers"
-
-
-class Keys(Protocol):
-    """The keys of a file and a collector for findings; see `reading.Reading`."""
-
-    def parsed(self, name: str, parser: parsers.Parser) -> Any: ...
-
-    def error(self, name: str, text: str, *others: str) -> None: ...
-
-    def note(self, name: str, text: str) -> None: ...
 
 
 def with_roles(settings: Settings, keys: Keys) -> Settings:
@@ -61,6 +53,7 @@ def _with_security(
         security.add(settings.http_listener, key="http.listener", default=default)
     if settings.zookeeper.listener is not None:
         security.add(settings.zookeeper.listener, key="zookeeper.listener", default="PLAINTEXT")
+    security.finish()
 
     def renamed(found: dict[str, _T]) -> tuple[tuple[str, _T], ...]:
         return tuple([(CONTROLLER if name in controllers else name, each) for name, each in found.items()])
@@ -95,17 +88,25 @@ def _with_inter_broker_listener_first(
 ) -> Settings:
     """Brokers use the first listener among themselves."""
     name = (keys.parsed("inter.broker.listener.name", str) or "").upper()
-    wanted = (keys.parsed("security.inter.broker.protocol", str) or "").upper()
+    wanted = keys.parsed(_INTER_BROKER, _protocol_name) or ""
     chosen = [
         each
         for each in settings.listeners
         if (each.name == name if name else each.name in protocols and protocols[each.name].value == wanted)
     ]
-    if not chosen and (name or wanted):
-        key = "inter.broker.listener.name" if name else "security.inter.broker.protocol"
+    first = (chosen or settings.listeners)[0].name
+    if wanted and SecurityProtocol(wanted).encrypts and first in protocols and not protocols[first].encrypts:
+        text = f"brokers would use {first}, which does not encrypt; make a listener with {wanted} the inter-broker listener"
+        keys.error(_INTER_BROKER, f"{_INTER_BROKER}: {text}", "listeners")
+    elif not chosen and (name or wanted):
+        key = "inter.broker.listener.name" if name else _INTER_BROKER
         text = f"{key}: {name or wanted} is not among the listeners, brokers use {settings.listeners[0].name}"
         keys.note(key, text)
     return replace(settings, listeners=(*chosen, *[each for each in settings.listeners if each not in chosen]))
+
+
+def _protocol_name(text: str) -> object:
+    return text and parsers.one_of(*SecurityProtocol.__members__)(text.upper())
 
 
 def _check_quorum(settings: Settings, keys: Keys) -> None:

@@ -14,11 +14,12 @@ from raftkafka.metadata.topic_configs import TOPIC_CONFIGS
 from raftkafka.metadata.topic_configs import why_invalid as why_not_of_topic
 from raftkafka.model.api.configs import ConfigType, DescribedConfig
 from raftkafka.model.ids import TopicId
-from raftkafka.model.settings import logins, protocols
 from raftkafka.model.settings.dynamic import CLUSTER_WIDE
 from raftkafka.model.settings.kafka_keys import EXPLAINED, UNUSED, ZOOKEEPER_KEYS
 from raftkafka.model.settings.keys import BY_NAME
 from raftkafka.model.settings.load import is_known
+from raftkafka.model.settings.providers import PROVIDERS
+from raftkafka.model.settings.security_keys import SECURITY_KEYS
 from raftkafka.model.settings.values import Settings
 
 _OF_FAMILIES: Final = (
@@ -70,7 +71,7 @@ Takes = Callable[[str], bool]
 
 
 def keys_of_brokers() -> Iterator[tuple[str, str]]:
-    for name in {*BY_NAME, *UNUSED, *EXPLAINED, *ZOOKEEPER_KEYS, *protocols.KEYS, *logins.KEYS, *_OF_FAMILIES.split()}:
+    for name in {*BY_NAME, *UNUSED, *EXPLAINED, *ZOOKEEPER_KEYS, *SECURITY_KEYS, PROVIDERS, *_OF_FAMILIES.split()}:
         if is_known(name):
             yield name, "accepted"
     described = {each.name: each for each in ConfigView(settings=Settings(), image=Image.empty()).of_broker()}

@@ -5,7 +5,9 @@ from confluent_kafka import Producer
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import BestAvailableEncryption, load_pem_private_key, pkcs12
 
+from raftkafka.model.errors import ConfigurationError
 from raftkafka.testing import Cluster, ClusterError, KafkaContainer, NoEffectWarning
+from raftkafka.testing.container_environment import properties_of
 from raftkafka.testing.ports import ReservedPort
 from tests.clusters import eventually
 from tests.secure_cluster import stranger
@@ -157,3 +159,35 @@ def test_plain_without_tls_takes_its_users_from_a_jaas_file():
         producer = Producer(servers | login)
         producer.produce("t", b"a")
         assert kafka.cluster.records("t", at_least=1)[0].value == b"a"
+
+
+PROVIDER = {
+    "KAFKA_CONFIG_PROVIDERS": "env,dir",
+    "KAFKA_CONFIG_PROVIDERS_ENV_CLASS": "org.apache.kafka.common.config.provider.EnvVarConfigProvider",
+    "KAFKA_CONFIG_PROVIDERS_DIR_CLASS": "org.apache.kafka.common.config.provider.DirectoryConfigProvider",
+}
+
+
+def test_placeholders_refer_to_the_containers_variables_and_volumes(tmp_path):
+    (tmp_path / "word").write_text("heron\n")
+    variables = PROVIDER | {"FIRST": "blue", "KAFKA_SSL_KEY_PASSWORD": "${env:FIRST}-${dir:/secrets:word}"}
+    found, _ = properties_of(variables, listener="OUTSIDE", protocol="PLAINTEXT", volumes={"/secrets": tmp_path})
+    assert found == {"ssl.key.password": "blue-heron"}
+
+
+@pytest.mark.parametrize(
+    ("variables", "message"),
+    [
+        ({"KAFKA_SSL_CLIENT_AUHT": "required"}, "did you mean 'ssl.client.auth'"),
+        ({"KAFKA_LISTENER_NAME_OUTSIDE_PRINCIPAL_BUILDER_CLASS": "com.example.Builder"}, "Java classes"),
+        (PROVIDER | {"KAFKA_SSL_KEY_PASSWORD": "${env:HOME}"}, "variable is not set"),
+        ({"KAFKA_OPTS": "-Djava.security.auth.login.config=/secrets/jaas"}, "jaas:1: com.example.Ldap: Java classes"),
+    ],
+)
+def test_a_security_variable_that_cannot_be_applied_stops_the_start(tmp_path, variables, message):
+    (tmp_path / "jaas").write_text("KafkaServer { com.example.Ldap required; };")
+    container = KafkaContainer(listener_name="OUTSIDE", security_protocol="SASL_PLAINTEXT").with_envs(**variables)
+    if "KAFKA_OPTS" in variables:
+        container.with_volume_mapping(tmp_path, "/secrets")
+    with pytest.raises((ClusterError, ConfigurationError), match=message):
+        container.start()

@@ -1,0 +1,56 @@
+"""Reports the valid security settings that have another effect than in earlier releases, for `rk lint`. Layer 0."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from raftkafka.model.settings.key_forms import Form, form_of, forms_read
+from raftkafka.model.settings.lookup import Keys, Lookup
+from raftkafka.model.settings.sasl import PLAIN
+from raftkafka.model.settings.security_keys import SECURITY_KEYS, Fate
+
+_CLIENT_AUTH: Final = "ssl.client.auth"
+_JAAS: Final = "sasl.jaas.config"
+_IGNORED_IN_EVERY_FORM: Final = (
+    "ssl.protocol",
+    "ssl.allow.dn.changes",
+    "ssl.allow.san.changes",
+    "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms",
+    "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms",
+)
+_IGNORED_WITH_A_PREFIX: Final = ("connections.max.reauth.ms", "sasl.server.max.receive.size")
+
+
+def report_changes(keys: Keys, lookups: Sequence[Lookup]) -> None:
+    for lookup in lookups:
+        for name in sorted(lookup.read):
+            form = form_of(name, [lookup.listener])
+            if form is not None and not keys.is_wrong(name) and _was_ignored(form, keys.found[name].value):
+                keys.changed(name, f"'{name}' now applies; earlier releases ignored it")
+        _of_client_auth(keys, lookup)
+        (users,) = forms_read(SECURITY_KEYS[_JAAS], lookup.listener, PLAIN)
+        if users in keys.found and lookup.mechanisms and PLAIN not in lookup.mechanisms:
+            keys.changed(users, f"the users in '{users}' can no longer log in over HTTP, because PLAIN is not enabled")
+
+
+def _was_ignored(form: Form, text: str) -> bool:
+    key = form.key
+    if key.fate is not Fate.APPLIED or key.name == _JAAS or key.name.startswith("sasl.oauthbearer.allow."):
+        return False
+    if key.name in _IGNORED_IN_EVERY_FORM:
+        return text != key.default
+    return bool(form.mechanism or (form.listener and key.name in _IGNORED_WITH_A_PREFIX))
+
+
+def _of_client_auth(keys: Keys, lookup: Lookup) -> None:
+    """A warning at every start, as in Kafka: the file seems to demand certificates that the listener does not ask for."""
+    plain = keys.found.get(_CLIENT_AUTH)
+    is_sasl_ssl = lookup.protocol.encrypts and lookup.protocol.has_logins
+    if is_sasl_ssl and plain is not None and plain.value.lower() != "none" and not lookup.given(_CLIENT_AUTH):
+        own = forms_read(SECURITY_KEYS[_CLIENT_AUTH], lookup.listener)[0]
+        keys.warning(
+            _CLIENT_AUTH,
+            f"{_CLIENT_AUTH} does not apply to the SASL_SSL listener {lookup.listener}, as in Kafka and unlike in earlier "
+            f"releases; to ask for certificates there, set {own}={plain.value}",
+        )
