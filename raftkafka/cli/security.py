@@ -97,8 +97,9 @@ def _check_known(properties: ClientProperties, keys: list[str]) -> None:
     from raftkafka.cli.client_tls import TLS_KEYS
     from raftkafka.cli.client_tokens import TOKEN_KEYS
     from raftkafka.model.settings.kafka_key_names import NAMES
+    from raftkafka.model.settings.logins import KEYS
 
-    known = (_PROTOCOL, *TLS_KEYS, *LOGIN_KEYS, *TOKEN_KEYS)
+    known = (_PROTOCOL, *TLS_KEYS, *LOGIN_KEYS, *TOKEN_KEYS, *KEYS, "security.inter.broker.protocol")
     for key in keys:
         if not (key in known or _OF_OTHER_SETUPS.fullmatch(key) or key in NAMES.split()):
             close = difflib.get_close_matches(_tidied(key), known, n=1, cutoff=0.8)
