@@ -98,8 +98,9 @@ $(CLIENTS): clients-%: $(VENV)/.installed-dev
 conformance-programs:
 	@$(MAVEN) --file tests/conformance/programs/pom.xml dependency:copy-dependencies -Djars="$(CURDIR)/.conformance/programs"
 
-histories: $(VENV)/.installed-dev jars-kafka-4.4 ## the same random requests to a node and to Apache Kafka; SEEDS=n, FIRST=n; needs Java 17
+histories: $(VENV)/.installed-dev jars-kafka-4.4 ## the same random requests to a node and to Apache Kafka; SEEDS=n, WITH_RIGHTS=n, FIRST=n; needs Java 17
 	@$(BIN)/python -m tests.histories --first $(or $(FIRST),1) --count $(or $(SEEDS),200)
+	@$(BIN)/python -m tests.histories --first $(or $(FIRST),1) --count $(or $(WITH_RIGHTS),200) --rights
 
 # Kazoo's package includes its tests. They need objgraph, which is not one of our requirements. Tests that need
 # other packages are skipped.
@@ -153,7 +154,7 @@ test-runbooks: $(VENV)/.installed-dev ## every command of every page in ops/runb
 	$(call pytest,tests/runbooks,$(PARALLEL))
 
 test-upgrade: $(VENV)/.installed-dev ## a rolling upgrade from the first release and back, with clients running
-	$(call pytest,tests/compatibility/test_upgrade.py)
+	$(call pytest,tests/compatibility/test_upgrade*.py)
 
 test-systemd: $(VENV)/.installed-dev ## the units under a real systemd in a container, as root; TRANSCRIPT=file records the run
 	@$(BIN)/python -m tests.systemd $(if $(TRANSCRIPT),--transcript "$(TRANSCRIPT)")

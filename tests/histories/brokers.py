@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import contextlib
+import functools
+import secrets
 import subprocess
 import sys
+import time
 from collections.abc import AsyncIterator, Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from tests.clusters import PROGRAM, Cluster, eventually
+from tests.clusters import PATIENCE_S, PROGRAM, Cluster, eventually
 from tests.conformance.apache_kafka import ApacheKafka
 from tests.histories.link import Broker, NoResponseError
-from tests.histories.logins import OPERATOR, PASSWORD, as_operator
+from tests.histories.logins import OPERATOR, PASSWORD, with_plain, with_scram
 
 THIS_CHECKOUT: Final = (sys.executable, *PROGRAM)
 
@@ -39,14 +42,15 @@ _KAFKAS: Final = {
 _BOTH_WITH_RIGHTS: Final = {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users": f"User:{OPERATOR}",
-    "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256",
-    "listener.name.sasl_plaintext.plain.sasl.jaas.config": "org.apache.kafka.common.security.plain.PlainLoginModule "
-    f'required username="{OPERATOR}" password="{PASSWORD}" user_{OPERATOR}="{PASSWORD}";',
+    "sasl.enabled.mechanisms": "SCRAM-SHA-256",
     "auto.create.topics.enable": "true",
     "num.partitions": "1",
 }
 _KAFKAS_WITH_RIGHTS: Final = {
     "super.users": f"User:{OPERATOR};User:ANONYMOUS",  # the controller's listener has no login
+    "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256",
+    "listener.name.sasl_plaintext.plain.sasl.jaas.config": "org.apache.kafka.common.security.plain.PlainLoginModule "
+    f'required username="{OPERATOR}" password="{PASSWORD}" user_{OPERATOR}="{PASSWORD}";',
     "sasl.mechanism.inter.broker.protocol": "PLAIN",
     "listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config": "org.apache.kafka.common.security.scram."
     "ScramLoginModule required;",
@@ -68,9 +72,24 @@ class Node:
                 "advertised.listeners": listener,
                 "audit.log.file": str(directory / "audit.log"),
             }
-            cluster.configure(1, _BOTH_WITH_RIGHTS | more)
+            secret = directory / "cluster.secret"
+            secret.touch(0o600)
+            secret.write_text(secrets.token_hex(24), encoding="ascii")
+            cluster.configure(1, _BOTH_WITH_RIGHTS | more | {"cluster.secret.file": str(secret)})
         with self._place.log.open("wb") as log:
             self._process = subprocess.Popen([*program, "broker", str(self._place.properties)], stdout=log, stderr=log)
+        if with_rights:
+            self._add_operator(program)
+
+    def _add_operator(self, program: Sequence[str]) -> None:
+        """Older releases offer PLAIN only with TLS, so the settings file cannot hold the operator's password."""
+        command = [*program, "user", "set", OPERATOR, "--server-properties", str(self._place.properties)]
+        deadline_s = time.monotonic() + PATIENCE_S
+        while (done := subprocess.run(command, input=PASSWORD, text=True, capture_output=True, check=False)).returncode:
+            if self._process.poll() is not None or time.monotonic() > deadline_s:
+                trouble = self.trouble()
+                self.close()
+                raise NoResponseError(trouble or done.stderr)
 
     def trouble(self) -> str | None:
         """No history may end the node, or make it log an error."""
@@ -97,7 +116,8 @@ def apache_kafka(directory: Path, *, with_rights: bool = False) -> Iterator[str]
 @contextlib.asynccontextmanager
 async def connected(address: str, *, is_kafka: bool, with_rights: bool = False) -> AsyncIterator[Broker]:
     """A broker whose coordinators have loaded their topics."""
-    broker = Broker(address, is_kafka=is_kafka, log_in=as_operator if with_rights else None)
+    log_in = functools.partial(with_plain if is_kafka else with_scram, OPERATOR)
+    broker = Broker(address, is_kafka=is_kafka, log_in=log_in if with_rights else None)
 
     async def is_ready() -> bool:
         with contextlib.suppress(NoResponseError):

@@ -15,7 +15,7 @@ from typing import Any, Final
 
 from raftkafka.model.errors import ErrorCode
 from tests.histories.link import Broker, Link
-from tests.histories.logins import as_user
+from tests.histories.logins import with_scram
 
 Answer = dict[str, Any]
 """What a step has observed. A key is a field, or a subject and a field: `error`, `t/0 error`."""
@@ -88,7 +88,7 @@ class Client:
         self.user = broker
         """The connections of the history's user. Without an authorizer they are the operator's."""
         if broker.has_rights:
-            log_in = functools.partial(as_user, self.user_name)
+            log_in = functools.partial(with_scram, self.user_name)
             self.user = Broker(broker.address, is_kafka=broker.is_kafka, log_in=log_in)
         self.acls: list[dict[str, Any]] = []
         """The ACLs that the history may have created."""

@@ -1,8 +1,9 @@
-"""The logins of histories with rights: PLAIN for the operator, and SCRAM for the user that each history creates."""
+"""The logins of histories with rights. Each history creates its own user, and all users have one password."""
 
 from __future__ import annotations
 
 import base64
+import functools
 import hashlib
 import hmac
 from typing import Any, Final
@@ -14,7 +15,11 @@ PASSWORD: Final = "histories"
 SCRAM_SHA_256: Final = 1
 _SALT: Final = b"salt"
 _ITERATIONS: Final = 4_096
-_SALTED: Final = hashlib.pbkdf2_hmac("sha256", PASSWORD.encode(), _SALT, _ITERATIONS)
+
+
+@functools.cache
+def _salted(salt: bytes, iterations: int) -> bytes:
+    return hashlib.pbkdf2_hmac("sha256", PASSWORD.encode(), salt, iterations)
 
 
 def credential(user: str) -> dict[str, Any]:
@@ -24,7 +29,7 @@ def credential(user: str) -> dict[str, Any]:
         "mechanism": SCRAM_SHA_256,
         "iterations": _ITERATIONS,
         "salt": _SALT,
-        "salted_password": _SALTED,
+        "salted_password": _salted(_SALT, _ITERATIONS),
     }
 
 
@@ -36,17 +41,18 @@ async def _said(link: Link, api: str, **values: Any) -> Any:
     return response
 
 
-async def as_operator(link: Link) -> None:
+async def with_plain(user: str, link: Link) -> None:
     await _said(link, "SaslHandshake", mechanism="PLAIN")
-    await _said(link, "SaslAuthenticate", auth_bytes=f"\0{OPERATOR}\0{PASSWORD}".encode())
+    await _said(link, "SaslAuthenticate", auth_bytes=f"\0{user}\0{PASSWORD}".encode())
 
 
-async def as_user(user: str, link: Link) -> None:
+async def with_scram(user: str, link: Link) -> None:
     await _said(link, "SaslHandshake", mechanism="SCRAM-SHA-256")
     first = f"n={user},r=nonce"
     challenge = bytes((await _said(link, "SaslAuthenticate", auth_bytes=f"n,,{first}".encode())).auth_bytes).decode()
-    last = f"c=biws,{challenge.partition(',')[0]}"
-    key = hmac.digest(_SALTED, b"Client Key", "sha256")
+    told = dict(each.split("=", 1) for each in challenge.split(","))
+    last = f"c=biws,r={told['r']}"
+    key = hmac.digest(_salted(base64.b64decode(told["s"]), int(told["i"])), b"Client Key", "sha256")
     signature = hmac.digest(hashlib.sha256(key).digest(), f"{first},{challenge},{last}".encode(), "sha256")
     proof = base64.b64encode(bytes([one ^ other for one, other in zip(key, signature, strict=True)])).decode()
     await _said(link, "SaslAuthenticate", auth_bytes=f"{last},p={proof}".encode())
