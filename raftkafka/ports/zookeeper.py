@@ -44,6 +44,10 @@ class Guard(Protocol):
 
     def may(self, user: str, host: str, *, change: bool) -> bool: ...
 
+    def may_get_data(self, user: str, host: str, path: str) -> bool:
+        """Whether a user who may read the tree may also see the data at `path`."""
+        ...
+
 
 class ZooKeeperService(Protocol):
     """Sessions, watches and the tree. Each `answer` is called exactly once, immediately or later. Answers for a closed

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import struct
+from collections.abc import Callable
 from typing import Final, Protocol, cast
 
 from raftkafka.adapters.raft.log_limit import LimitedLog
@@ -44,11 +45,19 @@ class LinkOwner(Protocol):
 
 
 class Link(asyncio.Protocol):
-    """`auth` determines the role; the dialling side is the client. `peer` is None until the peer has authenticated."""
+    """`auth` determines the role; the dialling side is the client. `peer` is None until the peer has authenticated.
+
+    `on_failed_login` gets the host and the reason if the peer fails to authenticate.
+    """
 
     def __init__(
-        self, owner: LinkOwner, auth: NodeAuthClient | NodeAuthServer, complaints: LimitedLog | None = None
+        self,
+        owner: LinkOwner,
+        auth: NodeAuthClient | NodeAuthServer,
+        complaints: LimitedLog | None = None,
+        on_failed_login: Callable[[str, str], None] | None = None,
     ) -> None:
+        self._on_failed_login = on_failed_login
         self._owner = owner
         self._complaints = complaints if complaints is not None else LimitedLog(_log)
         self._auth = auth
@@ -130,6 +139,9 @@ class Link(asyncio.Protocol):
             return
         if self._handshake_timer is not None:
             self._handshake_timer.cancel()
+        if self._challenged and not self._aborted:
+            # A node with another secret notices that in the challenge, and leaves.
+            self._note_failed_login("it closed the connection without proving that it knows the cluster secret")
         self._transport = None
         self._received.clear()
         self.closed.set_result(None)
@@ -182,4 +194,9 @@ class Link(asyncio.Protocol):
         if not self.is_closing:
             known = "" if self.peer is None else f"node {self.peer} at "
             self._complaints.say(known + self._remote, reason, self._loop.time(), address=known + self._remote_address)
+            self._note_failed_login(reason)
             self.abort()
+
+    def _note_failed_login(self, reason: str) -> None:
+        if self.peer is None and self._on_failed_login is not None:
+            self._on_failed_login(self._remote, reason)

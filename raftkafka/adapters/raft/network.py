@@ -25,6 +25,8 @@ from raftkafka.adapters.raft.address_check import answers
 from raftkafka.adapters.raft.link import Link
 from raftkafka.adapters.raft.log_limit import LimitedLog
 from raftkafka.adapters.raft.messages import Message, decode, encode
+from raftkafka.broker.audit import Refusals, visitor
+from raftkafka.model.api.sasl import CLUSTER_SECRET
 from raftkafka.model.errors import StartupError
 from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import Listener
@@ -42,6 +44,7 @@ PATIENCE_S: Final = 1.0
 KEEPALIVE_S: Final = 0.5
 BACKLOG: Final = 100
 TLS_TIMEOUT_S: Final = 3.0
+LISTENER: Final = "CONTROLLER"
 STRANGERS_MAX: Final = 64
 """The limit on unauthenticated connections."""
 
@@ -80,6 +83,7 @@ class Network:
         self._keepalive: asyncio.TimerHandle | None = None
         self._open = False
         self._complaints = LimitedLog(_log)
+        self._refusals = Refusals()
 
     async def listen(self, listener: Listener) -> None:
         """Bind the listener. Until `start`, incoming connections are closed immediately.
@@ -99,7 +103,7 @@ class Network:
                     port,
                     backlog=BACKLOG,
                     timeout_s=TLS_TIMEOUT_S,
-                    refused=lambda address, why: self._complaints.say(address, why, loop.time()),
+                    refused=self._refused_tls,
                 )
         except OSError as error:
             if error.errno == errno.EADDRINUSE:
@@ -223,9 +227,18 @@ class Network:
                 identity=self._identity(),
             ),
             self._complaints,
+            self._audit,
         )
         self._strangers.add(link)
         return link
+
+    def _refused_tls(self, host: str, reason: str) -> None:
+        self._complaints.say(host, reason, asyncio.get_running_loop().time())
+        self._audit(host, reason, "TLS")
+
+    def _audit(self, host: str, reason: str, mechanism: str = CLUSTER_SECRET) -> None:
+        now = asyncio.get_running_loop().time()
+        self._refusals.login(visitor(LISTENER, host), now, user="", mechanism=mechanism, reason=reason)
 
     def _dialled(self, voter: RaftVoter) -> Link:
         link = Link(self, self._proof_for(voter), self._complaints)

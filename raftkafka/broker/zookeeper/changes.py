@@ -10,20 +10,29 @@ from collections.abc import Callable
 
 from raftkafka.broker.background import Tasks
 from raftkafka.broker.controller_channel import ControllerChannel
+from raftkafka.broker.zookeeper.callers import Callers
 from raftkafka.broker.zookeeper.sessions import PURPOSE, Client, Sessions
 from raftkafka.metadata.znodes.draft import Outcome
 from raftkafka.model.api.znodes import ChangeZnodes, ChangeZnodesResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId, RaftIndex
 from raftkafka.model.zookeeper.errors import ZkErrorCode
-from raftkafka.model.zookeeper.ops import ErrorResult, Operation
+from raftkafka.model.zookeeper.ops import Check, ErrorResult, Multi, Operation
 from raftkafka.model.zookeeper.requests import Answer
 
 
 class ChangeQueue:
     def __init__(
-        self, *, node_id: NodeId, channel: ControllerChannel, sessions: Sessions, timeout_s: float, tasks: Tasks
+        self,
+        *,
+        node_id: NodeId,
+        channel: ControllerChannel,
+        sessions: Sessions,
+        timeout_s: float,
+        tasks: Tasks,
+        callers: Callers,
     ) -> None:
+        self._callers = callers
         self._node_id = node_id
         self._channel = channel
         self._sessions = sessions
@@ -59,9 +68,12 @@ class ChangeQueue:
             identities=client.identities,
             change=operation,
         )
+        # A Check or an empty Multi, which stands for a sync, only reads.
+        reads = isinstance(operation, Check) or (isinstance(operation, Multi) and not operation.operations)
+        caller = None if reads else self._callers.context_of(client.link)
         try:
             async with asyncio.timeout(self._timeout_s):
-                response = await self._channel.ask(request, timeout_s=self._timeout_s, purpose=PURPOSE)
+                response = await self._channel.ask(request, timeout_s=self._timeout_s, caller=caller, purpose=PURPOSE)
                 assert isinstance(response, ChangeZnodesResponse)
                 if response.error_code is ErrorCode.MESSAGE_TOO_LARGE:
                     reply(ErrorResult(code=ZkErrorCode.BADARGUMENTS))
@@ -70,7 +82,9 @@ class ChangeQueue:
                 else:
                     await answered
         except ApiError as error:
-            return str(error)
+            if error.code is not ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+                return str(error)
+            reply(ErrorResult(code=ZkErrorCode.NOAUTH))
         except TimeoutError:
             return "a change was not applied here in time"
         finally:

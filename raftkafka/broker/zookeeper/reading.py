@@ -7,7 +7,7 @@ a node learns only that it exists.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Final, Generic, TypeVar
 
@@ -62,7 +62,9 @@ class Reader(Generic[_W]):
         identities: tuple[Identity, ...],
         session_id: int,
         watches_max: int,
+        may_get_data: Callable[[str], bool],
     ) -> None:
+        self._may_get_data = may_get_data
         self._image = image
         self._quotas = quotas
         self._watches = watches
@@ -137,6 +139,8 @@ class Reader(Generic[_W]):
 
     def _get_data(self, request: GetData) -> GetDataResult:
         found = self._readable(request.path)
+        if not self._may_get_data(request.path):
+            raise ZkError(ZkErrorCode.NOAUTH, request.path)
         if request.watch:
             self._watch(request.path, Watch.DATA)
         return GetDataResult(data=found.data, stat=found.stat)

@@ -20,6 +20,7 @@ from raftkafka.broker.background import Tasks
 from raftkafka.broker.controller_channel import ControllerChannel
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.zookeeper import digest
+from raftkafka.broker.zookeeper.callers import Callers
 from raftkafka.broker.zookeeper.changes import ChangeQueue
 from raftkafka.broker.zookeeper.reading import Reader
 from raftkafka.broker.zookeeper.sessions import Client, Sessions
@@ -67,7 +68,7 @@ from raftkafka.model.zookeeper.requests import (
 )
 from raftkafka.model.zookeeper.sessions import ConnectRequest, ConnectResponse
 from raftkafka.model.zookeeper.status import SessionStatus, TreeStatus
-from raftkafka.ports.zookeeper import ZooKeeperLink
+from raftkafka.ports.zookeeper import Guard, ZooKeeperLink
 
 _NOTHING: Final = Multi(operations=())
 """A no-op write. Once it is applied here, all earlier commits are applied too."""
@@ -87,7 +88,10 @@ class ZooKeeperService:
         has_lease: Callable[[], bool],
         new_session: Callable[[], tuple[int, bytes]],
         timeout_s: float,
+        guard: Guard | None = None,
     ) -> None:
+        self._guard = guard
+        self._callers = Callers("" if settings.listener is None else settings.listener.name)
         self._node_id = node_id
         self._store = store
         self._settings = settings
@@ -104,10 +108,16 @@ class ZooKeeperService:
             new_session=new_session,
             timeout_s=timeout_s,
             tasks=self._tasks,
+            callers=self._callers,
             left=self._watches.forget,
         )
         self._changes = ChangeQueue(
-            node_id=node_id, channel=channel, sessions=self._clients, timeout_s=timeout_s, tasks=self._tasks
+            node_id=node_id,
+            channel=channel,
+            sessions=self._clients,
+            timeout_s=timeout_s,
+            tasks=self._tasks,
+            callers=self._callers,
         )
         self._quotas = QuotaStatistics()
         self._image = store.image
@@ -135,6 +145,7 @@ class ZooKeeperService:
             return  # its session has ended in this turn of the loop; the link is about to close
 
         def reply(result: Answer) -> None:
+            self._callers.answered(link, request, result)
             answer(Reply(answer=result, zxid=self._zxid))
 
         match request:
@@ -217,6 +228,9 @@ class ZooKeeperService:
             event = WatchedEvent(kind=happened.kind, path=happened.path)
             everybody = happened.acl == OPEN_ACL
             for link in fired:
+                # A persistent watch outlasts the right with which it was set.
+                if self._guard is not None and not self._guard.may(link.user, link.host, change=False):
+                    continue
                 if everybody or permissions.allowed(happened.acl, READ, self._clients.by_link[link].identities):
                     link.deliver(event)
 
@@ -232,6 +246,7 @@ class ZooKeeperService:
             identities=client.identities,
             session_id=client.session.session_id,
             watches_max=self._settings.watches_max,
+            may_get_data=lambda path: self._guard is None or self._guard.may_get_data(link.user, link.host, path),
         )
         match request:
             case Ping():

@@ -16,6 +16,7 @@ from raftkafka.broker.background import Tasks
 from raftkafka.broker.controller_channel import ControllerChannel
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.zookeeper import digest
+from raftkafka.broker.zookeeper.callers import Callers
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.znodes.expiry import negotiated
 from raftkafka.model.api.znodes import (
@@ -77,6 +78,7 @@ class Sessions:
         new_session: Callable[[], tuple[int, bytes]],
         timeout_s: float,
         tasks: Tasks,
+        callers: Callers,
         left: Callable[[ZooKeeperLink], None],
     ) -> None:
         self._node_id = node_id
@@ -85,6 +87,7 @@ class Sessions:
         self._settings = settings
         self._has_lease = has_lease
         self._new_session = new_session
+        self._callers = callers
         self._timeout_s = timeout_s
         self._tasks = tasks
         self._left = left
@@ -138,6 +141,8 @@ class Sessions:
         )
         step = SessionStep.CREATE if fresh else SessionStep.MOVE
         response = await self._alter(session_id, password, timeout_ms, step)
+        if response.error_code is ErrorCode.SASL_AUTHENTICATION_FAILED:
+            self._callers.wrong_password(link)
         if link not in self._connecting:
             return  # the client disconnected; an unused new session expires
         del self._connecting[link]

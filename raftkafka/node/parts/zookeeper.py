@@ -40,6 +40,7 @@ def build_zookeeper_port(
         votes = any(each.node_id == settings.node_id for each in raft.consensus.voters())
         return "follower" if votes else "observer"
 
+    guard = _guard(given, security, wanted.listener.name)
     service = ZooKeeperService(
         node_id=settings.node_id,
         store=store,
@@ -49,6 +50,7 @@ def build_zookeeper_port(
         has_lease=has_lease,
         new_session=new_session,
         timeout_s=given.timeout_s,
+        guard=guard,
     )
     server = ZooKeeperServer(
         listener=wanted.listener,
@@ -62,7 +64,7 @@ def build_zookeeper_port(
         clock=given.clock,
         writable=wanted.writable,
         tls=security.tls.get(wanted.listener.name),
-        guard=_guard(given, security, wanted.listener.name),
+        guard=guard,
         conf=lambda: (
             ("clientPort", server.port),
             ("maxClientCnxns", wanted.connections_max),

@@ -99,7 +99,7 @@ class Cursor:
         count = self.varint() - 1 if self._flexible else self.int32()
         if count > len(self._view) - self._at:
             _malformed("an array announces more than is there")
-        self._elements_left -= count
+        self._elements_left -= max(0, count)
         if self._elements_left < 0:
             raise ProtocolError("too many topics and partitions in one request")
         return max(0, count)

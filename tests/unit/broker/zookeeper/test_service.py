@@ -59,6 +59,7 @@ class Link:
 
     def __init__(self, host: str = "10.0.0.9") -> None:
         self.host = host
+        self.user = "ANONYMOUS"
         self.told: list = []
         self.ended: str | None = None
         self.response = NOT_ASKED
