@@ -9,8 +9,10 @@ from __future__ import annotations
 import asyncio
 import errno
 import logging
+import socket
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
+from ipaddress import IPv4Address, IPv6Address
 from typing import Final, Generic, Protocol, TypeVar
 
 from raftkafka._accepting import stop_accepting
@@ -18,6 +20,8 @@ from raftkafka.broker.audit import Refusals
 from raftkafka.broker.audit import visitor as context_of
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.model.errors import StartupError
+from raftkafka.model.hosts import address_of
+from raftkafka.model.settings.address_limits import AddressLimit
 from raftkafka.model.settings.values import Listener
 from raftkafka.ports.tls import Tls
 
@@ -46,9 +50,19 @@ V = TypeVar("V", bound=Visitor)
 class ListeningSocket(Generic[V]):
     """`log` gets one line per burst of refused connections. `setting` is named in the error if listening fails."""
 
-    def __init__(self, *, listener: Listener, limits: Limits, log: logging.Logger, setting: str = "") -> None:
+    def __init__(
+        self,
+        *,
+        listener: Listener,
+        limits: Limits,
+        log: logging.Logger,
+        setting: str = "",
+        overrides: Sequence[AddressLimit] = (),
+    ) -> None:
         self._listener = listener
         self._limits = limits
+        self._overrides = overrides
+        self._limit_of: dict[IPv4Address | IPv6Address, int] = {}
         self._log = log
         self._complaints = LimitedLog(log)
         self._refusals = Refusals()
@@ -72,9 +86,10 @@ class ListeningSocket(Generic[V]):
         how long an address must wait for that handshake.
 
         Raises:
-            StartupError: the port is in use, or the address is not local.
+            StartupError: the port is in use, the address is not local, or the host of an override is unknown.
         """
         self._closing = False
+        self._limit_of = {ip: each.connections_max for each in self._overrides for ip in await _resolved(each.host)}
         port = self._listener.port
         # An empty host means all IPv4 and IPv6 interfaces. With port 0 they would get different ports, so use only
         # IPv4.
@@ -141,7 +156,7 @@ class ListeningSocket(Generic[V]):
         if self._closing:
             return False  # accepted before `close`, but set up after it
         total, mine = len(self._inside), self._per_address[address]
-        if total >= self._limits.connections_max or mine >= self._limits.connections_per_ip_max:
+        if total >= self._limits.connections_max or mine >= self._most_from(address):
             # A flood of connections must not flood the log.
             if not self._full_logged:
                 self._full_logged = True
@@ -154,6 +169,11 @@ class ListeningSocket(Generic[V]):
         self._per_address[address] += 1
         return True
 
+    def _most_from(self, host: str) -> int:
+        usual = self._limits.connections_per_ip_max
+        address = address_of(host) if self._limit_of else None
+        return usual if address is None else self._limit_of.get(address.ip, usual)
+
     def left(self, visitor: V, address: str) -> None:
         self._inside.pop(visitor, None)
         self._per_address[address] -= 1
@@ -162,3 +182,15 @@ class ListeningSocket(Generic[V]):
         self._full_logged = False
         if not self._inside:
             self._empty.set()
+
+
+async def _resolved(host: str) -> list[IPv4Address | IPv6Address]:
+    if (address := address_of(host)) is not None:
+        return [address.ip]
+    try:
+        found = await asyncio.to_thread(socket.getaddrinfo, host, None)
+    except OSError as error:
+        raise StartupError(
+            f"max.connections.per.ip.overrides: the host name {host} cannot be resolved; correct it or give its address"
+        ) from error
+    return [each.ip for *_, peer in found if (each := address_of(str(peer[0]))) is not None]

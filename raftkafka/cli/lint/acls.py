@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import closing, suppress
 from typing import Final
 
+from raftkafka.adapters.surroundings import OsSurroundings
 from raftkafka.cli.acl import sentence
 from raftkafka.metadata.idle_acls import why_idle
 from raftkafka.metadata.image import Image
@@ -33,7 +34,7 @@ def lint_acls(contents: Mapping[str, bytes]) -> list[Finding]:
     found: list[Finding] = []
     said: set[tuple[str, str]] = set()
     for file, content in contents.items():
-        reading = Reading(content, source=file, overrides={})
+        reading = Reading(content, source=file, overrides={}, surroundings=OsSurroundings(), is_elsewhere=True)
         found += [
             Finding(file=file, line=reading.found["super.users"].line, level=Level.WARNING, text=text)
             for text in _of_super_users(reading.settings)

@@ -67,11 +67,11 @@ def lint(
 
     If a node's directories are on this machine, its stored ACLs are checked too. The node may be running.
     """
+    from raftkafka.adapters.settings_files import lint_files
     from raftkafka.cli.lint.acls import lint_acls
-    from raftkafka.model.settings.lint import lint
 
     contents = {path: _content(path) for path in files}
-    found = lint(list(contents.items()))
+    found = lint_files(list(contents.items()))
     if not no_acls:
         found += lint_acls(contents)
     if fix:

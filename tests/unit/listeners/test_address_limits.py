@@ -1,0 +1,52 @@
+"""`max.connections.per.ip.overrides` replaces the limit of an address, in any spelling or by its host name."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import socket
+
+import pytest
+
+from raftkafka.listeners.listening_socket import ListeningSocket
+from raftkafka.model.errors import StartupError
+from raftkafka.model.settings.address_limits import address_limits
+from raftkafka.model.settings.values import Listener, NetworkSettings
+
+
+def listening_socket(overrides):
+    return ListeningSocket(
+        listener=Listener(name="PLAINTEXT", host="127.0.0.1", port=0),
+        limits=NetworkSettings(connections_per_ip_max=2),
+        overrides=address_limits(overrides),
+        log=logging.getLogger("tests"),
+    )
+
+
+async def test_an_override_raises_or_lowers_the_limit():
+    listening = listening_socket("localhost:4, 10.0.0.1:0,[2001:db8:0:0:0:0:0:7]:1,fe80::1 : 3")
+    await listening.open(asyncio.Protocol)
+    expected = {"127.0.0.1": 4, "10.0.0.1": 0, "::ffff:10.0.0.1": 0, "2001:db8::7": 1, "fe80::1%2": 3, "10.0.0.2": 2}
+    try:
+        for address, count in expected.items():
+            admitted = [each for each in range(9) if listening.admit(each, address)]
+            for each in admitted:
+                listening.left(each, address)
+            assert len(admitted) == count, address
+    finally:
+        await listening.close()
+
+
+async def test_a_name_that_cannot_be_resolved_stops_the_start(monkeypatch):
+    def unknown(*_, **__):
+        raise socket.gaierror(socket.EAI_NONAME, "unknown")
+
+    monkeypatch.setattr(socket, "getaddrinfo", unknown)
+    with pytest.raises(StartupError, match=r"max\.connections\.per\.ip\.overrides: .* gone "):
+        await listening_socket("gone:1").open(asyncio.Protocol)
+
+
+@pytest.mark.parametrize("text", ["10.0.0.1", "10.0.0.1:-1", "10.0.0.0/8:5", "10.*:5", ":5", "::1", "a..b:1"])
+def test_a_malformed_entry_is_refused(text):
+    with pytest.raises(ValueError, match="such as"):
+        address_limits(text)
