@@ -78,7 +78,12 @@ class CallerViews:
         )
         if authorizer is not None:
             self.dispatch = AuthorizedDispatch(
-                self.dispatch, routes=routes, authorizer=authorizer, store=services.store, is_current=self.is_current
+                self.dispatch,
+                routes=routes,
+                authorizer=authorizer,
+                store=services.store,
+                is_current=self.is_current,
+                settings=services.settings,
             )
         services.store.subscribe(self._on_change)
 
@@ -116,7 +121,8 @@ class View:
             return
         if not self._can_judge(authorizer):
             raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, NOT_READY)
-        Access(authorizer=authorizer, store=self._services.store, context=self._context, api=api).demand(operation)
+        image, settings = self._services.store.image, self._services.settings
+        Access(authorizer=authorizer, image=image, settings=settings, context=self._context, api=api).demand(operation)
 
     def _can_judge(self, authorizer: Authorizer) -> bool:
         """A starting node may still hold ACLs that have been removed."""

@@ -2,7 +2,7 @@
 
 import { button, card, head } from "../components/parts.js";
 import { bytes, number, time } from "../format.js";
-import { get, segment, url } from "../api.js";
+import { get, isDenied, segment, url } from "../api.js";
 import { h, put } from "../dom.js";
 import { problem, sayProblem } from "../components/notice.js";
 import { preview, showMessage } from "../components/message.js";
@@ -107,9 +107,10 @@ export async function open({ root, query, signal, title }) {
       tell();
     });
     follow.source.addEventListener("refused", (event) => {
+      const error = { ...JSON.parse(event.data), status: 403 };
+      if (!isDenied(error)) return; // the browser tries again by itself
       stop();
-      const error = JSON.parse(event.data);
-      put(line, problem({ ...error, status: 403 }));
+      put(line, problem(error));
     });
     follow.source.addEventListener("error", () => {
       if (follow.source?.readyState !== EventSource.CLOSED) return; // the browser tries again by itself
