@@ -36,10 +36,12 @@ class Browser:
         self.cookie = headers.get("set-cookie", self.cookie).partition(";")[0]
         self.session = json.loads(body)
 
-    def log_in(self, token: str) -> str:
+    def log_in(self, token: str | None = None, **user_and_password: str) -> str:
         """Log in and return the cookie header."""
         headers = {"Content-Type": "application/json", "X-CSRF-Token": self.session["csrf_token"]}
-        status, answer, body = self.send("POST", "/api/v1/login", json.dumps({"token": token}).encode(), headers)
+        status, answer, body = self.send(
+            "POST", "/api/v1/login", json.dumps({"token": token, **user_and_password}).encode(), headers
+        )
         assert status == 204, body
         self.cookie = answer["set-cookie"].partition(";")[0]
         self._begin()
@@ -143,6 +145,13 @@ class EventSource:
             if found:
                 self._received = self._received[last:]
         return found
+
+    def rest(self) -> bytes:
+        """Wait until the node ends the stream, and return what has not been read as an event."""
+        self._connection.settimeout(60)
+        while data := self._connection.recv(65_536):
+            self._received += data
+        return self._received
 
     def _receive(self) -> None:
         data = self._connection.recv(65_536)

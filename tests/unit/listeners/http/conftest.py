@@ -11,13 +11,13 @@ from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
 from starlette.types import Receive, Scope, Send
 
-from raftkafka.listeners.http.access import Access
+from raftkafka.listeners.http.access import Access, Users
 from raftkafka.listeners.http.app import NodeApp
 from raftkafka.listeners.http.hosts import AllowedHosts
 from raftkafka.listeners.http.limits import HttpLimits
 from raftkafka.listeners.http.server import HttpServer
 from raftkafka.model.settings.values import Listener
-from raftkafka.ports.access import CALLER
+from raftkafka.ports.access import CALLER, Caller
 
 LOCAL = Listener(name="HTTP", host="127.0.0.1", port=0)
 LOCAL_NAMES = AllowedHosts(loopback=True, names=frozenset())
@@ -94,9 +94,11 @@ async def make() -> AsyncIterator[Make]:
         limits: HttpLimits | None = None,
         listener: Listener = LOCAL,
         console: bool = True,
+        users: Users | None = None,
+        check_metrics: Callable[[Caller], None] | None = None,
     ) -> World:
         clock = [0.0]
-        access = Access(token=token, cookie_name=COOKIE, now=lambda: clock[0])
+        access = Access(token=token, cookie_name=COOKIE, now=lambda: clock[0], users=users)
         pages = Pages()
         app = NodeApp(
             metrics=lambda: [world.metrics[:7], world.metrics[7:]],
@@ -104,6 +106,7 @@ async def make() -> AsyncIterator[Make]:
             hosts=hosts,
             access=access,
             console=(lambda: pages) if console else None,
+            check_metrics=check_metrics,
         )
         world = World(HttpServer(listener=listener, app=app, limits=limits), access, pages, clock=clock)
         await world.server.start()

@@ -1,0 +1,255 @@
+"""The HTTP API shows and changes only what the brokers allow its caller, also in open sessions and streams."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from itertools import count
+
+import pytest
+import pytest_asyncio
+
+from raftkafka.client import ConfigResource, Consumer, TopicPartition
+from raftkafka.model.api.configs import AlterableConfig, ResourceType
+from raftkafka.model.rights import CLUSTER_NAME, AclBinding, AclFilter, AclOperation, AclResourceType
+from tests.clusters import eventually
+from tests.http_client import Browser
+from tests.secure_cluster import PASSWORD, SUPER, SecureCluster
+
+pytestmark = [pytest.mark.integration, pytest.mark.asyncio(loop_scope="module"), pytest.mark.timeout(180)]
+
+HIDDEN = "merger-plans"
+TOKEN = "the token of the operator"
+RATE = "leader.replication.throttled.rate"
+NUMBERS = count()
+
+
+class Shop:
+    """A node with the topics `orders` and HIDDEN, and the groups `billing` and `lawyers` with offsets in both."""
+
+    def __init__(self, cluster, admin):
+        self.cluster, self.admin = cluster, admin
+
+    async def user(self, *rights):
+        """Log a new user in. A right is written like "READ topic orders"."""
+        name = f"user-{next(NUMBERS)}"
+        await self.admin.set_password(name, PASSWORD)
+        browser = await self.log_in(name)
+        await self.allow(browser, *rights)
+        return browser
+
+    async def log_in(self, name):
+        browser = await asyncio.to_thread(Browser, self.cluster, 1)
+        await asyncio.to_thread(browser.log_in, user=name, password=PASSWORD)
+        return browser
+
+    async def allow(self, browser, *rights):
+        for operation, kind, name, *_ in [[*each.split(), CLUSTER_NAME] for each in rights]:
+            acl = AclBinding(
+                principal=f"User:{browser.session['user']}",
+                operation=AclOperation[operation],
+                resource_type=AclResourceType[kind.upper()],
+                resource_name=name,
+            )
+            await self.admin.create_acls([acl])
+
+    async def withdraw(self, browser, name):
+        assert await self.admin.delete_acls(
+            [AclFilter(principal=f"User:{browser.session['user']}", resource_name=name)]
+        )
+
+    def audited(self):
+        return [json.loads(each) for each in (self.cluster.directory / "audit.log").read_text().splitlines()]
+
+
+@pytest_asyncio.fixture(scope="module", loop_scope="module")
+async def shop(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("rights") / "cluster"
+    token = directory.with_name("token")
+    token.write_text(TOKEN)
+    settings = {"audit.log.file": str(directory / "audit.log"), "http.auth.token.file": str(token)}
+    cluster = SecureCluster(directory, 1, settings)
+    try:
+        cluster.start()
+        await cluster.ready()
+        await cluster.prepare()
+        async with cluster.admin() as admin:
+            for topic in ("orders", HIDDEN):
+                await admin.create_topic(topic, configs={"retention.ms": "123456789"})
+            for group in ("billing", "lawyers"):
+                await admin.alter_consumer_group_offsets(
+                    group, {TopicPartition(each, 0): 0 for each in ("orders", HIDDEN)}
+                )
+            yield Shop(cluster, admin)
+        assert "Traceback" not in cluster.node_log(1)
+    finally:
+        cluster.close()
+
+
+async def sampled(browser):
+    async def samples():
+        return (await browser.get("/groups/billing/lag"))["samples"]
+
+    await eventually(samples, "the lag has been sampled")
+    return await samples()
+
+
+async def events_until(events, condition):
+    seen = []
+
+    async def has_come():
+        seen.extend(await asyncio.to_thread(events.within, 1.0))
+        return any(condition(*each) for each in seen)
+
+    await eventually(has_come, "the event has come")
+    return seen
+
+
+@pytest.mark.parametrize("more", [(), ("DESCRIBE cluster",)])
+async def test_no_route_shows_what_the_operator_has_just_seen(shop, more):
+    assert HIDDEN in str(await sampled(await shop.log_in(SUPER)))
+    browser = await shop.user("READ topic orders", "READ group billing", *more)
+    assert (await sampled(browser))[0]["by_topic"].keys() == {"orders"}
+    for path in (
+        "/topics",
+        "/topics/orders",
+        "/partition-map",
+        "/timeline",
+        f"/timeline/state?at_ms={1 << 62}",
+        "/groups/billing",
+    ):
+        text = str(await browser.get(path))
+        assert "orders" in text, path
+        assert not [each for each in (HIDDEN, "__consumer_offsets", "123456789") if each in text], path
+    assert [each["id"] for each in (await browser.get("/groups"))["groups"]] == ["billing"]
+    for path in ("/cluster", "/brokers/1", "/reassignments"):
+        assert (await browser.ask("GET", path))[0] == (200 if more else 403), path
+    for path in ("/groups/lawyers", "/groups/lawyers/lag", "/groups/missing", "/groups/missing/lag"):
+        assert (await browser.ask("GET", path))[0] == 403, path
+
+
+async def test_the_assignment_of_a_member_names_no_hidden_topic(shop):
+    browser = await shop.user("DESCRIBE topic orders", "DESCRIBE group members")
+    async with Consumer(shop.cluster.bootstrap, group_id="members", **shop.cluster.options()) as consumer:
+        consumer.subscribe(["orders", HIDDEN])
+
+        async def is_assigned():
+            await consumer.poll(50)
+            return len(consumer.assignment()) == 2
+
+        await eventually(is_assigned, "the member has both partitions")
+        group = await browser.get("/groups/members")
+    assert group["members"][0]["partitions"] == [{"topic": "orders", "partition": 0}]
+    assert HIDDEN not in str(group)
+
+
+async def test_a_withdrawn_right_takes_the_samples_with_it(shop):
+    browser = await shop.user("DESCRIBE topic orders", f"DESCRIBE topic {HIDDEN}", "DESCRIBE group billing")
+    assert HIDDEN in str(await sampled(browser))
+    await shop.withdraw(browser, HIDDEN)
+    assert HIDDEN not in str(await sampled(browser))
+
+
+async def test_a_throttle_needs_the_rights_to_configs(shop):
+    broker = ConfigResource(ResourceType.BROKER, "1")
+    await shop.admin.alter_configs({broker: [AlterableConfig(name=RATE, value="1000")]})
+    browser = await shop.user("DESCRIBE cluster", "ALTER cluster", "ALL topic orders")
+    start = {"assignments": [{"topic": "orders", "partition": 0, "replicas": [1]}], "throttle_bytes_per_s": 5}
+    assert (await browser.ask("DELETE", "/reassignments/throttle", {}))[0] == 403
+    assert (await browser.ask("POST", "/reassignments", start))[0] == 403
+    assert (await browser.get("/reassignments"))["throttle_bytes_per_s"] is None
+    assert not [
+        each for each in (await browser.get("/topics/orders"))["configs"] if "thrott" in each["name"] and each["value"]
+    ]
+    await shop.allow(browser, "ALTER_CONFIGS cluster")
+    assert (await browser.get("/reassignments"))["throttle_bytes_per_s"] == 1000
+    await browser.change("DELETE", "/reassignments/throttle", {})
+    assert (await browser.get("/reassignments"))["throttle_bytes_per_s"] is None
+
+
+async def test_a_granted_right_takes_effect_after_a_refusal(shop):
+    browser = await shop.user("DESCRIBE topic orders")
+    for right, method, path, body in (
+        ("WRITE topic orders", "POST", "/topics/orders/messages", {"value": "x"}),
+        ("READ topic orders", "GET", "/topics/orders/messages?from=latest", None),
+    ):
+        assert (await browser.ask(method, path, body))[0] == 403
+        await shop.allow(browser, right)
+        await browser.change(method, path, body)
+    await shop.withdraw(browser, "orders")
+    await shop.allow(browser, "DESCRIBE topic orders")
+    assert (await browser.ask("POST", "/topics/orders/messages", {"value": "x"}))[0] == 403
+    await shop.allow(browser, "WRITE topic orders")
+    await browser.change("POST", "/topics/orders/messages", {"value": "x"})
+
+
+@pytest.mark.long
+async def test_events_follow_the_callers_rights(shop):
+    operator = await shop.log_in(SUPER)
+    browser = await shop.user("DESCRIBE topic orders", "DESCRIBE group billing")
+    with operator.stream("/events") as theirs, browser.stream("/events") as events:
+        await asyncio.to_thread(events.ready)
+        await events_until(theirs, lambda name, _: name == "stats")
+        for topic in (HIDDEN, "orders"):
+            await operator.change("PATCH", f"/topics/{topic}/configs", {"set": {"segment.ms": "77777777"}})
+        seen = await events_until(events, lambda name, content: name == "metadata" and content["topics"])
+        seen += await events_until(events, lambda name, _: name == "lag")
+        assert {name for name, _ in seen} == {"metadata", "lag"}
+        assert [content["topics"] for _, content in seen if content.get("topics")] == [["orders"]]
+        assert seen[-1][1]["groups"].keys() == {"billing"}
+        await shop.allow(browser, "DESCRIBE cluster")
+        await events_until(events, lambda name, _: name == "stats")
+
+
+async def test_following_ends_with_the_right_to_read(shop):
+    browser = await shop.user("READ topic orders")
+    with browser.stream("/topics/orders/follow") as events:
+        await asyncio.to_thread(events.ready)
+        await shop.withdraw(browser, "orders")
+        assert b'event: refused\ndata: {"code":"TOPIC_AUTHORIZATION_FAILED"' in await asyncio.to_thread(events.rest)
+    await shop.allow(browser, "DESCRIBE topic orders")
+    assert (await browser.ask("GET", "/topics/orders/follow"))[0] == 403
+
+
+@pytest.mark.parametrize(
+    "end",
+    ["deletion", pytest.param("password", marks=pytest.mark.long), pytest.param("logout", marks=pytest.mark.long)],
+)
+async def test_sessions_and_streams_end_with_their_login(shop, end):
+    browser = await shop.user("READ topic orders")
+    with browser.stream("/events") as events, browser.stream("/topics/orders/follow") as messages:
+        for each in (events, messages):
+            await asyncio.to_thread(each.ready)
+        if end == "deletion":
+            await shop.admin.delete_user(browser.session["user"])
+        elif end == "password":
+            await shop.admin.set_password(browser.session["user"], "another")
+        else:
+            await browser.change("POST", "/logout", {})
+        assert (await browser.ask("GET", "/topics"))[0] == 401
+        for each in (events, messages):
+            assert (await asyncio.to_thread(each.rest)).endswith(b"0\r\n\r\n")
+
+
+async def test_a_name_beside_the_token_is_ignored(shop):
+    browser = await asyncio.to_thread(Browser, shop.cluster, 1)
+    await asyncio.to_thread(browser.log_in, TOKEN, user="alice")
+    assert browser.session["user"] == SUPER
+
+
+async def test_refusals_and_failed_logins_are_audited(shop):
+    browser = await shop.user()
+    assert (await browser.ask("POST", "/topics", {"name": "mine"}))[0] == 403
+    assert (await browser.ask("GET", f"/topics/{HIDDEN}"))[0] == 404
+    assert (await browser.ask("POST", "/login", {"user": "mallory", "password": "wrong"}))[0] == 401
+    principal = f"User:{browser.session['user']}"
+    for wanted in (
+        {"principal": principal, "api": "POST /api/v1/topics", "reason": "TOPIC_AUTHORIZATION_FAILED"},
+        {"principal": principal, "operation": "DESCRIBE", "resource_name": HIDDEN},
+        {"event": "login refused", "user": "mallory"},
+    ):
+
+        async def is_written(fields={**wanted, "host": "127.0.0.1", "listener": "HTTP"}):  # noqa: B006
+            return any(fields.items() <= each.items() for each in shop.audited())
+
+        await eventually(is_written, f"the audit log has {wanted}")
