@@ -163,3 +163,22 @@ async def test_the_zookeeper_port_asks_who_somebody_is(secured: SecureCluster) -
     assert "orders" in await asyncio.to_thread(asked, topics, ("carol", PASSWORD))
     with pytest.raises(NoAuthError):
         await asyncio.to_thread(asked, change, ("carol", PASSWORD))
+
+
+async def test_the_zookeeper_port_shows_configs_only_with_the_right_to_them(secured: SecureCluster) -> None:
+    def configs(topic: str) -> Any:
+        return lambda client: client.get(f"/config/topics/{topic}")
+
+    async with Admin(secured.bootstrap, **secured.options()) as admin:
+        await admin.set_password("dave", PASSWORD)
+        await admin.create_acls(
+            AclBinding(resource_type=kind, resource_name=name, principal="User:dave", operation=operation)
+            for kind, name, operation in (
+                (AclResourceType.CLUSTER, "kafka-cluster", AclOperation.DESCRIBE),
+                (AclResourceType.TOPIC, "orders", AclOperation.DESCRIBE_CONFIGS),
+            )
+        )
+    assert b"config" in (await asyncio.to_thread(asked, configs("orders"), ("dave", PASSWORD)))[0]
+    with pytest.raises(NoAuthError):
+        await asyncio.to_thread(asked, configs("salaries"), ("dave", PASSWORD))
+    assert '"principal": "User:dave"' in await secured.logged(1, '"path": "/config/topics/salaries"')

@@ -180,3 +180,9 @@ def test_a_session_does_not_read_a_forbidden_topic_that_appears_later(rk_cluster
         assert session.id
         link.create("secret")
         assert session.fetch() == {"secret": (29, False)}
+
+
+@pytest.mark.parametrize("version", [12, 15])
+def test_a_client_does_not_fetch_as_a_follower(link, version):
+    claim = {"replica_id": 1} if version < 15 else {"replica_state": {"replica_id": 1, "replica_epoch": 1}}
+    assert Session(link, version).ask(**claim).error_code == 31

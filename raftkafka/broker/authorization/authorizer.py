@@ -129,6 +129,6 @@ class CallerNames:
         def may(operation: int) -> bool:
             return self._authorizer.allows(self._context, operation, resource_type, name)
 
-        if not may(AclOperation.DESCRIBE):
+        if resource_type is AclResourceType.CLUSTER and not may(AclOperation.DESCRIBE):
             return 0
         return sum([1 << each for each in OPERATIONS_OF[resource_type] if may(each)])

@@ -67,6 +67,8 @@ def check_alter(access: Access, request: AlterConfigs | IncrementalAlterConfigs,
             return "Each config must appear at most once."
         if any(each.value is None and each.operation != AlterOperation.DELETE for each in row.configs):
             return "Only a config that is deleted may have no value."
+        if row.resource_type == ResourceType.BROKER_LOGGER and isinstance(request, AlterConfigs):
+            return "Only IncrementalAlterConfigs changes log levels."
         return None
 
     return refuse_rows(

@@ -43,6 +43,7 @@ _ONE_PARTITION: Final = Struct(">BihqqqBi")
 _ONE_BEFORE: Final = Struct(">iiihii")
 _ONE_PARTITION_BEFORE: Final = Struct(">iihqqqiii")
 _ONE_BEFORE_BYTES: Final = _ONE_BEFORE.size - 4 + _ONE_PARTITION_BEFORE.size
+_REPLICA_STATE_TAG: Final = 1
 _PREFERRED_FROM: Final = 11
 """The last non-flexible version, which many clients still use."""
 _NONE: Final = ErrorCode.NONE
@@ -86,7 +87,10 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], F
         topics.append(Asked(key, topic_id, indexes))
     forgotten = _forgotten(given, version, names) if version >= 7 else ()
     rack_id = (given.string() or "") if version >= 11 else ""
-    given.tags()
+    if version < WITHOUT_REPLICA_FROM:
+        given.tags()
+    else:
+        replica_id = _tagged_replica_id(given)
     return topics, Fetch(
         replica_id=NodeId(replica_id) if replica_id >= 0 else NO_NODE,
         max_wait_ms=max(0, max_wait_ms),
@@ -99,6 +103,16 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], F
         forgotten=forgotten,
         rack_id=rack_id,
     )
+
+
+def _tagged_replica_id(given: Cursor) -> int:
+    """Read the tagged fields of the request. A follower names itself in one of them (KIP-903)."""
+    replica_id = -1
+    for _ in range(given.varint()):
+        tag, value = given.varint(), given.take(given.varint())
+        if tag == _REPLICA_STATE_TAG:
+            replica_id = Cursor(value, 0, flexible=True, elements_max=0).int32()
+    return replica_id
 
 
 def _forgotten(given: Cursor, version: int, names: TopicNames) -> tuple[ForgottenPartition, ...]:

@@ -97,6 +97,18 @@ async def test_both_sides_know_each_other_after_the_handshake():
     assert (client.peer, server.peer) == (1, 2)
 
 
+@pytest.mark.parametrize(("secret", "failures"), [(SECRET, 0), (b"another secret", 1), (None, 1)])
+async def test_a_failed_authentication_is_reported_once(secret, failures):
+    hosts = []
+    client, server, near, far = pair(client_secret=secret or SECRET)
+    server._on_failed_login = lambda host, reason: hosts.append(host)
+    for _ in range(3):
+        server.data_received(near.take() if secret else frame(b"no identity"))
+        client.data_received(far.take())
+    server.connection_lost(None)
+    assert hosts == ["192.0.2.1"] * failures
+
+
 async def test_frames_arrive_whole_however_they_are_cut():
     client, server, near, _ = shake_hands()
     for payload in (b"one", b"", b"two", b"x" * 3000):

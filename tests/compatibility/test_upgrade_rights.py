@@ -1,0 +1,40 @@
+"""Rights hold while brokers and the controller run different releases. Release 0.2.0 knows no Envelope."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.cluster_fixtures import assert_no_traceback
+from tests.compatibility.release import release
+from tests.compatibility.test_upgrade import MixedCluster
+from tests.forwarded_rights import PROPERTIES, check_rights_through, operator
+
+pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.timeout(900)]
+
+RELEASE = "461d662e9b0d2110f086fdaa66a4c3fd951a8a25"
+BROKER = 3
+
+
+@pytest.mark.parametrize("is_controller_old", [True, False])
+async def test_rights_hold_between_releases(tmp_path, is_controller_old):
+    cluster = MixedCluster(tmp_path / "cluster", release(RELEASE))
+    try:
+        for node_id in cluster.node_ids:
+            cluster.configure(node_id, PROPERTIES)
+        cluster.old = {1, 2} if is_controller_old else {BROKER}
+        cluster.start()
+        await cluster.ready()
+        while await _controller(cluster) == BROKER:
+            await cluster.stop(BROKER)
+            cluster.start(BROKER)
+            await cluster.ready()
+        # A broker of the old release still passes on the deletion of a topic that it does not know.
+        await check_rights_through(cluster, BROKER, races=20 if is_controller_old else 0)
+    finally:
+        cluster.close()
+    assert_no_traceback([cluster])
+
+
+async def _controller(cluster):
+    async with operator(cluster) as admin:
+        return (await admin.describe_quorum()).leader_id
