@@ -43,7 +43,6 @@ _FIXED: Final[tuple[Implied, ...]] = (
     ("delegation.token.secret.key", _T.PASSWORD, None),
     ("kafka.metrics.reporters", _T.LIST, ""),
     ("log.preallocate", _T.BOOLEAN, False),
-    ("max.connections.per.ip.overrides", _T.STRING, ""),
     ("metric.reporters", _T.LIST, ""),
     ("remote.log.storage.system.enable", _T.BOOLEAN, False),
     ("transaction.two.phase.commit.enable", _T.BOOLEAN, False),

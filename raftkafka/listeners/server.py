@@ -57,7 +57,9 @@ class BrokerServer:
         self._arrivals = arrivals
         self._tls = tls
         self._handshake_timeout_s = settings.handshake_timeout_ms / 1000
-        self._socket: ListeningSocket[ServerConnection] = ListeningSocket(listener=listener, limits=settings, log=_LOG)
+        self._socket: ListeningSocket[ServerConnection] = ListeningSocket(
+            listener=listener, limits=settings, overrides=settings.connections_per_ip_overrides, log=_LOG
+        )
         self._surroundings = ConnectionSurroundings(
             listener=listener.name,
             dispatch=dispatch,

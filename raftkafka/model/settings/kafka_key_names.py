@@ -41,7 +41,7 @@ kafka.metrics.reporters log.cleaner.io.buffer.load.factor log.cleaner.io.buffer.
 log.deletion.delay.ms log.dir.failure.timeout.ms log.flush.offset.checkpoint.interval.ms log.flush.start.offset.checkpoint.interval.ms
 log.initial.task.delay.ms log.local.retention.bytes log.local.retention.ms log.max.id.map.snapshots log.message.downconversion.enable
 log.message.format.version log.preallocate log.remote.copy.lag.bytes log.remote.copy.lag.ms log.segment.delete.delay.ms
-max.connections.per.ip.overrides max.decompressed.message.bytes max.id.map.snapshots max.request.partition.size.limit
+max.decompressed.message.bytes max.id.map.snapshots max.request.partition.size.limit
 metadata.log.max.record.bytes.between.snapshots metadata.log.max.snapshot.interval.ms metadata.log.segment.bytes
 metadata.log.segment.min.bytes metadata.log.segment.ms metadata.max.idle.interval.ms metadata.max.retention.bytes metadata.max.retention.ms
 metric.reporters metrics.num.samples metrics.recording.level metrics.sample.window.ms num.alter.log.dirs.threads num.quota.samples

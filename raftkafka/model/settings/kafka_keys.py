@@ -111,7 +111,6 @@ _REASONS: Final = {
     "log.message.format.version": _VERSIONS,
     "log.preallocate": "segments grow as they are written",
     "log.remote.": _TIERED,
-    "max.connections.per.ip.overrides": "max.connections.per.ip applies to every address",
     "max.decompressed.message.bytes": "the limit is fixed",
     "metadata.": _RAFT,
     "metric.": _METRICS,

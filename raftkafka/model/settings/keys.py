@@ -10,6 +10,7 @@ from typing import Final
 
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings import parsers
+from raftkafka.model.settings.address_limits import address_limits
 from raftkafka.model.settings.parsers import INT64_MAX, Parser, duration, integer
 
 SECOND_MS: Final = 1_000
@@ -675,6 +676,12 @@ KEYS: Final = (
         "network.connections_per_ip_max",
         _COUNT,
         "maximum number of connections from one address",
+    ),
+    _row(
+        "max.connections.per.ip.overrides",
+        "network.connections_per_ip_overrides",
+        address_limits,
+        "other maximums for some addresses or host names, such as `192.0.2.7:100,[2001:db8::7]:0`",
     ),
     _row(
         "connections.max.idle.ms",

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from raftkafka.model.rights import SCRAM_MECHANISMS
-from raftkafka.model.settings import jaas, parsers
+from raftkafka.model.settings import parsers
 from raftkafka.model.settings.sasl import MECHANISMS, OAUTHBEARER, PLAIN
 
 PACKAGE: Final = "org.apache.kafka.common.security"
@@ -98,8 +98,3 @@ KEYS: Final[Mapping[str, parsers.Parser]] = {
     "security.providers": _one_of_classes(),
     "sasl.server.callback.handler.class": _server_handler,
 }
-
-
-def jaas_options(text: str) -> tuple[tuple[str, str], ...]:
-    """The options of the login module, `name="value"`. Raises ValueError."""
-    return tuple(jaas.parse_value(text).options.items())

@@ -14,12 +14,9 @@ from raftkafka.model.settings.lookup import Keys, Lookup
 from raftkafka.model.settings.sasl import OAUTHBEARER, PLAIN, OAuthSettings, SaslSettings
 from raftkafka.model.settings.security_keys import SECURITY_KEYS, Fate
 from raftkafka.model.settings.server_jaas import Entry, ServerJaas
-from raftkafka.model.settings.tls import KEYS, ClientAuth, SecurityProtocol, TlsSettings, conflicts, tls_of
-from raftkafka.model.settings.unread import account_for_unread
+from raftkafka.model.settings.tls import ClientAuth, SecurityProtocol, TlsSettings, conflicts, tls_of
+from raftkafka.model.settings.unread import account_for_java_options, account_for_unread
 from raftkafka.model.settings.upgrade import report_changes
-from raftkafka.model.settings.values import Listener
-
-__all__ = ["KEYS", "ListenerSecurity", "tls_of"]
 
 _MAP: Final = "listener.security.protocol.map"
 _MECHANISMS: Final = "sasl.enabled.mechanisms"
@@ -51,9 +48,8 @@ class ListenerSecurity:
         self.sasl: dict[str, SaslSettings] = {}
         self.protocols: dict[str, SecurityProtocol] = {}
 
-    def add(self, listener: Listener, *, key: str = "listeners", default: str = "") -> None:
+    def add(self, name: str, *, key: str = "listeners", default: str = "") -> None:
         """`default` applies if the listener is not named after a protocol."""
-        name = listener.name
         protocol = self._protocol(name, default)
         if protocol is None:
             text = f"{key}: no security protocol is known for {name}; add {_MAP}={name}:PLAINTEXT"
@@ -71,10 +67,15 @@ class ListenerSecurity:
                 for mechanism in lookup.mechanisms_for(each):
                     lookup.value(each.name, mechanism)
 
+    def encrypts(self, name: str) -> bool:
+        protocol = self._protocol(name, "")
+        return protocol is not None and protocol.encrypts
+
     def finish(self) -> None:
         """Report the security keys that no listener has read. Call this after the last `add`."""
         if not any(map(self._keys.is_wrong, ("listeners", _MAP))):
             account_for_unread(self._keys, self._lookups, elsewhere={*self._map, *self._controllers})
+        account_for_java_options(self._keys, self._lookups)
         report_changes(self._keys, self._lookups)
 
     def _protocol(self, name: str, default: str) -> SecurityProtocol | None:

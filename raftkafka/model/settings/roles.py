@@ -21,6 +21,8 @@ _T = TypeVar("_T")
 CONTROLLER: Final = "CONTROLLER"
 _BOTH: Final = frozenset({"broker", "controller"})
 _INTER_BROKER: Final = "security.inter.broker.protocol"
+_NAMES: Final = "controller.listener.names"
+_VOTERS: Final = "controller.quorum.voters"
 _BOOTSTRAP: Final = "controller.quorum.bootstrap.servers"
 
 
@@ -41,24 +43,43 @@ def _with_security(
     """Set the security protocol of every listener. The controller listener is renamed to CONTROLLER."""
     security = ListenerSecurity(keys, controllers | {CONTROLLER})
     for listener in settings.listeners:
-        security.add(listener)
-    if settings.controller_listener is not None:
-        security.add(settings.controller_listener, key="controller.listener", default="PLAINTEXT")
-    elif not controllers.intersection(each.name for each in settings.listeners):
-        own = next((each for each in settings.voters if each.node_id == settings.node_id), None)
-        if own is not None:
-            security.add(Listener(name=CONTROLLER, host=own.host, port=own.port), key="controller.quorum.voters")
+        security.add(listener.name)
+    _add_controller(security, settings, keys, controllers)
     if settings.http_listener is not None:
         default = "SSL" if settings.http_listener.name == "HTTPS" else "PLAINTEXT"
-        security.add(settings.http_listener, key="http.listener", default=default)
+        security.add(settings.http_listener.name, key="http.listener", default=default)
     if settings.zookeeper.listener is not None:
-        security.add(settings.zookeeper.listener, key="zookeeper.listener", default="PLAINTEXT")
+        security.add(settings.zookeeper.listener.name, key="zookeeper.listener", default="PLAINTEXT")
     security.finish()
 
     def renamed(found: dict[str, _T]) -> tuple[tuple[str, _T], ...]:
         return tuple([(CONTROLLER if name in controllers else name, each) for name, each in found.items()])
 
     return replace(settings, tls=renamed(security.tls), sasl=renamed(security.sasl)), security.protocols
+
+
+def _add_controller(security: ListenerSecurity, settings: Settings, keys: Keys, controllers: set[str]) -> None:
+    """The protocol of Raft, if `listeners` has no controller listener. It is never less secure than the file says."""
+    if (given := settings.controller_listener) is not None:
+        security.add(given.name, key="controller.listener", default="PLAINTEXT")
+        if given.name in security.tls and given.name not in {*controllers, CONTROLLER}:
+            remedy = f"name it {CONTROLLER}, and map {CONTROLLER}:SSL on all nodes at once, or {CONTROLLER}:PLAINTEXT"
+            keys.error("controller.listener", f"controller.listener: Raft would not use TLS on {given.name}; {remedy}")
+    elif settings.voters and not controllers.intersection(each.name for each in settings.listeners):
+        name = next((each for each in sorted(controllers) if security.encrypts(each)), CONTROLLER)
+        if any(each.node_id == settings.node_id for each in settings.voters):
+            security.add(CONTROLLER, key=_VOTERS)
+            if name != CONTROLLER and not security.encrypts(CONTROLLER):
+                keys.error(
+                    _NAMES, f"{_NAMES}: Raft would not use TLS, because {name} is not among the listeners; add it there"
+                )
+        else:
+            # An observer does not listen, but connects to the voters with their protocol.
+            security.add(name, key=_VOTERS)
+            if security.encrypts(name):
+                keys.changed(
+                    _VOTERS, f"this node now connects to the voters with TLS, as the protocol of {name} demands"
+                )
 
 
 def _without_controllers(settings: Settings, keys: Keys, controllers: set[str]) -> Settings:

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Sequence, Set
 from typing import Final
 
 from raftkafka.model.frozen import frozen
+from raftkafka.model.settings.java_options import system_properties
 from raftkafka.model.settings.key_forms import PREFIX, Form, form_of, forms_read
 from raftkafka.model.settings.keys import BY_NAME
 from raftkafka.model.settings.lookup import Keys, Lookup
@@ -18,6 +19,11 @@ from raftkafka.model.settings.sasl import MECHANISMS
 from raftkafka.model.settings.security_keys import Fate, Need, Scope
 
 _KAFKAS_MECHANISMS: Final = (*MECHANISMS, "GSSAPI")
+_JAVA_OPTIONS: Final = (
+    "jdk.tls.", "jdk.certpath.", "javax.net.ssl.", "com.sun.net.ssl.", "java.security.properties",
+    "org.apache.kafka.sasl.", "org.apache.kafka.allowed.", "org.apache.kafka.disallowed.",
+)  # fmt: skip
+"""System properties that restrict TLS or logins in Kafka."""
 _LIKENESS: Final = 0.8
 
 
@@ -45,6 +51,14 @@ def account_for_unread(keys: Keys, lookups: Sequence[Lookup], *, elsewhere: Set[
             keys.error(name, f"'{name}' would be ignored: {mistake.text}")
         else:
             keys.warning(name, f"'{name}' is ignored: {mistake.text}")
+
+
+def account_for_java_options(keys: Keys, lookups: Sequence[Lookup]) -> None:
+    """Only a warning: other Java programs share the variables that hold these options."""
+    if any(each.has(Need.TLS_OR_SASL) for each in lookups):
+        for name in system_properties(keys.surroundings.environment):
+            if name.startswith(_JAVA_OPTIONS):
+                keys.warning("", f"the Java option -D{name} is ignored: only the ssl.* and sasl.* settings apply")
 
 
 def _mistake(form: Form, lookups: Sequence[Lookup], elsewhere: Set[str]) -> _Mistake | None:

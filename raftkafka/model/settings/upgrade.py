@@ -11,6 +11,7 @@ from raftkafka.model.settings.sasl import PLAIN
 from raftkafka.model.settings.security_keys import SECURITY_KEYS, Fate
 
 _CLIENT_AUTH: Final = "ssl.client.auth"
+_OVERRIDES: Final = "max.connections.per.ip.overrides"
 _JAAS: Final = "sasl.jaas.config"
 _IGNORED_IN_EVERY_FORM: Final = (
     "ssl.protocol",
@@ -23,6 +24,8 @@ _IGNORED_WITH_A_PREFIX: Final = ("connections.max.reauth.ms", "sasl.server.max.r
 
 
 def report_changes(keys: Keys, lookups: Sequence[Lookup]) -> None:
+    if _OVERRIDES in keys.found and keys.found[_OVERRIDES].value:
+        keys.changed(_OVERRIDES, f"'{_OVERRIDES}' now applies; earlier releases ignored it")
     for lookup in lookups:
         for name in sorted(lookup.read):
             form = form_of(name, [lookup.listener])

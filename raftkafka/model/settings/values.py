@@ -12,6 +12,7 @@ from typing import Final
 
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId
+from raftkafka.model.settings.address_limits import AddressLimit
 from raftkafka.model.settings.sasl import SaslSettings
 from raftkafka.model.settings.tls import TlsSettings
 
@@ -136,6 +137,7 @@ class NetworkSettings:
     unsent_max_bytes: int = 64 << 20  # above this, no more requests are read from a slow client
     connections_max: int = 10_000  # max.connections
     connections_per_ip_max: int = 10_000  # max.connections.per.ip
+    connections_per_ip_overrides: tuple[AddressLimit, ...] = ()  # max.connections.per.ip.overrides
     idle_timeout_ms: int = 600_000  # connections.max.idle.ms
     handshake_timeout_ms: int = 10_000  # socket.connection.setup.timeout.ms
     sasl_receive_max_bytes: int = 512 << 10  # sasl.server.max.receive.size

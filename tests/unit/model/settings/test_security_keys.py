@@ -6,6 +6,7 @@ from raftkafka.adapters.settings_files import lint_files
 from raftkafka.broker.config_view import ConfigView
 from raftkafka.metadata.image import Image
 from raftkafka.model.settings import logins, tls
+from raftkafka.model.settings.dynamic import not_dynamic
 from raftkafka.model.settings.findings import Level
 from raftkafka.model.settings.keys import BY_NAME
 from raftkafka.model.settings.lint import lint
@@ -188,6 +189,32 @@ def test_brokers_never_talk_in_clear_text_if_the_file_asks_for_tls():
     assert levels({"security.inter.broker.protocol": "SSL"}, {}) == [Level.ERROR]
     assert levels({"security.inter.broker.protocol": "SSL", "inter.broker.listener.name": "INNER"}) == [Level.ERROR]
     assert levels({"security.inter.broker.protocol": "TLS"}) == [Level.ERROR]
+
+
+QUORUM = {
+    "controller.quorum.voters": "1@localhost:9093",
+    "cluster.secret.file": "secret",
+    "ssl.keystore.location": "node.pem",
+    "listener.security.protocol.map": "RAFT:SSL",
+}
+
+
+def test_raft_never_talks_in_clear_text_if_the_file_asks_for_tls():
+    assert levels({"controller.listener": "RAFT://localhost:9093"}, QUORUM) == [Level.ERROR]
+    assert levels({"controller.listener.names": "RAFT"}, QUORUM) == [Level.ERROR]
+    observer, findings = read({"controller.listener.names": "RAFT", "node.id": 2}, QUORUM)
+    assert ([name for name, _ in observer.tls], findings) == (["CONTROLLER"], [])
+
+
+def test_java_options_for_tls_are_reported():
+    around = GivenSurroundings(environment={"KAFKA_OPTS": "-Djavax.net.ssl.keyStorePassword=heron"})
+    (note,) = load(text_of(LISTENERS), source="s", surroundings=around).notes
+    assert "-Djavax.net.ssl.keyStorePassword is ignored" in note
+
+
+def test_no_security_key_can_be_stored_in_the_metadata():
+    for name in SECURITY_KEYS:
+        assert all(not_dynamic([prefix + name]) for prefix in ("", OWN, OF_OAUTH))
 
 
 def test_mapping_rules_are_checked_with_their_line():
