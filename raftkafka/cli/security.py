@@ -25,10 +25,10 @@ _PROTOCOL: Final = "security.protocol"
 _TLS: Final = ("ssl.", "enable.ssl.")
 _SASL: Final = ("sasl.", "enable.sasl.", "https.ca.")
 _OF_OTHER_SETUPS: Final = re.compile(
-    r"sasl\.(?:kerberos|login\.(?:refresh|retry)|oauthbearer\.assertion)\..*|https\.ca\.(?:location|pem)"
+    r"sasl\.(?:kerberos|oauthbearer\.assertion)\..*|https\.ca\.(?:location|pem)"
     r"|ssl\.ca\.certificate\.stores|ssl\.engine\.id"
 )
-"""Keys for other mechanisms or systems, and for the caching of tokens, which are fetched for each login here."""
+"""librdkafka's keys for other mechanisms or operating systems."""
 
 
 def is_security_key(key: str) -> bool:
@@ -96,12 +96,11 @@ def _check_known(properties: ClientProperties, keys: list[str]) -> None:
     from raftkafka.cli.client_login import LOGIN_KEYS
     from raftkafka.cli.client_tls import TLS_KEYS
     from raftkafka.cli.client_tokens import TOKEN_KEYS
-    from raftkafka.model.settings.kafka_key_names import NAMES
-    from raftkafka.model.settings.logins import KEYS
+    from raftkafka.model.settings.security_keys import SECURITY_KEYS
 
-    known = (_PROTOCOL, *TLS_KEYS, *LOGIN_KEYS, *TOKEN_KEYS, *KEYS, "security.inter.broker.protocol")
+    known = (_PROTOCOL, *TLS_KEYS, *LOGIN_KEYS, *TOKEN_KEYS)
     for key in keys:
-        if not (key in known or _OF_OTHER_SETUPS.fullmatch(key) or key in NAMES.split()):
+        if not (key in known or key in SECURITY_KEYS or _OF_OTHER_SETUPS.fullmatch(key)):
             close = difflib.get_close_matches(_tidied(key), known, n=1, cutoff=0.8)
             what = "unknown key" if key.isascii() else f"unknown key, written as {key!a}"
             raise properties.error(key, f"{what}; did you mean '{close[0]}'?" if close else f"{what}; remove it")

@@ -51,15 +51,15 @@ def parse_value(text: str) -> LoginModule:
     try:
         return parse_strictly(text)
     except ValueError:
-        module = _parse_loosely(text)
+        module = _parse_loosely(text, takes_single_quotes=True)
         if module is None:
             raise
         return module
 
 
 def changed_options(text: str) -> tuple[str, ...]:
-    """The options to which Kafka's grammar gives another value than the loose form of earlier releases."""
-    before = _parse_loosely(text)
+    """The options that earlier releases read with another value."""
+    before = _parse_loosely(text, takes_single_quotes=False)
     if before is None:
         return ()
     now = parse_value(text).options
@@ -180,7 +180,8 @@ def _name(token: Token) -> str | None:
     return token.text
 
 
-def _parse_loosely(text: str) -> LoginModule | None:
+def _parse_loosely(text: str, *, takes_single_quotes: bool) -> LoginModule | None:
+    """Earlier releases kept single quotes in a value. A missing semicolon must not bring them back."""
     found = _LOOSE_MODULE.fullmatch(text.strip().removesuffix(";"))
     if found is None:
         return None
@@ -190,6 +191,9 @@ def _parse_loosely(text: str) -> LoginModule | None:
         option = _LOOSE_OPTION.match(rest, at)
         if option is None:
             return None
-        options[option["name"]] = option["bare"] or re.sub(r"\\(.)", r"\1", option["quoted"])
+        bare = option["bare"]
+        if bare and takes_single_quotes and re.fullmatch("'[^']+'", bare):
+            bare = next(tokens_of(bare)).text
+        options[option["name"]] = bare or re.sub(r"\\(.)", r"\1", option["quoted"])
         at = option.end()
     return LoginModule(name=found["name"], flag=found["flag"], options=options)

@@ -10,14 +10,25 @@ from urllib.parse import unquote
 
 JAAS_FILE: Final = "java.security.auth.login.config"
 
-_VARIABLES: Final = ("JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "KAFKA_OPTS")
-"""A later variable overrides an earlier one."""
+_VARIABLES: Final = (
+    "JAVA_TOOL_OPTIONS",
+    "JDK_JAVA_OPTIONS",
+    "KAFKA_HEAP_OPTS",
+    "KAFKA_JVM_PERFORMANCE_OPTS",
+    "KAFKA_GC_LOG_OPTS",
+    "KAFKA_JMX_OPTS",
+    "KAFKA_LOG4J_OPTS",
+    "KAFKA_OPTS",
+    "EXTRA_ARGS",
+    "_JAVA_OPTIONS",
+)
+"""The JVM reads these itself, or Kafka's scripts pass them on. A later variable overrides an earlier one."""
 _FROM_THE_SHELL: Final = {"user.home": "HOME", "user.name": "USER", "user.dir": "PWD"}
 _PLACEHOLDER: Final = re.compile(r"(?s)\$\{(?:\{.*?(?:\}\}|\Z)|(?P<name>[^}]*)\})")
 
 
 def system_properties(environment: Mapping[str, str]) -> dict[str, str]:
-    """The options `-Dname=value` in KAFKA_OPTS and the JVM's own variables, and the properties that every JVM has."""
+    """The options `-Dname=value` in KAFKA_OPTS and similar variables, and the properties that every JVM has."""
     found = {name: environment[variable] for name, variable in _FROM_THE_SHELL.items() if variable in environment}
     found["file.separator"] = "/"
     for variable in _VARIABLES:

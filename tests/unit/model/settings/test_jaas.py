@@ -38,6 +38,11 @@ def test_a_value_that_only_earlier_releases_accept_keeps_its_meaning(text, optio
     assert jaas.changed_options(text) == ()
 
 
+def test_single_quotes_do_not_become_part_of_a_value_when_the_semicolon_is_missing():
+    assert jaas.parse_value("M required a='x' b=it's").options == {"a": "x", "b": "it's"}
+    assert jaas.changed_options("M required a='x' b=it's") == ("a",)
+
+
 def test_the_options_that_earlier_releases_read_differently_are_named():
     assert jaas.changed_options(r"""M required a='x' b="\t" c="\"";""") == ("a", "b")
 
@@ -94,3 +99,8 @@ def test_an_error_in_a_file_names_the_line_and_no_secret(old, new, message):
 )
 def test_kafka_opts_name_the_file(options, path):
     assert jaas_path(system_properties({"KAFKA_OPTS": options, "HOME": "/home/ann"})) == path
+
+
+def test_of_several_variables_the_one_that_reaches_the_jvm_last_decides():
+    environment = {"KAFKA_OPTS": "-Da=2 -Db=2", "JAVA_TOOL_OPTIONS": "-Da=1 -Dc=1", "EXTRA_ARGS": "-name x -Db=3"}
+    assert system_properties(environment).items() >= {"a": "2", "b": "3", "c": "1"}.items()
