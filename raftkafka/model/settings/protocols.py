@@ -21,6 +21,7 @@ from raftkafka.model.settings.upgrade import report_changes
 _MAP: Final = "listener.security.protocol.map"
 _MECHANISMS: Final = "sasl.enabled.mechanisms"
 _HANDLER: Final = "sasl.server.callback.handler.class"
+_TRUST: Final = ("ssl.truststore.certificates", "ssl.truststore.location")
 _OAUTH: Final = "sasl.oauthbearer"
 _OAUTH_FIELDS: Final = {
     "jwks_url": "jwks.endpoint.url",
@@ -133,6 +134,9 @@ def _tls(lookup: Lookup, listed_in: str) -> TlsSettings:
     elif tls.client_auth is not ClientAuth.NONE and not tls.truststore.is_given:
         name = lookup.name("ssl.client.auth")
         keys.error(name, f"{name}: {listener} needs the certificates to trust; set ssl.truststore.location")
+    if tls.truststore.pem == "":
+        name = next(each for base in _TRUST for each in lookup.given(base))
+        keys.error(name, f"{name}: is empty; give the certificates to trust, or remove the line to trust the system's")
     for base, text in conflicts(tls):
         keys.error(lookup.name(base), lookup.name(base) + text.removeprefix(base))
     return tls

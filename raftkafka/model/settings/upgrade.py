@@ -12,6 +12,7 @@ from raftkafka.model.settings.security_keys import SECURITY_KEYS, Fate
 
 _CLIENT_AUTH: Final = "ssl.client.auth"
 _OVERRIDES: Final = "max.connections.per.ip.overrides"
+_CIPHERS: Final = "ssl.cipher.suites"
 _JAAS: Final = "sasl.jaas.config"
 _IGNORED_IN_EVERY_FORM: Final = (
     "ssl.protocol",
@@ -29,20 +30,25 @@ def report_changes(keys: Keys, lookups: Sequence[Lookup]) -> None:
     for lookup in lookups:
         for name in sorted(lookup.read):
             form = form_of(name, [lookup.listener])
-            if form is not None and not keys.is_wrong(name) and _was_ignored(form, keys.found[name].value):
+            if form is None or keys.is_wrong(name):
+                continue
+            if _was_ignored(keys, name, form):
                 keys.changed(name, f"'{name}' now applies; earlier releases ignored it")
+            if form.key.name == _CIPHERS and any(each.startswith("TLS_") for each in lookup.value(_CIPHERS)):
+                text = "standard names now apply, also to TLS 1.3, which a list of them turns off unless it has a suite for it"
+                keys.changed(name, f"{name}: {text}")
         _of_client_auth(keys, lookup)
         (users,) = forms_read(SECURITY_KEYS[_JAAS], lookup.listener, PLAIN)
         if users in keys.found and lookup.mechanisms and PLAIN not in lookup.mechanisms:
             keys.changed(users, f"the users in '{users}' can no longer log in over HTTP, because PLAIN is not enabled")
 
 
-def _was_ignored(form: Form, text: str) -> bool:
+def _was_ignored(keys: Keys, name: str, form: Form) -> bool:
     key = form.key
     if key.fate is not Fate.APPLIED or key.name == _JAAS or key.name.startswith("sasl.oauthbearer.allow."):
         return False
-    if key.name in _IGNORED_IN_EVERY_FORM:
-        return text != key.default
+    if key.name in _IGNORED_IN_EVERY_FORM and key.parse is not None:
+        return keys.parsed(name, key.parse) not in (None, key.parse(key.default))
     return bool(form.mechanism or (form.listener and key.name in _IGNORED_WITH_A_PREFIX))
 
 

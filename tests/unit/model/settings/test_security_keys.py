@@ -153,6 +153,7 @@ def test_values_that_describe_what_happens_anyway_are_accepted(name, value):
         ("listener.name.inner.ssl.client.auth", "required", Level.NOTE, "INNER does not use TLS"),
         ("sasl.jaas.config", "PlainLoginModule required;", Level.WARNING, "NAME.MECHANISM.sasl.jaas.config"),
         (f"{OWN}max.connections", "5", Level.NOTE, "all listeners alike"),
+        (f"{OWN}ssl.truststore.location", "", Level.ERROR, "is empty"),
         ("authorizer.class.name", "com.example.StandardAuthorizer", Level.ERROR, "Kafka's own"),
         (f"{OF_OAUTH}sasl.server.callback.handler.class", f"{KAFKA}.plain.internals.PlainServerCallbackHandler", Level.ERROR, "with OAUTHBEARER"),
     ],
@@ -286,9 +287,10 @@ def test_lint_reports_what_an_upgrade_changes_and_the_node_does_not():
         f"{OWN}plain.sasl.jaas.config": "PlainLoginModule required user_alice='word';",
         "ssl.key.password": "${env:WORD}",
         "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms": 5,
+        "ssl.cipher.suites": "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
     }
-    same = {"ssl.protocol": "TLSv1.3", f"{OWN}sasl.oauthbearer.expected.issuer": "other"}
+    same = {"ssl.protocol": "TLS", f"{OWN}sasl.oauthbearer.expected.issuer": "other"}
     text = text_of(changed | same | LISTENERS | {name: FROM_VARIABLES[name] for name in list(FROM_VARIABLES)[9:11]})
     findings = lint([("s", text)], AROUND)
-    assert [(each.line, each.text[:8]) for each in findings] == [(line, "upgrade:") for line in range(1, 6)]
+    assert [(each.line, each.text[:8]) for each in findings] == [(line, "upgrade:") for line in range(1, 7)]
     assert not load(text, source="s", surroundings=AROUND).notes
