@@ -32,9 +32,6 @@ class Network(NamedTuple):
     prefix: int
     host_bits: int
 
-    def contains(self, address: Address) -> bool:
-        return address.ip.version == self.version and int(address.ip) >> self.host_bits == self.prefix
-
 
 def host_of(peer: object) -> str:
     """The address in a socket's `peername`, with the zone if it has one; empty if the socket has no peer."""
