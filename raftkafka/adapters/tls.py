@@ -24,7 +24,6 @@ from raftkafka.client.connection.stores import anchors_of, keys_of
 from raftkafka.client.connection.tls import client_context_of, in_use, present, restrict, trust
 from raftkafka.model.context import ANONYMOUS
 from raftkafka.model.errors import ConfigurationError, CorruptionError
-from raftkafka.model.settings import cipher_suites
 from raftkafka.model.settings.tls import ClientAuth, StoreSettings, TlsSettings
 from raftkafka.security.certificate_users import user_of
 from raftkafka.security.principals import parse_rules
@@ -49,8 +48,6 @@ def _server_context(settings: TlsSettings, keys: Sequence[Store], anchors: Seque
     present(context, settings, keys)
     context.verify_mode = _VERIFY[settings.client_auth]
     trust(context, settings, anchors)
-    if any(each.startswith("DHE-") for each in cipher_suites.select(settings.ciphers).tls_1_2 or ()):
-        openssl.enable_dhe(context)
     if settings.client_auth is not ClientAuth.NONE and _can_be_named(anchors):
         # A Java client with several keys chooses by this list. Without one, it may send any of them.
         openssl.name_authorities(context, anchors)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import field
 from random import Random
 from typing import Any
 
@@ -23,6 +24,7 @@ from raftkafka.model.ids import BrokerEpoch
 from raftkafka.model.settings.values import Settings
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.consensus import Consensus
+from raftkafka.ports.tls import Tls
 
 Outcome = Response | Awaitable[Response] | None
 """A ready response is returned directly and needs no task. None means no response (acks=0)."""
@@ -53,6 +55,8 @@ class Services:
     """Whether the current metadata lists this node, and the node may lead."""
     clock: Clock
     random: Random
+    tls: Mapping[str, Tls] = field(default_factory=dict)
+    """By the names of the listeners that encrypt."""
 
     @property
     def timeout_s(self) -> float:

@@ -232,6 +232,7 @@ def assemble(
         has_started=lambda: readiness.has_started,
         clock=clock,
         random=given.new_random(),
+        tls=security.tls,
     )
     servers = build_listeners(
         given,

@@ -15,7 +15,7 @@ from typing import Final
 from raftkafka.model.errors import CorruptionError
 from raftkafka.model.frozen import frozen
 
-_COMMENT: Final = re.compile(rb"^(?:\xef\xbb\xbf|\xff\xfe|\xfe\xff)?[ \t]*(?:#|;|//).*", re.MULTILINE)
+_COMMENT: Final = re.compile(rb"^(?:\xef\xbb\xbf|\xff\xfe|\xfe\xff)?[ \t]*(?:#|;|//[ \t-]).*", re.MULTILINE)
 _LINE_END: Final = re.compile(rb"\r\n?")
 _DASH: Final = re.compile(rb"\xe2\x80[\x90-\x95]|[\x96\x97]")
 """What word processors make of hyphens, in UTF-8 and in Windows-1252."""

@@ -10,6 +10,7 @@ import hashlib
 import hmac
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from functools import partial
 from typing import Final
 
@@ -37,9 +38,10 @@ _KEY_BAG: Final = bytes.fromhex("2a864886f70d010c0a0101")  # 1.2.840.113549.1.12
 _ENCRYPTED_KEY_BAG: Final = bytes.fromhex("2a864886f70d010c0a0102")
 _CERTIFICATE_BAG: Final = bytes.fromhex("2a864886f70d010c0a0103")
 _FRIENDLY_NAME: Final = bytes.fromhex("2a864886f70d010914")  # 1.2.840.113549.1.9.20
+_SHA_256: Final = bytes.fromhex("608648016503040201")
 _DIGESTS: Final = {
     bytes.fromhex("2b0e03021a"): "sha1",
-    bytes.fromhex("608648016503040201"): "sha256",
+    _SHA_256: "sha256",
     bytes.fromhex("608648016503040202"): "sha384",
     bytes.fromhex("608648016503040203"): "sha512",
     bytes.fromhex("608648016503040204"): "sha224",
@@ -116,7 +118,7 @@ def _unlock(encoded: bytes, password: str | None, *, encrypted: bool) -> Private
     except WrongPasswordError:
         # Only the library's reader for whole stores takes an empty password, and a key in BER.
         bag = der.write(der.SEQUENCE, der.write(der.IDENTIFIER, _ENCRYPTED_KEY_BAG), der.write(der.EXPLICIT_0, encoded))
-        key = _load(_store_of(_plain(der.write(der.SEQUENCE, bag))), password).key
+        key = _load_section(_plain(der.write(der.SEQUENCE, bag)), password).key
         if key is None:
             raise
         return key
@@ -127,18 +129,27 @@ def _plain(content: bytes) -> bytes:
     return der.write(der.SEQUENCE, der.write(der.IDENTIFIER, _PLAIN_CONTENT), wrapped)
 
 
-def _store_of(section: bytes) -> bytes:
-    """A store with one section and no MAC."""
-    return der.write(der.SEQUENCE, _VERSION, _plain(der.write(der.SEQUENCE, section)))
-
-
 def _decrypted(section: der.Element, password: str | None) -> Iterator[KeyEntry | _Certificate]:
-    found = _load(_store_of(section.encoded), password)
+    found = _load_section(section.encoded, password)
     if (key := found.key) is not None:
         yield KeyEntry(unlock=lambda _: key)
     for each in filter(None, (found.cert, *found.additional_certs)):
         name = (each.friendly_name or b"").decode(errors="replace")
         yield _Certificate(encoded=each.certificate.public_bytes(Encoding.DER), name=name)
+
+
+def _load_section(section: bytes, password: str | None) -> pkcs12.PKCS12KeyAndCertificates:
+    """Hand the library a store with only this section. An empty password derives other keys than none, and the library
+    tries it only if the store has a MAC for it.
+    """
+    sections, salt = der.write(der.SEQUENCE, section), bytes(8)
+    if not password:
+        with suppress(WrongPasswordError):
+            return _load(der.write(der.SEQUENCE, _VERSION, _plain(sections)), None)
+    algorithm = der.write(der.SEQUENCE, der.write(der.IDENTIFIER, _SHA_256))
+    value = der.write(der.OCTET_STRING, _mac_of(sections, "sha256", password or "", salt, 1))
+    mac = der.write(der.SEQUENCE, der.write(der.SEQUENCE, algorithm, value), der.write(der.OCTET_STRING, salt))
+    return _load(der.write(der.SEQUENCE, _VERSION, _plain(sections), mac), password)
 
 
 def _load(store: bytes, password: str | None) -> pkcs12.PKCS12KeyAndCertificates:
@@ -161,22 +172,18 @@ def _verify(store: bytes, sections: bytes, mac: der.Element, password: str) -> N
     iterations = count[0].number if count else 1
     if iterations > _ITERATIONS_MAX:
         raise CorruptionError(f"is damaged: its MAC asks for more than {_ITERATIONS_MAX} iterations")
-    # OpenSSL before 1.1 took each byte of a password for a character.
-    for spelling in dict.fromkeys((password, utf_8(password).decode("latin-1"))):
-        key = _mac_key(name, utf_16(spelling + "\0"), salt.octets, iterations)
-        if hmac.compare_digest(hmac.digest(key, sections, name), expected.octets):
-            return
-    raise WrongPasswordError(_WRONG_PASSWORD)
+    if not hmac.compare_digest(_mac_of(sections, name, password, salt.octets, iterations), expected.octets):
+        raise WrongPasswordError(_WRONG_PASSWORD)
 
 
-def _mac_key(name: str, password: bytes, salt: bytes, iterations: int) -> bytes:
+def _mac_of(sections: bytes, name: str, password: str, salt: bytes, iterations: int) -> bytes:
     """RFC 7292, appendix B. The key is as long as one digest, so one round is enough."""
     size = hashlib.new(name).block_size
 
     def filled(part: bytes) -> bytes:
         return (part * size)[: -(-len(part) // size) * size]
 
-    key = b"\x03" * size + filled(salt) + filled(password)
+    key = b"\x03" * size + filled(salt) + filled(utf_16(password + "\0"))
     for _ in range(iterations):
         key = hashlib.new(name, key).digest()
-    return key
+    return hmac.digest(key, sections, name)

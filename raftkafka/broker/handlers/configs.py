@@ -1,5 +1,5 @@
 """DescribeConfigs from this broker's own view; IncrementalAlterConfigs is accepted by any broker and decided by the
-controller, except for log levels, which each broker changes itself.
+controller, except for log levels and the reloading of keystores, which each broker does itself.
 
 Layer 3. The response to a change waits until this broker's own image shows it, so that the client can read its own
 write.
@@ -19,6 +19,7 @@ from raftkafka.broker.handlers.metadata import APPLY_WAIT_S
 from raftkafka.broker.loggers import alter_loggers, describe_loggers
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.services import Routes, Services
+from raftkafka.broker.store_reload import StoreReload, without_stores
 from raftkafka.metadata.decide.configs import broker_of
 from raftkafka.metadata.image import ALL_BROKERS, Image
 from raftkafka.model.api.configs import (
@@ -43,12 +44,21 @@ from raftkafka.model.api.configs import (
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.settings.values import Settings
+from raftkafka.ports.tls import Tls
 
 
 class ConfigsHandler:
     """`settings` are those of this broker's file."""
 
-    def __init__(self, *, settings: Settings, store: MetadataStore, channel: ControllerChannel) -> None:
+    def __init__(
+        self,
+        *,
+        settings: Settings,
+        store: MetadataStore,
+        channel: ControllerChannel,
+        tls: Mapping[str, Tls] | None = None,
+    ) -> None:
+        self._stores = StoreReload(settings, tls or {})
         self._settings = settings
         self._store = store
         self._channel = channel
@@ -85,6 +95,41 @@ class ConfigsHandler:
             raise ApiError(ErrorCode.INVALID_REQUEST, f"Broker {own} has only its own loggers, not those of '{name}'.")
 
     async def _decided(
+        self, context: RequestContext, request: IncrementalAlterConfigs
+    ) -> IncrementalAlterConfigsResponse:
+        """Stores are checked first and reloaded last, so that a refused resource changes nothing."""
+        named = Counter((each.resource_type, each.resource_name) for each in request.resources)
+        # The controller refuses a resource that is named twice.
+        checked = [
+            self._reload(each, validate_only=True) if named[each.resource_type, each.resource_name] == 1 else None
+            for each in request.resources
+        ]
+        sound = tuple(
+            [without_stores(each) for each, refusal in zip(request.resources, checked, strict=True) if not refusal]
+        )
+        decided = iter((await self._forwarded(context, replace(request, resources=sound))).resources if sound else ())
+        answers = []
+        for resource, refusal in zip(request.resources, checked, strict=True):
+            answer = refusal or next(decided)
+            if answer.error_code is ErrorCode.NONE and not request.validate_only:
+                answer = self._reload(resource, validate_only=False) or answer
+            answers.append(answer)
+        return IncrementalAlterConfigsResponse(resources=tuple(answers))
+
+    def _reload(self, resource: AlterConfigsResource, *, validate_only: bool) -> AlteredResource | None:
+        """The refusal, if there is one."""
+        try:
+            self._stores.run(resource, validate_only=validate_only)
+        except ApiError as refusal:
+            return AlteredResource(
+                resource_type=resource.resource_type,
+                resource_name=resource.resource_name,
+                error_code=refusal.code,
+                error_message=refusal.message,
+            )
+        return None
+
+    async def _forwarded(
         self, context: RequestContext, request: IncrementalAlterConfigs
     ) -> IncrementalAlterConfigsResponse:
         answer = await forward(
@@ -238,7 +283,9 @@ def _shows(image: Image, resource: AlterConfigsResource) -> bool:
 
 
 def routes(services: Services) -> Routes:
-    handler = ConfigsHandler(settings=services.settings, store=services.store, channel=services.channel)
+    handler = ConfigsHandler(
+        settings=services.settings, store=services.store, channel=services.channel, tls=services.tls
+    )
     return {
         DescribeConfigs: handler.describe,
         AlterConfigs: handler.replace,

@@ -243,18 +243,19 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
         """Set, delete, append to or subtract from topic and broker configs (KIP-339). Other configs are unchanged.
 
         The configs of a BROKER_LOGGER resource are log levels, which last until that broker restarts (KIP-412).
+        Setting a broker's `listener.name.NAME.ssl.keystore.location` to its current path reloads the listener's stores.
 
         Raises:
             ApiError: INVALID_CONFIG, INVALID_REQUEST or UNKNOWN_TOPIC_OR_PARTITION for the first refused resource. That
                 resource is unchanged; the others may have changed.
         """
         from raftkafka.client.admin import configs
-        from raftkafka.model.api.configs import IncrementalAlterConfigsResponse, ResourceType
+        from raftkafka.model.api.configs import IncrementalAlterConfigsResponse
 
         stored = dict(changes)
         for each in changes:
-            if each.type is ResourceType.BROKER_LOGGER and each.node_id is not None:
-                await configs.alter_loggers(
+            if configs.is_for_one_broker(each, changes[each]):
+                await configs.alter_on_broker(
                     self._router, each, stored.pop(each), validate_only=validate_only, timeout_s=self._timeout_s
                 )
         if stored:

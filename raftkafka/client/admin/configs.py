@@ -21,6 +21,7 @@ from raftkafka.model.api.configs import (
 )
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.model.ids import NodeId
+from raftkafka.model.settings.tls import store_config
 
 
 class ConfigResource(NamedTuple):
@@ -101,16 +102,23 @@ async def describe_broker(
     return described(answer)
 
 
-async def alter_loggers(
+def is_for_one_broker(resource: ConfigResource, changes: Sequence[AlterableConfig]) -> bool:
+    """Whether only the named broker can make these changes: log levels, and reloading its keystores."""
+    return resource.node_id is not None and (
+        resource.type is ResourceType.BROKER_LOGGER or any(store_config(each.name) for each in changes)
+    )
+
+
+async def alter_on_broker(
     router: Router,
     resource: ConfigResource,
-    levels: Sequence[AlterableConfig],
+    changes: Sequence[AlterableConfig],
     *,
     validate_only: bool,
     timeout_s: float,
 ) -> None:
-    """Change log levels on the broker that has the loggers. Raises ApiError."""
-    request = alter_request({resource: levels}, validate_only=validate_only, timeout_ms=round(timeout_s * 1000))
+    """Send the changes to the broker that the resource names. Raises ApiError."""
+    request = alter_request({resource: changes}, validate_only=validate_only, timeout_ms=round(timeout_s * 1000))
     try:
         async with asyncio.timeout(timeout_s):
             answer = await _ask_broker(router, resource, request, timeout_s)

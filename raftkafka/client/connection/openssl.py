@@ -14,7 +14,6 @@ from typing import Any, Final
 
 _KNOWN_LAYOUT: Final = sys.implementation.name == "cpython" and sys.version_info < (3, 16)
 """In these versions the first field of an SSLContext is the pointer to OpenSSL's SSL_CTX."""
-_SET_DH_AUTO: Final = 118
 
 
 def set_tls_1_3_suites(context: ssl.SSLContext, names: Sequence[str]) -> bool:
@@ -39,14 +38,6 @@ def name_authorities(context: ssl.SSLContext, certificates: Sequence[bytes]) -> 
         library.X509_free(parsed)
 
 
-def enable_dhe(context: ssl.SSLContext) -> None:
-    """Give a server the Diffie-Hellman group that DHE suites need."""
-    if (library := _library()) is not None:
-        import ctypes
-
-        library.SSL_CTX_ctrl(_pointer_of(context), _SET_DH_AUTO, ctypes.c_long(1), None)
-
-
 @cache
 def _library() -> Any:
     if not _KNOWN_LAYOUT:
@@ -58,7 +49,7 @@ def _library() -> Any:
         library = ctypes.CDLL(getattr(_ssl, "__file__", None))
         library.OpenSSL_version.restype = ctypes.c_char_p
         library.d2i_X509.restype = ctypes.c_void_p
-        _ = library.SSL_CTX_set_ciphersuites, library.SSL_CTX_add_client_CA, library.SSL_CTX_ctrl, library.X509_free
+        _ = library.SSL_CTX_set_ciphersuites, library.SSL_CTX_add_client_CA, library.X509_free
     except (ImportError, OSError, AttributeError):
         return None
     return library if library.OpenSSL_version(0).decode() == ssl.OPENSSL_VERSION else None

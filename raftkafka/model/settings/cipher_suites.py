@@ -22,8 +22,6 @@ _TLS_1_3: Final = (
 _EXCHANGES: Final = {
     "ECDHE_ECDSA": "ECDHE-ECDSA-",
     "ECDHE_RSA": "ECDHE-RSA-",
-    "DHE_RSA": "DHE-RSA-",
-    "DHE_DSS": "DHE-DSS-",
     "RSA": "",
 }
 _CIPHERS: Final = {
@@ -43,7 +41,7 @@ _TLS_1_2: Final = {
 }
 _RETIRED: Final = re.compile(
     r"TLS_EMPTY_RENEGOTIATION_INFO_SCSV"
-    rf"|TLS_(ECDH_ECDSA|ECDH_RSA|ECDH_anon|DH_anon)_WITH_({'|'.join(_CIPHERS)})"
+    rf"|TLS_(DHE_RSA|DHE_DSS|ECDH_ECDSA|ECDH_RSA|ECDH_anon|DH_anon)_WITH_({'|'.join(_CIPHERS)})"
     r"|(TLS|SSL)_\w+_WITH_(3DES_EDE_CBC|DES_CBC|DES40_CBC|RC4_128|RC4_40|NULL)_(SHA|SHA256|MD5)"
 )
 """Names that Java accepts in a list, and that are never negotiated here."""

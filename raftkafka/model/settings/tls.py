@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Mapping
 from enum import Enum
 from pathlib import Path
@@ -15,6 +16,10 @@ TLS_1_3: Final = "TLSv1.3"
 VERSIONS: Final = (TLS_1_2, TLS_1_3)
 _OLD_VERSIONS: Final = ("SSLv2Hello", "SSLv3", "TLSv1", "TLSv1.1")
 """A list may name these. They stay off, as they do in Java."""
+_STORE_CONFIG: Final = re.compile(
+    r"(?:listener\.name\.([^.]+)\.)?(ssl\.(?:(?:key|trust)store\.(?:location|password|type)"
+    r"|key\.password|keystore\.key|keystore\.certificate\.chain|truststore\.certificates))"
+)
 
 
 class SecurityProtocol(Enum):
@@ -56,7 +61,8 @@ class StoreSettings:
 
     @property
     def is_given(self) -> bool:
-        return self.location is not None or bool(self.pem)
+        """True also for empty PEM text: an unfilled secret must not select the system's authorities."""
+        return self.location is not None or self.pem is not None
 
 
 @frozen
@@ -194,6 +200,12 @@ def _store(values: Mapping[str, Any], prefix: str, inline: tuple[str, ...]) -> S
     if not pem and (location or all(each is None for each in (location, *texts))):
         pem = None
     return StoreSettings(location=Path(location) if location else None, password=values[f"{prefix}.password"], pem=pem)
+
+
+def store_config(name: str) -> tuple[str, str] | None:
+    """The listener (empty without a prefix) and the key, if this config describes a keystore or truststore."""
+    found = _STORE_CONFIG.fullmatch(name)
+    return None if found is None else ((found[1] or "").lower(), found[2])
 
 
 def conflicts(settings: TlsSettings) -> list[tuple[str, str]]:

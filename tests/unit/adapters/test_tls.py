@@ -1,139 +1,206 @@
-"""TLS between two in-memory ends: all store types, client certificates, and a one-line error for each mistake."""
+"""TLS between two in-memory ends: stores, versions, cipher suites, and a one-line error for each mistake."""
 
 from __future__ import annotations
 
-import datetime
 import ssl
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes
-from cryptography.hazmat.primitives.asymmetric import ec
-from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
-from cryptography.x509.oid import NameOID
 
 from raftkafka.adapters.tls import ListenerTls
+from raftkafka.client.connection import openssl
+from raftkafka.client.connection.security import client_security
 from raftkafka.client.connection.tls import client_context
 from raftkafka.model.errors import ConfigurationError
-from raftkafka.model.settings.tls import ClientAuth, StoreSettings, TlsSettings
+from raftkafka.model.settings.tls import KEYS, ClientAuth, StoreSettings, TlsSettings, tls_of
+from tests.certificates import certify, peer_of, shake
 
-NOW = datetime.datetime.now(datetime.UTC)
-
-
-class Authority:
-    """Signs certificates for one test run."""
-
-    def __init__(self) -> None:
-        self.key = ec.generate_private_key(ec.SECP256R1())
-        self.name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "test authority")])
-        self.certificate = self._sign(self.name, self.key, authority=True)
-
-    @property
-    def trusted(self) -> StoreSettings:
-        return StoreSettings(pem=self.certificate.public_bytes(Encoding.PEM).decode())
-
-    def issue(self, name: str, *, host: str = "localhost", days: int = 1) -> StoreSettings:
-        key = ec.generate_private_key(ec.SECP256R1())
-        subject = x509.Name(
-            [x509.NameAttribute(NameOID.ORGANIZATION_NAME, "Example"), x509.NameAttribute(NameOID.COMMON_NAME, name)]
-        )
-        certificate = self._sign(subject, key, host=host, days=days)
-        plain = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
-        return StoreSettings(pem=(plain + certificate.public_bytes(Encoding.PEM)).decode())
-
-    def _sign(self, subject, key, *, authority=False, host="", days=1):
-        builder = (
-            x509.CertificateBuilder()
-            .subject_name(subject)
-            .issuer_name(self.name)
-            .public_key(key.public_key())
-            .serial_number(x509.random_serial_number())
-            .not_valid_before(NOW - datetime.timedelta(days=10))
-            .not_valid_after(NOW + datetime.timedelta(days=days))
-            .add_extension(x509.BasicConstraints(ca=authority, path_length=None), critical=True)
-        )
-        if host:
-            builder = builder.add_extension(x509.SubjectAlternativeName([x509.DNSName(host)]), critical=False)
-        return builder.sign(self.key, hashes.SHA256())
+ROOT = certify("root")
+TEAM = certify("team", ROOT, authority=True)
+NODE, ALICE, BOB = certify("node", ROOT), certify("alice", ROOT), certify("bob", TEAM)
+SERVER = TlsSettings(keystore=NODE.keystore, truststore=ROOT.truststore)
+MUTUAL = replace(SERVER, client_auth=ClientAuth.REQUIRED)
+STORES = Path(__file__).parents[1] / "security" / "stores"
+CLIENT = TlsSettings(truststore=ROOT.truststore)
 
 
-@pytest.fixture(scope="module")
-def authority():
-    return Authority()
+def connect(server, client=CLIENT, host="localhost"):
+    return shake(ListenerTls("SSL", server).server_context(), client_context(client), host)
 
 
-def server_context(settings):
-    return ListenerTls("SSL", settings).server_context()
+def parsed(keys):
+    return tls_of(lambda key: KEYS[key](keys[key]) if key in keys else None)
 
 
-def peer_name(end):
-    certificate = end.getpeercert(binary_form=True)
-    return certificate and x509.load_der_x509_certificate(certificate).subject.rfc4514_string()
+def with_keys(settings, keys):
+    return replace(parsed(keys), keystore=settings.keystore, truststore=settings.truststore)
 
 
-def shake(server: TlsSettings, client: TlsSettings, host: str = "localhost"):
-    """Return both ends after the handshake, or raise the error of the end that fails first."""
-    to_server, to_client = ssl.MemoryBIO(), ssl.MemoryBIO()
-    ends = [
-        client_context(client).wrap_bio(to_client, to_server, server_hostname=host),
-        server_context(server).wrap_bio(to_server, to_client, server_side=True),
-    ]
-    for _ in range(4):
-        for end in ends:
-            try:
-                end.do_handshake()
-            except ssl.SSLWantReadError:
-                continue
-    return ends
+def inline(*parts):
+    return StoreSettings(pem=b"".join(parts).decode())
 
 
 @pytest.mark.parametrize("protocols", [("TLSv1.2",), ("TLSv1.3",)])
-def test_both_ends_know_each_other(authority, protocols):
-    server = TlsSettings(
-        keystore=authority.issue("kafka-1"),
-        truststore=authority.trusted,
-        client_auth=ClientAuth.REQUIRED,
-        protocols=protocols,
-    )
-    client, accepted = shake(server, TlsSettings(keystore=authority.issue("alice"), truststore=authority.trusted))
-    assert accepted.version() == protocols[0]
-    assert peer_name(accepted) == "CN=alice,O=Example"
-    assert peer_name(client) == "CN=kafka-1,O=Example"
+def test_both_ends_know_each_other(protocols):
+    client, accepted = connect(replace(MUTUAL, protocols=protocols), replace(CLIENT, keystore=ALICE.keystore))
+    assert (accepted.version(), peer_of(accepted), peer_of(client)) == (protocols[0], "alice", "node")
 
 
-def test_a_client_without_a_certificate(authority):
-    server = TlsSettings(keystore=authority.issue("kafka-1"), truststore=authority.trusted)
-    _, accepted = shake(replace(server, client_auth=ClientAuth.REQUESTED), TlsSettings(truststore=authority.trusted))
-    assert peer_name(accepted) is None
+def test_a_client_without_a_certificate():
+    _, accepted = connect(replace(SERVER, client_auth=ClientAuth.REQUESTED))
+    assert peer_of(accepted) is None
     with pytest.raises(ssl.SSLError, match="peer did not return a certificate"):
-        shake(replace(server, client_auth=ClientAuth.REQUIRED), TlsSettings(truststore=authority.trusted))
+        connect(MUTUAL)
 
 
 @pytest.mark.parametrize(
-    ("issued", "trusts", "host", "reason"),
+    ("node", "reason"),
     [
-        ({"days": -1}, True, "localhost", "certificate has expired"),
-        ({}, False, "localhost", "certificate verify failed"),
-        ({"host": "other.example.com"}, True, "localhost", "not valid for 'localhost'"),
+        (certify("node", ROOT, days=-1), "certificate has expired"),
+        (certify("node", certify("root")), "certificate verify failed"),
+        (certify("node", ROOT, host="other.example.com"), "not valid for 'localhost'"),
+    ],
+    ids=["expired", "forged", "another host"],
+)
+def test_clients_refuse_bad_certificates(node, reason):
+    with pytest.raises(ssl.SSLCertVerificationError, match=reason):
+        connect(TlsSettings(keystore=node.keystore))
+
+
+@pytest.mark.parametrize("anchor", [TEAM, BOB], ids=["issuer", "own certificate"])
+def test_every_certificate_of_a_truststore_is_an_anchor(anchor):
+    server = replace(MUTUAL, truststore=anchor.truststore)
+    assert peer_of(connect(server, replace(CLIENT, keystore=BOB.keystore))[1]) == "bob"
+    assert peer_of(connect(TlsSettings(keystore=BOB.keystore), TlsSettings(truststore=anchor.truststore))[0]) == "bob"
+    with pytest.raises(ssl.SSLCertVerificationError):
+        connect(server, replace(CLIENT, keystore=ALICE.keystore))
+
+
+def test_a_chain_that_begins_with_the_root():
+    keystore = inline(ROOT.pem, TEAM.pem, BOB.pem, BOB.key_pem)
+    assert peer_of(connect(TlsSettings(keystore=keystore))[0]) == "bob"
+
+
+def test_a_listener_offers_a_key_of_each_type_and_none_that_has_expired():
+    expired, other = certify("expired", ROOT, days=-1), certify("rsa", ROOT, with_rsa=True)
+    keystore = inline(*[each.key_pem + each.pem for each in (expired, NODE, other)])
+    for suite, name in (("ECDSA", "node"), ("RSA", "rsa")):
+        client = replace(CLIENT, ciphers=(f"TLS_ECDHE_{suite}_WITH_AES_128_GCM_SHA256",))
+        assert peer_of(connect(TlsSettings(keystore=keystore), client)[0]) == name
+
+
+def test_a_client_with_several_keys_presents_that_of_a_trusted_authority():
+    foreign = certify("foreign", certify("elsewhere"))
+    keystore = inline(foreign.key_pem, foreign.pem, ALICE.key_pem, ALICE.pem)
+    assert peer_of(connect(MUTUAL, replace(CLIENT, keystore=keystore))[1]) == "alice"
+
+
+@pytest.mark.parametrize(
+    ("keys", "version", "suite"),
+    [
+        ({"ssl.cipher.suites": "TLS_AES_128_GCM_SHA256"}, "TLSv1.3", "TLS_AES_128_GCM_SHA256"),
+        ({"ssl.cipher.suites": "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"}, "TLSv1.2", "ECDHE-ECDSA-AES128-GCM-SHA256"),
+        (
+            {"ssl.cipher.suites": "SSL_RSA_WITH_3DES_EDE_CBC_SHA, TLS_CHACHA20_POLY1305_SHA256"},
+            "TLSv1.3",
+            "TLS_CHACHA20_POLY1305_SHA256",
+        ),
+        ({"ssl.cipher.suites": "ECDHE-ECDSA-AES128-GCM-SHA256"}, "TLSv1.3", "TLS_AES_256_GCM_SHA384"),
+        (
+            {"ssl.cipher.suites": "ECDHE+AESGCM:!AES256", "ssl.enabled.protocols": "TLSv1.2,TLSv1.1,TLSv1"},
+            "TLSv1.2",
+            "ECDHE-ECDSA-AES128-GCM-SHA256",
+        ),
+        ({"ssl.enabled.protocols": ""}, "TLSv1.3", "TLS_AES_256_GCM_SHA384"),
     ],
 )
-def test_clients_refuse_bad_certificates(authority, issued, trusts, host, reason):
-    trusted = authority.trusted if trusts else Authority().trusted
-    with pytest.raises(ssl.SSLCertVerificationError, match=reason):
-        shake(TlsSettings(keystore=authority.issue("kafka-1", **issued)), TlsSettings(truststore=trusted), host)
+def test_limits_hold_at_either_end(keys, version, suite):
+    for end, _ in (connect(with_keys(SERVER, keys)), connect(SERVER, with_keys(CLIENT, keys))):
+        assert (end.version(), end.cipher()[0]) == (version, suite)
 
 
-def test_one_line_for_each_mistake(authority, tmp_path):
-    own, other = authority.issue("a"), authority.issue("b")
-    mixed = own.pem[: own.pem.index("-----BEGIN CERT")] + other.pem[other.pem.index("-----BEGIN CERT") :]
-    for settings, message in (
+@pytest.mark.parametrize("other", ["TLS_AES_256_GCM_SHA384", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"])
+def test_a_suite_that_is_not_listed_is_refused(other):
+    with pytest.raises(ssl.SSLError):
+        connect(replace(SERVER, ciphers=("TLS_AES_128_GCM_SHA256",)), replace(CLIENT, ciphers=(other,)))
+
+
+@pytest.mark.skipif(hasattr(ssl.SSLContext, "set_ciphersuites"), reason="this Python needs no help")
+def test_a_limit_that_cannot_be_applied_is_refused(monkeypatch):
+    monkeypatch.setattr(openssl, "_library", lambda: None)
+    with pytest.raises(ConfigurationError, match=r"this Python cannot limit the suites of TLS 1\.3"):
+        client_context(replace(CLIENT, ciphers=("TLS_AES_128_GCM_SHA256",)))
+
+
+def test_ssl_protocol_limits_clients_only():
+    keys = {"ssl.protocol": "TLSv1.2"}
+    assert connect(SERVER, with_keys(CLIENT, keys))[0].version() == "TLSv1.2"
+    assert connect(with_keys(SERVER, keys))[0].version() == "TLSv1.3"
+
+
+@pytest.mark.parametrize(
+    ("key", "value", "message"),
+    [
+        ("ssl.enabled.protocols", "TLSv1.1,TLSv1", "versions before TLSv1.2 are not supported"),
+        ("ssl.enabled.protocols", "TLSv1.2,TLS1.3", "'TLS1.3' is no version of TLS"),
+        ("ssl.cipher.suites", "TLS_AES_128_GCM_SHA256,TLS_AES_256_GCM", "TLS_AES_256_GCM is not a supported"),
+        ("ssl.cipher.suites", "SSL_RSA_WITH_RC4_128_MD5", "obsolete"),
+        ("ssl.keystore.type", "PKCS11", "convert the store"),
+        ("ssl.protocol", "DTLS", "is none of"),
+        ("ssl.provider", "BCJSSE", "cannot load Java classes"),
+    ],
+)
+def test_values_that_are_refused(key, value, message):
+    with pytest.raises(ValueError, match=message):
+        parsed({key: value})
+
+
+@pytest.mark.parametrize(
+    ("settings", "message"),
+    [
         (TlsSettings(), "ssl.keystore.location: a listener with TLS needs a certificate"),
-        (TlsSettings(keystore=StoreSettings(location=tmp_path / "no.p12")), r"no\.p12: cannot be read: No such file"),
-        (TlsSettings(keystore=authority.trusted), "has no private key"),
-        (TlsSettings(keystore=StoreSettings(pem=mixed)), "the key does not fit the certificate"),
-        (TlsSettings(keystore=own, client_auth=ClientAuth.REQUIRED), "needs the certificates to trust"),
-        (TlsSettings(keystore=own, ciphers=("ROT13",)), "OpenSSL knows none of ROT13"),
-    ):
-        with pytest.raises(ConfigurationError, match=message):
-            server_context(settings)
+        (TlsSettings(keystore=StoreSettings(location=Path("no.p12"))), r"no\.p12: cannot be read: No such file"),
+        (TlsSettings(keystore=ROOT.truststore), "has no private key"),
+        (TlsSettings(keystore=inline(NODE.key_pem)), "has no certificate"),
+        (TlsSettings(keystore=inline(NODE.key_pem, ALICE.pem)), "the key does not fit the certificate"),
+        (replace(MUTUAL, truststore=StoreSettings()), "needs the certificates to trust"),
+        (replace(SERVER, ciphers=("ROT13",)), "OpenSSL knows none of ROT13"),
+        (replace(SERVER, ciphers=("TLS_AES_128_GCM_SHA256",), protocols=("TLSv1.2",)), "has no suite for TLSv1.2"),
+        (
+            replace(SERVER, truststore=replace(ROOT.truststore, location=STORES / "trust.pem")),
+            "keep the file or the PEM",
+        ),
+    ],
+)
+def test_one_line_for_each_mistake(settings, message):
+    with pytest.raises(ConfigurationError, match=message):
+        ListenerTls("SSL", settings)
+
+
+@pytest.mark.parametrize(
+    "content", [b"", b"\r\n", b"\xef\xbb\xbf", b"# to do\n", b"<html>404</html>", NODE.key_pem], ids=range(6)
+)
+def test_a_useless_ca_file_never_selects_the_systems_authorities(tmp_path, content):
+    (tmp_path / "ca.pem").write_bytes(content)
+    with pytest.raises(ConfigurationError, match=r"^ssl_cafile .*ca\.pem: (is empty|has no certificate)"):
+        client_security({"security_protocol": "SSL", "ssl_cafile": str(tmp_path / "ca.pem")})
+
+
+@pytest.mark.parametrize("key", ["ssl.truststore.location", "ssl.truststore.certificates"])
+def test_an_unfilled_truststore_never_selects_the_systems_authorities(key):
+    with pytest.raises(ConfigurationError, match=r"^ssl\.truststore: is empty"):
+        client_context(parsed({key: ""}))
+
+
+def test_separate_files_and_a_directory_of_authorities(tmp_path):
+    for name, content in {"alice.crt": ALICE.pem, "alice.key": ALICE.key_pem, "other.pem": TEAM.pem}.items():
+        (tmp_path / name).write_bytes(content)
+    files = {"ssl_cafile": tmp_path, "ssl_certfile": tmp_path / "alice.crt", "ssl_keyfile": tmp_path / "alice.key"}
+    options = {"security_protocol": "SSL", **{name: str(path) for name, path in files.items()}}
+    with pytest.raises(ConfigurationError, match="is a directory without hashed names"):
+        client_security(options)
+    (tmp_path / "0123abcd.0").write_bytes(ROOT.pem)
+    context = client_security(options).tls
+    assert context.get_ca_certs(binary_form=True) == [ROOT.der]
+    assert peer_of(shake(ListenerTls("SSL", MUTUAL).server_context(), context)[1]) == "alice"

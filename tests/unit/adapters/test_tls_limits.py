@@ -13,11 +13,11 @@ from raftkafka.adapters import tls_server
 from raftkafka.adapters.tls import ListenerTls
 from raftkafka.client.connection.tls import client_context
 from raftkafka.model.settings.tls import TlsSettings
-from tests.unit.adapters.test_tls import Authority
+from tests.certificates import certify
 
 
 def test_both_ends_require_tls_1_2():
-    settings = TlsSettings(keystore=Authority().issue("kafka-1"))
+    settings = TlsSettings(keystore=certify("kafka-1").keystore)
     for context in (ListenerTls("SSL", settings).server_context(), client_context(settings)):
         assert context.minimum_version is ssl.TLSVersion.TLSv1_2
 
@@ -26,7 +26,7 @@ def test_both_ends_require_tls_1_2():
 async def test_a_handshake_above_the_limit_is_refused(limit, monkeypatch):
     monkeypatch.setattr(tls_server, limit, 2)
     refusals = asyncio.Queue()
-    server = await ListenerTls("SSL", TlsSettings(keystore=Authority().issue("kafka-1"))).serve(
+    server = await ListenerTls("SSL", TlsSettings(keystore=certify("kafka-1").keystore)).serve(
         asyncio.Protocol, "127.0.0.1", 0, backlog=8, timeout_s=600, refused=lambda _, why: refusals.put_nowait(why)
     )
     with contextlib.ExitStack() as silent:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -11,9 +12,12 @@ from cryptography.hazmat.primitives.serialization import (
     PrivateFormat,
     load_pem_private_key,
 )
+from hypothesis import given, settings
+from hypothesis import strategies as st
 
 from raftkafka.model.errors import ConfigurationError
-from raftkafka.security.stores import read_store
+from raftkafka.security.stores import read_anchors, read_keys, read_store
+from tests.example_counts import examples
 
 STORES = Path(__file__).with_name("stores")
 
@@ -74,3 +78,26 @@ def test_a_wrong_password_names_the_store(name, passwords, message):
 def test_what_is_no_store(content):
     with pytest.raises(ConfigurationError, match=r"^store: "):
         read_store(content, source="store", password="changeit")
+
+
+@pytest.mark.parametrize(("name", "password"), [("both.jks", "changeit"), ("both.jks", None), ("both.p12", "changeit")])
+def test_one_file_for_keys_and_trust(name, password):
+    """The trusted root has the serial number 0, and a truststore's key may have another password."""
+    content = (STORES / name).read_bytes()
+    (own,) = read_keys(content, source=name, password="changeit", key_password="otherpass")
+    root = read_anchors((STORES / "zero.pem").read_bytes(), source="zero.pem")
+    assert len(own.certificates) == 1
+    assert {*read_anchors(content, source=name, password=password)} == {
+        *root,
+        own.certificates[0].public_bytes(Encoding.DER),
+    }
+
+
+@settings(max_examples=examples(300), deadline=None)
+@given(name=st.sampled_from(["both.jks", "both.p12", "zero.pem"]), at=st.integers(0, 4_000), byte=st.binary(max_size=2))
+def test_damage_raises_nothing_but_a_configuration_error(name, at, byte):
+    content = (STORES / name).read_bytes()
+    at %= len(content)
+    for reader in (read_anchors, read_keys):
+        with suppress(ConfigurationError):
+            reader(content[:at] + byte + content[at + 1 :], source=name)

@@ -1,0 +1,45 @@
+"""A renewal job tells each broker to read its keystore again."""
+
+from __future__ import annotations
+
+import asyncio
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.secure_cluster import PASSWORD, SUPER, SecureCluster
+
+pytestmark = [pytest.mark.integration, pytest.mark.long]
+
+
+async def test_kafka_configs_reloads_the_keystore_of_each_broker(tmp_path):
+    cluster = SecureCluster(tmp_path / "cluster", 3, {})
+    client = tmp_path / "client.properties"
+    client.write_text(
+        f"security.protocol=SASL_SSL\nssl.truststore.location={cluster.authority}\nsasl.mechanism=SCRAM-SHA-512\n"
+        f"sasl.username={SUPER}\nsasl.password={PASSWORD}\n"
+    )
+
+    async def reload(node_id, path):
+        command = [Path(sys.executable).with_name("kafka-configs.sh"), "--bootstrap-server", cluster.place(1).address]
+        command += ["--command-config", client, "--alter", "--entity-type", "brokers", "--entity-name", str(node_id)]
+        command += ["--add-config", f"listener.name.mutual.ssl.keystore.location={path}"]
+        done = await asyncio.to_thread(subprocess.run, command, capture_output=True, text=True, check=False)
+        return done.returncode, done.stdout + done.stderr
+
+    try:
+        cluster.start()
+        await cluster.ready()
+        await cluster.prepare()
+        for node_id in (1, 2, 3):
+            path = cluster.certify(node_id)
+            assert await reload(node_id, path) == (0, f"Completed updating config for broker {node_id}.\n")
+            assert "MUTUAL has reloaded its certificates" in cluster.node_log(node_id)
+        path.write_text("")
+        code, said = await reload(3, path)
+        assert code == 1
+        assert f"ssl.keystore.location {path}: is empty" in said
+    finally:
+        cluster.close()
