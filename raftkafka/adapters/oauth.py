@@ -72,7 +72,7 @@ class TokenCheck:
             self._has_failed = True
         finally:
             self._reading = None
-        if not self._keys and not self._has_failed:
+        if not any(each.algorithms for each in self._keys) and not self._has_failed:
             _log.warning("sasl.oauthbearer.jwks.endpoint.url: the key set has no key that can verify a token")
         doubled_ms = 2 * self._backoff_ms if self._keys == before else 0
         self._backoff_ms = min(max(doubled_ms, settings.retry_backoff_ms, 1), settings.retry_backoff_max_ms)

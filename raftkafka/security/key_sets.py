@@ -34,6 +34,8 @@ _EDWARDS: Final[Mapping[str, Callable[[bytes], PublicKey]]] = {
     "Ed25519": ed25519.Ed25519PublicKey.from_public_bytes,
     "Ed448": ed448.Ed448PublicKey.from_public_bytes,
 }
+_FAMILIES: Final = {"RSA": _RSA, "EC": ("ES256", "ES384", "ES512"), "OKP": ("EdDSA",)}
+"""The algorithms of each type of key."""
 _THUMBPRINTS: Final = {"x5t": "sha1", "x5t#S256": "sha256"}
 
 PublicKey = rsa.RSAPublicKey | ec.EllipticCurvePublicKey | ed25519.Ed25519PublicKey | ed448.Ed448PublicKey
@@ -44,6 +46,7 @@ class IssuerKey:
     """A key for signatures. `algorithms` are all that fit it, and `algorithm` is the one that the issuer names."""
 
     public: PublicKey
+    kind: str
     key_id: str | None
     algorithms: tuple[str, ...]
     algorithm: str | None
@@ -51,7 +54,7 @@ class IssuerKey:
 
 
 def read_key_set(content: bytes) -> tuple[IssuerKey, ...]:
-    """The keys that can verify a token. Others are left out: issuers also publish keys for other purposes.
+    """The keys for signatures. Others are left out: issuers also publish keys for other purposes.
 
     Raises ValueError if `content` is no key set.
     """
@@ -77,13 +80,13 @@ def candidates(keys: Sequence[IssuerKey], header: Mapping[str, Any]) -> list[Iss
     found = [
         key
         for key in keys
-        if algorithm in key.algorithms
+        if algorithm in _FAMILIES[key.kind]
         and header.get("kid") in (None, key.key_id)
         and all(header.get(name) in (None, value) for name, value in key.thumbprints.items())
     ]
     if len(found) > 1:
         found = [key for key in found if key.algorithm in (None, algorithm)]
-    return found[:CANDIDATES_MAX]
+    return [key for key in found if algorithm in key.algorithms][:CANDIDATES_MAX]
 
 
 def _is_for_signatures(members: Mapping[str, Any]) -> bool:
@@ -102,6 +105,7 @@ def _issuer_key(members: Mapping[str, Any]) -> IssuerKey:
             thumbprints.setdefault(name, base64url_encode(hashlib.new(digest, certificate).digest()).decode())
     return IssuerKey(
         public=public,
+        kind=members["kty"],
         key_id=members.get("kid"),
         algorithms=algorithms,
         algorithm=members.get("alg"),
@@ -116,8 +120,9 @@ def _public_key(members: Mapping[str, Any]) -> tuple[PublicKey, tuple[str, ...]]
         return int.from_bytes(base64url_decode(members[name]))
 
     kind = members["kty"]
-    if kind == "RSA" and number("n").bit_length() >= RSA_BITS_MIN:
-        return rsa.RSAPublicNumbers(number("e"), number("n")).public_key(), _RSA
+    if kind == "RSA":
+        public = rsa.RSAPublicNumbers(number("e"), number("n")).public_key()
+        return public, _RSA if public.key_size >= RSA_BITS_MIN else ()
     if kind == "EC":
         curve, algorithm = _CURVES[members["crv"]]
         return ec.EllipticCurvePublicNumbers(number("x"), number("y"), curve).public_key(), (algorithm,)

@@ -153,7 +153,7 @@ async def port(service, probe) -> AsyncIterator[Callable]:
     class Port:
         server: ZooKeeperServer
 
-        async def start(self, *, host="127.0.0.1", writable=None, **limits) -> ZooKeeperServer:
+        async def start(self, *, host="127.0.0.1", writable=None, guard=None, **limits) -> ZooKeeperServer:
             self.server = ZooKeeperServer(
                 listener=Listener(name="ZOOKEEPER", host=host, port=0),
                 service=service,
@@ -161,6 +161,7 @@ async def port(service, probe) -> AsyncIterator[Callable]:
                 probe=probe,
                 clock=SystemClock(),
                 writable=writable,
+                guard=guard,
                 conf=lambda: (("clientPort", 2181), ("maxSessionTimeout", 40_000)),
             )
             await self.server.start()

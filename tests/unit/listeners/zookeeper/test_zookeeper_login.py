@@ -1,0 +1,59 @@
+"""`addauth` at a ZooKeeper port with authorization."""
+
+from __future__ import annotations
+
+import json
+import logging
+
+import pytest
+
+from raftkafka.model.zookeeper.errors import ZkErrorCode
+from raftkafka.model.zookeeper.ops import ErrorResult
+from raftkafka.model.zookeeper.requests import Auth, Done, Sync, SyncResult
+
+
+class Guard:
+    def __init__(self):
+        self.asked_for = []
+
+    async def is_password(self, user, password):
+        return password == "right"
+
+    def may(self, user, host, *, change):
+        self.asked_for.append(user)
+        return True
+
+
+ALICE = Auth(scheme="digest", auth=b"alice:right")
+
+
+async def test_requests_behind_a_login_wait_for_it_and_the_login_may_be_repeated(port):
+    await port.start(guard=(guard := Guard()))
+    client = await port.connect()
+    client.send(Sync(path="/"), ALICE, Sync(path="/"), ALICE, Sync(path="/"))
+    assert await client.answers(5) == [SyncResult(path="/"), Done()] * 2 + [SyncResult(path="/")]
+    assert guard.asked_for == ["ANONYMOUS", "alice", "alice"]
+
+
+@pytest.mark.parametrize(
+    ("scheme", "credentials", "claimed"),
+    [
+        ("digest", b"alice:wrong", "alice"),
+        ("digest", b"bob:right", "bob"),
+        ("digest", b"right", ""),
+        ("x", b"a:right", ""),
+    ],
+)
+async def test_a_failed_second_login_ends_the_connection_and_is_audited(
+    port, service, caplog, scheme, credentials, claimed
+):
+    caplog.set_level(logging.INFO, "raftkafka.audit")
+    await port.start(guard=Guard())
+    client = await port.connect()
+    client.send(ALICE, Auth(scheme=scheme, auth=credentials), Sync(path="/"))
+    assert await client.answers(2) == [Done(), ErrorResult(code=ZkErrorCode.AUTHFAILED)]
+    assert await client.next() is None
+    assert service.asked == [ALICE]
+    [line] = [json.loads(each.message) for each in caplog.records if each.name == "raftkafka.audit"]
+    assert (line["event"], line["principal"], line["user"]) == ("login refused", "User:alice", claimed)
+    assert "right" not in caplog.text
