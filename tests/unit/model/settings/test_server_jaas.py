@@ -20,7 +20,7 @@ def around(jaas, variable="KAFKA_OPTS"):
     return GivenSurroundings(environment={variable: "-Xmx1g -Djava.security.auth.login.config=users.conf"}, files=files)
 
 
-@pytest.mark.parametrize("variable", ["KAFKA_OPTS", "JAVA_TOOL_OPTIONS"])
+@pytest.mark.parametrize("variable", ["KAFKA_OPTS", "JAVA_TOOL_OPTIONS", "KAFKA_HEAP_OPTS", "EXTRA_ARGS"])
 def test_the_setting_comes_first_then_the_listeners_section_then_the_general_one(variable):
     jaas = f"""
         KafkaServer {{ {SCRAM} username="a" password="b"; {PLAIN} user_all="first"; {PLAIN} user_all="second" user_late="l"; }};
