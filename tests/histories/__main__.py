@@ -22,6 +22,7 @@ from tests.histories.playing import play
 from tests.histories.shrinking import shrunk
 from tests.histories.step import KINDS
 from tests.histories.storing import load, save
+from tests.histories.turns import Turns
 
 
 def _arguments() -> argparse.Namespace:
@@ -31,6 +32,7 @@ def _arguments() -> argparse.Namespace:
     mode.add_argument("--record", nargs="+", type=Path, metavar="FILE", help="write Kafka's answers into these files")
     mode.add_argument("--serve-kafka", action="store_true", help="run an Apache Kafka for --kafka, until Ctrl-C")
     parser.add_argument("--rights", action="store_true", help="use logins, random ACLs and a restricted user")
+    parser.add_argument("--allow-everyone", action="store_true", help="--rights with allow.everyone.if.no.acl.found")
     parser.add_argument("--first", type=int, default=1, help="the first seed")
     parser.add_argument("--count", type=int, default=200, help="the number of histories")
     parser.add_argument("--shrink", default="", metavar="REGEX", help="shrink only the kinds of differences that match")
@@ -38,7 +40,9 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument("--rk", metavar="PROGRAM", help="the rk to test, instead of this checkout")
     parser.add_argument("--kafka", metavar="ADDRESS", help="a broker from --serve-kafka, instead of a new one")
     parser.add_argument("--kafka-twice", action="store_true", help="compare Kafka with itself, to test new steps")
-    return parser.parse_args()
+    arguments = parser.parse_args()
+    arguments.rights |= arguments.allow_everyone
+    return arguments
 
 
 def _print_verdicts(judge: Judge) -> None:
@@ -48,8 +52,8 @@ def _print_verdicts(judge: Judge) -> None:
     print(f"allowed requests in deep states: {dict(judge.depths)}")
 
 
-async def _search(ours: Broker, kafka: Broker, arguments: argparse.Namespace) -> bool:
-    judge, started = Judge(ours, kafka), time.monotonic()
+async def _search(ours: Broker, kafka: Broker, turns: Turns, arguments: argparse.Namespace) -> bool:
+    judge, started = Judge(ours, kafka, turns), time.monotonic()
     await judge.search(range(arguments.first, arguments.first + arguments.count))
     kinds = sorted(judge.found, key=lambda kind: -len(judge.found[kind]))
     print(f"{arguments.count} histories, {judge.steps} steps, {time.monotonic() - started:.0f} s")
@@ -75,8 +79,8 @@ async def _search(ours: Broker, kafka: Broker, arguments: argparse.Namespace) ->
     return not kinds
 
 
-async def _replay(ours: Broker, paths: list[Path]) -> bool:
-    differences = await replayed(paths, ours)
+async def _replay(ours: Broker, paths: list[Path], turns: Turns) -> bool:
+    differences = await replayed(paths, ours, turns)
     for path, difference in zip(paths, differences, strict=True):
         print(f"{path}: " + (f"{difference.kind}\n{difference}" if difference else "no difference"))
     return not any(differences)
@@ -95,11 +99,13 @@ async def _run(arguments: argparse.Namespace, ours: str | None, kafkas: str | No
         kafka = kafkas and await stack.enter_async_context(
             connected(kafkas, is_kafka=True, with_rights=arguments.rights)
         )
+        # With this setting, an ACL for the name `*` or for the cluster also closes the resource to all other users.
+        turns = Turns(are_all_alone=arguments.allow_everyone)
         if arguments.replay:
-            return await _replay(node, arguments.replay)
+            return await _replay(node, arguments.replay, turns)
         if arguments.record:
             return await _record(kafka, arguments.record)
-        return await _search(node or kafka, kafka, arguments)
+        return await _search(node or kafka, kafka, turns, arguments)
 
 
 def main() -> int:
@@ -110,10 +116,11 @@ def main() -> int:
         memory = "/dev/shm" if Path("/dev/shm").is_dir() else None
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="histories-", dir=memory)))
         kafka, node = arguments.kafka, None
+        more = {"allow.everyone.if.no.acl.found": "true"} if arguments.allow_everyone else {}
         if not kafka and not arguments.replay:
             if MISSING:
                 sys.exit(f"the comparison {MISSING}")
-            kafka = stack.enter_context(apache_kafka(directory / "kafka", with_rights=arguments.rights))
+            kafka = stack.enter_context(apache_kafka(directory / "kafka", with_rights=arguments.rights, more=more))
         if arguments.serve_kafka:
             print(kafka, flush=True)
             with contextlib.suppress(KeyboardInterrupt):
@@ -121,7 +128,10 @@ def main() -> int:
             return 0
         if not arguments.record and not arguments.kafka_twice:
             node = Node(
-                directory / "raftkafka", [arguments.rk] if arguments.rk else THIS_CHECKOUT, with_rights=arguments.rights
+                directory / "raftkafka",
+                [arguments.rk] if arguments.rk else THIS_CHECKOUT,
+                with_rights=arguments.rights,
+                more=more,
             )
             stack.callback(node.close)
         try:

@@ -8,8 +8,9 @@ import secrets
 import subprocess
 import sys
 import time
-from collections.abc import AsyncIterator, Iterator, Sequence
+from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from pathlib import Path
+from types import MappingProxyType
 from typing import Final
 
 from tests.clusters import PATIENCE_S, PROGRAM, Cluster, eventually
@@ -19,6 +20,7 @@ from tests.histories.logins import OPERATOR, PASSWORD, with_plain, with_scram
 
 THIS_CHECKOUT: Final = (sys.executable, *PROGRAM)
 
+_NONE: Final[Mapping[str, str]] = MappingProxyType({})
 _BOTH: Final = {
     "auto.create.topics.enable": "false",
     "group.initial.rebalance.delay.ms": "0",
@@ -61,13 +63,15 @@ _KAFKAS_WITH_RIGHTS: Final = {
 class Node:
     """A raftkafka process. `program` is its command line up to the subcommand."""
 
-    def __init__(self, directory: Path, program: Sequence[str], *, with_rights: bool = False) -> None:
-        cluster = Cluster(directory, 1, _BOTH | _OURS)
+    def __init__(
+        self, directory: Path, program: Sequence[str], *, with_rights: bool = False, more: Mapping[str, str] = _NONE
+    ) -> None:
+        cluster = Cluster(directory, 1, _BOTH | _OURS | more)
         self._place = cluster.place(1)
         self.address = self._place.address
         if with_rights:
             listener = f"SASL_PLAINTEXT://{self.address}"
-            more = {
+            own = {
                 "listeners": listener,
                 "advertised.listeners": listener,
                 "audit.log.file": str(directory / "audit.log"),
@@ -75,7 +79,7 @@ class Node:
             secret = directory / "cluster.secret"
             secret.touch(0o600)
             secret.write_text(secrets.token_hex(24), encoding="ascii")
-            cluster.configure(1, _BOTH_WITH_RIGHTS | more | {"cluster.secret.file": str(secret)})
+            cluster.configure(1, _BOTH_WITH_RIGHTS | own | {"cluster.secret.file": str(secret)})
         with self._place.log.open("wb") as log:
             self._process = subprocess.Popen([*program, "broker", str(self._place.properties)], stdout=log, stderr=log)
         if with_rights:
@@ -105,10 +109,10 @@ class Node:
 
 
 @contextlib.contextmanager
-def apache_kafka(directory: Path, *, with_rights: bool = False) -> Iterator[str]:
+def apache_kafka(directory: Path, *, with_rights: bool = False, more: Mapping[str, str] = _NONE) -> Iterator[str]:
     """The address of a new broker."""
-    protocol, more = ("SASL_PLAINTEXT", _BOTH_WITH_RIGHTS | _KAFKAS_WITH_RIGHTS) if with_rights else ("PLAINTEXT", {})
-    kafka = ApacheKafka(directory, protocol=protocol, more=_BOTH | _KAFKAS | more)
+    protocol, rights = ("SASL_PLAINTEXT", _BOTH_WITH_RIGHTS | _KAFKAS_WITH_RIGHTS) if with_rights else ("PLAINTEXT", {})
+    kafka = ApacheKafka(directory, protocol=protocol, more=_BOTH | _KAFKAS | rights | more)
     with kafka.running():
         yield kafka.bootstrap
 

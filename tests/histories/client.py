@@ -64,6 +64,7 @@ class Group:
     waiting: dict[tuple[str, Any], tuple[Any, Link]] = field(default_factory=dict)
     """The JoinGroup and SyncGroup steps that have no response yet, by API and member id."""
     leader: str = ""
+    state: str = "Dead"
     present: dict[str, str | None] = field(default_factory=dict)
     """The instance id by member id, as the broker has last described the group."""
 
@@ -97,7 +98,8 @@ class Client:
         self.topic_ids: dict[str, list[uuid.UUID]] = {}
         self.producers: dict[str, Producer] = defaultdict(Producer)
         self.groups: dict[str, Group] = defaultdict(Group)
-        self.sessions: dict[str, FetchSession] = defaultdict(FetchSession)
+        self.sessions: dict[tuple[Broker, str], FetchSession] = defaultdict(FetchSession)
+        """The user and the operator each have their own."""
         self.batches_made = 0
         self._labels: dict[Any, str] = {}
 

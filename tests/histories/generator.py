@@ -61,7 +61,8 @@ def _opening(dice: Dice) -> Iterator[Step]:
 
 def _middle(dice: Dice) -> Iterator[Step]:
     """Up to three routines run at a time, and their steps are interleaved."""
-    kinds = [kind for _, kind in sorted(KINDS.items()) if dice.with_rights or not issubclass(kind, RightsStep)]
+    offered = [kind for api, kind in sorted(KINDS.items()) if api in dice.versions]  # an older release has fewer
+    kinds = [kind for kind in offered if dice.with_rights or not issubclass(kind, RightsStep)]
     interest = {area: dice.choice((0.05, 1, 1, 3)) for area in sorted({kind.area for kind in kinds})}
     choices = [*ROUTINES, *(OPERATORS_ROUTINES if dice.with_rights else ())] + [
         (kind.area, kind.weight, lambda dice, kind=kind: iter([kind.drawn(dice)])) for kind in kinds

@@ -27,9 +27,9 @@ _DEPTHS: Final = {
 }
 
 
-async def replayed(paths: list[Path], broker: Broker) -> list[Difference | None]:
+async def replayed(paths: list[Path], broker: Broker, turns: Turns | None = None) -> list[Difference | None]:
     """Compare a broker with the answers that are stored in each file."""
-    turns = Turns()
+    turns = turns or Turns()
 
     async def replay(history: list[Step], kafkas: list[Answer]) -> Difference | None:
         async with turns.of(history):
@@ -39,7 +39,7 @@ async def replayed(paths: list[Path], broker: Broker) -> list[Difference | None]
 
 
 class Judge:
-    def __init__(self, ours: Broker, kafka: Broker) -> None:
+    def __init__(self, ours: Broker, kafka: Broker, turns: Turns | None = None) -> None:
         self._ours = ours
         self._kafka = kafka
         self.found: dict[str, dict[int, Difference]] = defaultdict(dict)
@@ -50,7 +50,7 @@ class Judge:
         """The user's steps that both brokers answered alike, by API and by whether Kafka refused or hid something."""
         self.depths: Counter[str] = Counter()
         """The user's allowed steps after which a transaction is open, a group is stable or a fetch session exists."""
-        self._turns = Turns()
+        self._turns = turns or Turns()
         self.unsteady: list[int] = []
         """The seeds whose difference was gone when Kafka alone played the history again."""
 

@@ -129,12 +129,11 @@ KNOWN: Final = (
     ),
     Known(
         "invalid `acks`",
-        "INVALID_REQUIRED_ACKS comes before other errors, and the request adds no partition to a transaction. Kafka checks "
+        "INVALID_REQUIRED_ACKS comes before other errors except a missing right, and the request adds no partition to a transaction. Kafka checks "
         "`acks` last.",
         "No retry of such a request can succeed.",
         matchers.invalid_acks_come_first,
         diverges=True,
-        is_about_rights=True,
     ),
     Known(
         "invalid batch in a transaction",
@@ -188,6 +187,19 @@ KNOWN: Final = (
         "errors of single records (KIP-467)",
         "A Produce response has one error for the batch, and does not list the invalid records.",
         "The list is not implemented.",
+    ),
+    Known(
+        "Fetch with a replica id",
+        "A client's request fails with CLUSTER_AUTHORIZATION_FAILED, whatever its rights. Kafka serves a client that has "
+        "CLUSTER_ACTION on the cluster, and sends others TOPIC_AUTHORIZATION_FAILED.",
+        "Only nodes replicate, and they authenticate with the cluster secret.",
+        matchers.fetch_as_follower,
+        is_about_rights=True,
+    ),
+    Known(
+        "fetch session of another user",
+        "The request fails with FETCH_SESSION_ID_NOT_FOUND. Kafka lets any user continue a session.",
+        "The response would name the topics that the session's owner reads.",
     ),
     Known(
         "ACLs that cannot match",

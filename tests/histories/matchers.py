@@ -22,6 +22,10 @@ def negative_offset(found: Difference) -> bool:
     return is_commit and found.step.offset < 0 and found.ours == "INVALID_REQUEST"
 
 
+def fetch_as_follower(found: Difference) -> bool:
+    return found.step.api == "Fetch" and found.step.as_follower and found.ours == "CLUSTER_AUTHORIZATION_FAILED"
+
+
 def init_is_held(found: Difference) -> bool:
     return found.step.api == "InitProducerId" and found.field == "is_retried" and found.ours is False
 
@@ -136,7 +140,10 @@ def stable_offset_at_log_start(found: Difference) -> bool:
 
 def _session_steps(found: Difference) -> list[Any]:
     in_session = found.step.api == "Fetch" and found.step.session is not None
-    return [step for step in found.history if in_session and step.api == "Fetch" and step.session == found.step.session]
+    fetches = [step for step in found.history if in_session and step.api == "Fetch" and not step.as_follower]
+    return [
+        step for step in fetches if (step.session, step.by_operator) == (found.step.session, found.step.by_operator)
+    ]
 
 
 def partition_without_news(found: Difference) -> bool:

@@ -29,17 +29,16 @@ async def play(history: list[Step], broker: Broker) -> list[Answer]:
     with contextlib.suppress(NoResponseError):  # the answers or the check of the node's process report it
         await _tidy(client)
         if broker.has_rights:
-            await _remove_users(client, is_global=any(step.is_global for step in history))
+            await _remove_users(client)
     return json.loads(json.dumps(answers))
 
 
-async def _remove_users(client: Client, *, is_global: bool) -> None:
+async def _remove_users(client: Client) -> None:
+    """The next history waits for these changes before its first step."""
     await client.user.close()
     users = [{"name": each, "mechanism": SCRAM_SHA_256} for each in (client.user_name, client.name(OTHER_USER))]
     await client.ask("AlterUserScramCredentials", 0, deletions=users, upsertions=[])
     await client.ask("DeleteAcls", 3, filters=[filter_of(row) for row in client.acls])
-    if is_global:
-        await metadata_at_rest(client)
 
 
 async def _tidy(client: Client) -> None:
@@ -50,7 +49,7 @@ async def _tidy(client: Client) -> None:
             await client.ask("LeaveGroup", 3, group_id=client.name(name), members=members)
         for _, link in group.waiting.values():
             link.close()
-    for session in client.sessions.values():
-        await client.ask("Fetch", 7, replica_id=-1, session_id=session.id, session_epoch=-1, topics=[])
+    for (sender, _), session in client.sessions.items():
+        await sender.ask("Fetch", 7, replica_id=-1, session_id=session.id, session_epoch=-1, topics=[])
     if names := [client.name(topic) for topic in client.topic_ids]:
         await client.ask("DeleteTopics", 5, topic_names=names, timeout_ms=TIMEOUT_MS)

@@ -12,7 +12,9 @@ from typing import Any, ClassVar, Final, Self
 from tests.histories.client import Answer, Client
 from tests.histories.dice import Dice
 from tests.histories.link import Broker
+from tests.histories.verdicts import verdict
 
+ABSENT: Final = "x"
 KINDS: Final[dict[str, type[Step]]] = {}
 
 step = dataclasses.dataclass(frozen=True, kw_only=True)
@@ -77,6 +79,27 @@ class Step:
 @step
 class RightsStep(Step):
     """A kind of request that only histories with rights have."""
+
+
+@step
+class PairStep(Step):
+    """A request about one topic or group, which can also name one that never exists and may get another verdict."""
+
+    with_absent: bool = False
+
+    @staticmethod
+    def draw_pair(dice: Dice) -> dict[str, Any]:
+        return {"with_absent": dice.with_rights and dice.chance(0.3)}
+
+    def paired(self, row: Any, absent: Any) -> list[Any]:
+        return [absent, row] if self.with_absent else [row]
+
+    @staticmethod
+    def parted(client: Client, rows: list[Any], name_field: str) -> tuple[Any, Answer]:
+        """The row of the response about the step's own topic or group, and the verdict on the absent one."""
+        absent = [row for row in rows if getattr(row, name_field) == client.name(ABSENT)]
+        [own] = [row for row in rows if getattr(row, name_field) != client.name(ABSENT)]
+        return own, {f"{ABSENT} error": verdict(row.error_code) for row in absent}
 
 
 def from_json(values: dict[str, Any]) -> Step:

@@ -10,7 +10,10 @@ from tests.histories.step import Step
 
 
 class Turns:
-    def __init__(self) -> None:
+    """With `are_all_alone`, no history shares the broker."""
+
+    def __init__(self, *, are_all_alone: bool = False) -> None:
+        self._are_all_alone = are_all_alone
         self._entrance = asyncio.Lock()
         self._playing = 0
         self._is_empty = asyncio.Event()
@@ -19,7 +22,7 @@ class Turns:
     @contextlib.asynccontextmanager
     async def of(self, history: list[Step]) -> AsyncIterator[None]:
         async with self._entrance:
-            if any(step.is_global for step in history):
+            if self._are_all_alone or any(step.is_global for step in history):
                 await self._is_empty.wait()
                 yield
                 return

@@ -8,7 +8,7 @@ from tests.histories.batches import seen
 from tests.histories.client import Answer, Client, about, by_topic, error
 from tests.histories.dice import Dice
 from tests.histories.step import Step, step
-from tests.histories.verdicts import verdict
+from tests.histories.verdicts import is_refusal, verdict
 
 FROM_START: Final = -1
 _BYTES_MAX: Final = 1 << 20
@@ -54,7 +54,7 @@ class Fetch(Step):
     def _session(self, client: Client) -> tuple[int, int]:
         if self.session is None or self.as_follower:
             return 0, -1
-        known = client.sessions[self.session]
+        known = client.sessions[self.sender(client), self.session]
         return known.id, {"open": 0, "continue": known.epoch, "repeat": max(known.epoch - 1, 0), "close": -1}[self.move]
 
     def _topic(self, client: Client, topic: str) -> dict[str, Any]:
@@ -99,11 +99,11 @@ class Fetch(Step):
             ],
         )
         if self.as_follower:
-            rows = [verdict(each.error_code) for row in found.responses for each in row.partitions]
-            return {f"{at} error": each for at, each in enumerate([verdict(found.error_code), *sorted(rows)])}
+            codes = [found.error_code, *[each.error_code for row in found.responses for each in row.partitions]]
+            return {"error": next(filter(is_refusal, map(verdict, codes)), "allowed")}
         answer = {"error": error(found.error_code), "has_session": bool(found.session_id)}
         if self.session is not None and self.version >= 7:
-            known = client.sessions[self.session]
+            known = client.sessions[self.sender(client), self.session]
             known.id, known.epoch = found.session_id, epoch + 1 if found.session_id else 0
         for row in found.responses:
             topic = client.symbol(row.topic) if self.version < 13 else client.label(row.topic_id)

@@ -8,7 +8,7 @@ from typing import Any, Final
 from raftkafka.model.errors import ErrorCode
 from tests.histories.client import Answer, Client, error
 from tests.histories.dice import Dice
-from tests.histories.step import Step, step
+from tests.histories.step import ABSENT, PairStep, step
 from tests.histories.steps.membership import MemberStep, WaitingStep, described, group_at_rest
 from tests.histories.verdicts import operations
 
@@ -145,7 +145,7 @@ class LeaveGroup(MemberStep):
 
 
 @step
-class DescribeGroups(Step):
+class DescribeGroups(PairStep):
     area = "groups"
     weight = 0.3
     group: str = "g"
@@ -153,25 +153,27 @@ class DescribeGroups(Step):
 
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
-        return {"group": dice.group(), "with_operations": dice.with_rights and dice.chance(0.7)}
+        return {"group": dice.group(), "with_operations": dice.with_rights and dice.chance(0.7)} | cls.draw_pair(dice)
 
     async def play(self, client: Client) -> Answer:
-        names = [client.name(self.group)]
-        [found] = (await self.ask(client, groups=names, include_authorized_operations=self.with_operations)).groups
+        names = self.paired(client.name(self.group), client.name(ABSENT))
+        response = await self.ask(client, groups=names, include_authorized_operations=self.with_operations)
+        found, answer = self.parted(client, response.groups, "group_id")
         more = {"operations": operations(found.authorized_operations)} if self.with_operations else {}
-        return described(client, found) | more
+        return answer | described(client, found) | more
 
 
 @step
-class DeleteGroups(Step):
+class DeleteGroups(PairStep):
     area = "groups"
     weight = 0.4
     group: str = "g"
 
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
-        return {"group": dice.group()}
+        return {"group": dice.group()} | cls.draw_pair(dice)
 
     async def play(self, client: Client) -> Answer:
-        found = await self.ask(client, groups_names=[client.name(self.group)])
-        return {"error": error(found.results[0].error_code)} | await group_at_rest(client, self.group)
+        response = await self.ask(client, groups_names=self.paired(client.name(self.group), client.name(ABSENT)))
+        found, answer = self.parted(client, response.results, "group_id")
+        return answer | {"error": error(found.error_code)} | await group_at_rest(client, self.group)

@@ -11,6 +11,7 @@ from typing import Any, ClassVar
 
 from tests.histories.client import Answer, Client, about, error, latest
 from tests.histories.dice import Dice
+from tests.histories.link import settled
 from tests.histories.step import Step, step
 
 
@@ -83,7 +84,14 @@ async def group_at_rest(client: Client, name: str) -> Answer:
     """The responses that were released, and the state of the group."""
     group = client.groups[name]
     await _round_trip(client, name)
-    found = (await client.ask("DescribeGroups", 5, groups=[client.name(name)])).groups[0]
+
+    async def look() -> Any:
+        return (await client.ask("DescribeGroups", 5, groups=[client.name(name)])).groups[0]
+
+    # In Kafka, a timer without a delay ends the first phase of an empty group's rebalance.
+    was_empty = group.state in ("Dead", "Empty")
+    found = await settled("a first join", look, lambda each: not was_empty or each.group_state != "PreparingRebalance")
+    group.state = found.group_state
     released = []
     for key, (sent, link) in list(group.waiting.items()):
         if found.group_state != sent.waits_in or not link.is_waiting:

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from tests.histories.client import Answer, Client, about, by_topic, error
 from tests.histories.dice import Dice
-from tests.histories.step import Step, step
+from tests.histories.step import ABSENT, PairStep, Step, step
 from tests.histories.steps.membership import MemberStep, store_a_record
 from tests.histories.steps.transactions import ProducerStep, transaction_at_rest, write_error
 
@@ -104,7 +104,7 @@ class TxnOffsetCommit(ProducerStep, CommitStep):
 
 
 @step
-class OffsetFetch(Step):
+class OffsetFetch(PairStep):
     area = "groups"
     group: str = "g"
     places: list[str] | None = None
@@ -113,7 +113,8 @@ class OffsetFetch(Step):
 
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
-        return {"group": dice.group(), "places": dice.choice((None, dice.places())), "stable": dice.chance(0.5)}
+        drawn = {"group": dice.group(), "places": dice.choice((None, dice.places())), "stable": dice.chance(0.5)}
+        return drawn | cls.draw_pair(dice)
 
     async def play(self, client: Client) -> Answer:
         named = by_topic(self.places or ["t/0"])
@@ -122,10 +123,11 @@ class OffsetFetch(Step):
         if self.places is None and self.version >= 2:
             rows = with_ids = None
         name = client.name(self.group)
-        groups = [{"group_id": name, "member_id": None, "member_epoch": -1, "topics": with_ids}]
+        group = {"group_id": name, "member_id": None, "member_epoch": -1, "topics": with_ids}
+        groups = self.paired(group, group | {"group_id": client.name(ABSENT)})
         found = await self.ask(client, group_id=name, topics=rows, groups=groups, require_stable=self.stable)
-        found = found.groups[0] if self.version >= 8 else found
-        answer = {"error": error(found.error_code)}
+        found, answer = self.parted(client, found.groups, "group_id") if self.version >= 8 else (found, {})
+        answer["error"] = error(found.error_code)
         for row in found.topics:
             for each in row.partitions:
                 seen = {

@@ -8,7 +8,7 @@ from raftkafka.model.errors import ErrorCode
 from tests.histories.client import Answer, Client, about, by_topic, error
 from tests.histories.dice import TOPICS, Dice
 from tests.histories.link import settled
-from tests.histories.step import Step, step
+from tests.histories.step import ABSENT, PairStep, Step, step
 from tests.histories.verdicts import operations
 
 TIMEOUT_MS: Final = 30_000
@@ -60,7 +60,7 @@ async def _until_gone(client: Client, topic: str) -> None:
 
 
 @step
-class CreateTopics(Step):
+class CreateTopics(PairStep):
     area = "topics"
     topic: str = "t"
     partitions: int = 2
@@ -68,14 +68,17 @@ class CreateTopics(Step):
 
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
-        return {"topic": dice.topic(), "partitions": dice.odd(0.1, 2, 1), "config": dice.odd(0.2, None, *_CONFIGS)}
+        drawn = {"topic": dice.topic(), "partitions": dice.odd(0.1, 2, 1), "config": dice.odd(0.2, None, *_CONFIGS)}
+        return drawn | cls.draw_pair(dice)
 
     async def play(self, client: Client) -> Answer:
         configs = [dict(zip(("name", "value"), self.config.split("="), strict=True))] if self.config else []
         new = {"name": client.name(self.topic), "num_partitions": self.partitions, "replication_factor": 1}
-        rows = [{**new, "assignments": [], "configs": configs}]
-        [found] = (await self.ask(client, topics=rows, timeout_ms=TIMEOUT_MS, validate_only=False)).topics
-        answer = {"error": error(found.error_code)}
+        row = {**new, "assignments": [], "configs": configs}
+        rows = self.paired(row, row | {"name": client.name(ABSENT), "replication_factor": 2})
+        response = await self.ask(client, topics=rows, timeout_ms=TIMEOUT_MS, validate_only=False)
+        found, answer = self.parted(client, response.topics, "name")
+        answer["error"] = error(found.error_code)
         if not found.error_code:
             await _until_served(client, self.topic, self.partitions)
             if client.broker.has_rights and self.version >= 5:
@@ -85,7 +88,7 @@ class CreateTopics(Step):
 
 
 @step
-class CreatePartitions(Step):
+class CreatePartitions(PairStep):
     area = "topics"
     weight = 0.5
     topic: str = "t"
@@ -93,18 +96,20 @@ class CreatePartitions(Step):
 
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
-        return {"topic": dice.topic(), "partitions": dice.choice((2, 3))}
+        return {"topic": dice.topic(), "partitions": dice.choice((2, 3))} | cls.draw_pair(dice)
 
     async def play(self, client: Client) -> Answer:
-        rows = [{"name": client.name(self.topic), "count": self.partitions, "assignments": None}]
-        code = (await self.ask(client, topics=rows, timeout_ms=TIMEOUT_MS, validate_only=False)).results[0].error_code
-        if not code:
+        row = {"name": client.name(self.topic), "count": self.partitions, "assignments": None}
+        rows = self.paired(row, row | {"name": client.name(ABSENT)})
+        response = await self.ask(client, topics=rows, timeout_ms=TIMEOUT_MS, validate_only=False)
+        found, answer = self.parted(client, response.results, "name")
+        if not found.error_code:
             await _until_served(client, self.topic, self.partitions)
-        return {"error": error(code)}
+        return answer | {"error": error(found.error_code)}
 
 
 @step
-class DeleteTopics(Step):
+class DeleteTopics(PairStep):
     area = "topics"
     weight = 0.3
     topic: str = "t"
@@ -113,18 +118,20 @@ class DeleteTopics(Step):
 
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
-        return {"topic": dice.topic(), "id_age": dice.choice((None, dice.age()))}
+        return {"topic": dice.topic(), "id_age": dice.choice((None, dice.age()))} | cls.draw_pair(dice)
 
     async def play(self, client: Client) -> Answer:
         name = client.name(self.topic)
         row = {"name": name}
         if self.id_age is not None:
             row = {"name": None, "topic_id": client.topic_id(self.topic, self.id_age)}
-        [found] = (await self.ask(client, topics=[row], topic_names=[name], timeout_ms=TIMEOUT_MS)).responses
+        rows, names = self.paired(row, {"name": client.name(ABSENT)}), self.paired(name, client.name(ABSENT))
+        response = await self.ask(client, topics=rows, topic_names=names, timeout_ms=TIMEOUT_MS)
+        found, answer = self.parted(client, response.responses, "name")
         if not found.error_code:
             await _until_gone(client, self.topic)
         shown = {"name": found.name and client.symbol(found.name)} if client.broker.has_rights else {}
-        return {"error": error(found.error_code)} | shown
+        return answer | {"error": error(found.error_code)} | shown
 
 
 @step
