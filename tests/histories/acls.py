@@ -52,8 +52,12 @@ class Acl(NamedTuple):
 
     @property
     def is_global(self) -> bool:
-        """Whether the ACL also applies to the users of other histories on the same broker."""
-        return self.principal == "*" and self.name in ("*", CLUSTER_NAME)
+        """Whether the ACL also applies to the users of other histories on the same broker.
+
+        A right to write to any topic gives them a producer id.
+        """
+        lets_write = (self.permission, self.kind) == ("ALLOW", "TOPIC") and self.operation in ("WRITE", "ALL")
+        return self.principal == "*" and (self.name in ("*", CLUSTER_NAME) or lets_write)
 
     def localized(self) -> Acl:
         return self._replace(principal=USER) if self.is_global else self

@@ -60,7 +60,7 @@ def timed_out_transaction(dice: Dice) -> Iterator[Step]:
 
 def idempotent_writes(dice: Dice) -> Iterator[Step]:
     producer, place = dice.choice(IDEMPOTENT_PRODUCERS), dice.place()
-    if dice.chance(0.5):
+    if dice.chance(0.5) or dice.with_rights:
         yield InitProducerId.drawn(dice, producer=producer)
     for _ in range(dice.randint(2, 7)):
         yield Produce.drawn(dice, producer=producer, places=[place])
