@@ -48,6 +48,14 @@ def check_produce(access: Access, request: Produce, proceed: Proceed) -> Outcome
         if name is not None:
             # Without the id, the handler refuses a transactional batch that follows an ordinary one.
             request = replace(request, transactional_id=None, adds_partitions=False)
+    for row in request.partitions:
+        topic = access.image.topics.get(row.topic_id)
+        if topic is None or not access.authorizer.allows(access.context, _WRITE, _TOPIC, topic.name):
+            return _produce_partly(access, request, proceed)
+    return proceed(request)
+
+
+def _produce_partly(access: Access, request: Produce, proceed: Proceed) -> Outcome:
     if request.acks:
         return _produce_rows(access, request, proceed)
     allowed = tuple([each for each in request.partitions if access.why_not_topic(_WRITE, each.topic_id) is _NONE])

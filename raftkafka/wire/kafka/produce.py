@@ -16,8 +16,6 @@ from raftkafka.model.errors import ErrorCode, ProtocolError
 from raftkafka.model.frozen import frozen_tuple
 from raftkafka.model.ids import NO_EPOCH, NodeId, PartitionIndex, TopicId
 from raftkafka.model.kafka_types import FlexibleWriter, unsigned_varint
-from raftkafka.model.rights import AclOperation, AclResourceType
-from raftkafka.model.topics import absent_name
 from raftkafka.wire.kafka.api import TopicNames
 from raftkafka.wire.kafka.cursor import Cursor
 from raftkafka.wire.native.codec import Buffer
@@ -48,7 +46,7 @@ _NONE: Final = ErrorCode.NONE
 _UNKNOWN: Final = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 _ATTRIBUTES_AT: Final = 22
 _ZSTD: Final = 4
-_NO_RECORDS: Final = memoryview(b"")
+_NO_RIGHT: Final = frozenset({ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED})
 _NOTHING: Final[Mapping[int, ErrorCode]] = MappingProxyType({})
 
 
@@ -95,18 +93,14 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], P
                 and records[_ATTRIBUTES_AT] & 7 == _ZSTD
             ):
                 refused[index] = ErrorCode.UNSUPPORTED_COMPRESSION_TYPE
-            else:
-                partitions.append(
-                    ProducePartition(
-                        topic_id=topic_id, partition=PartitionIndex(index), leader_epoch=NO_EPOCH, records=records
-                    )
+            if index in refused:
+                # The broker needs the flags to check the rights, which come first. It cannot append this stub.
+                records = records[: _ATTRIBUTES_AT + 1]
+            partitions.append(
+                ProducePartition(
+                    topic_id=topic_id, partition=PartitionIndex(index), leader_epoch=NO_EPOCH, records=records
                 )
-        if refused and not _may_write(topic_id, names):
-            # The lack of a right comes first, or the error would show that the topic exists. The broker reports it.
-            partitions += [
-                ProducePartition(topic_id=topic_id, partition=PartitionIndex(each), records=_NO_RECORDS)
-                for each in refused
-            ]
+            )
         given.tags()
         missing = _NONE if exists else ErrorCode.UNKNOWN_TOPIC_ID if version >= BY_ID else _UNKNOWN
         topics.append(Asked(key, topic_id, indexes, refused or _NOTHING, missing))
@@ -120,11 +114,6 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], P
     )
 
 
-def _may_write(topic_id: TopicId, names: TopicNames) -> bool:
-    name = names.topic_name(topic_id) or absent_name(topic_id)
-    return name is None or bool(names.allowed(AclResourceType.TOPIC, name) & 1 << AclOperation.WRITE)
-
-
 def write(topics: list[Asked], response: ProduceResponse, version: int, addresses: Addresses) -> bytes:
     flexible = version >= FLEXIBLE
     found = {(each.topic_id, each.partition): each for each in response.partitions}
@@ -133,8 +122,10 @@ def write(topics: list[Asked], response: ProduceResponse, version: int, addresse
         out += (topic.key, _count(len(topic.partitions), flexible))
         for index in topic.partitions:
             one = found.get((topic.topic_id, PartitionIndex(index)))
-            if one is not None and topic.missing and one.error_code is ErrorCode.UNKNOWN_TOPIC_ID:
-                one = None
+            if one is not None and (topic.missing or index in topic.refused):
+                is_unknown = topic.missing and one.error_code is ErrorCode.UNKNOWN_TOPIC_ID
+                if is_unknown or (index in topic.refused and one.error_code and one.error_code not in _NO_RIGHT):
+                    one = None
             missing = _NONE if one is not None else topic.refused.get(index) or topic.missing or _UNKNOWN
             out.append(_partition(index, one, missing, version))
         if flexible:

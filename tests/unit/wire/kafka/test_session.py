@@ -115,9 +115,14 @@ def test_records_are_views_of_what_came():
 
 def test_acks_that_do_not_exist_are_answered_for_each_partition():
     server, incoming = received(asked_to_produce(9, acks=5))
-    assert incoming.request.partitions == ()
-    told = answered(server, incoming, ProduceResponse(partitions=()))
-    assert [each.partition_responses[0].error_code for each in told.responses] == [21, 21]
+    assert [bytes(each.records) for each in incoming.request.partitions] == [SENT[:23]] * 2
+    codes = ErrorCode.CORRUPT_MESSAGE, ErrorCode.TOPIC_AUTHORIZATION_FAILED
+    rows = [
+        ProducePartitionResponse(topic_id=each.topic_id, partition=3, error_code=code)
+        for each, code in zip(incoming.request.partitions, codes, strict=True)
+    ]
+    told = answered(server, incoming, ProduceResponse(partitions=tuple(rows)))
+    assert [each.partition_responses[0].error_code for each in told.responses] == [21, 29]
 
 
 def test_zstd_is_for_clients_that_can_read_it():
