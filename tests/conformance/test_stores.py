@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import shutil
 import ssl
 import subprocess
@@ -18,7 +19,7 @@ from raftkafka.client.connection.stores import anchors_of, keys_of
 from raftkafka.client.connection.tls import client_context, in_use
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings import cipher_suites
-from raftkafka.model.settings.tls import KEYS, tls_of
+from raftkafka.model.settings.tls import KEYS, ClientAuth, TlsSettings, tls_of
 from tests.certificates import certify
 from tests.conformance.apache_kafka import JAVA
 from tests.conformance.java_judge import Thrown, needs_java, verdicts
@@ -182,3 +183,45 @@ def test_cipher_suites_and_ssl_protocol():
         settings = parsed({**keys, "ssl.keystore.key": node.keystore.pem})
         context = client_context(settings) if end == "client" else ListenerTls("SSL", settings).server_context()
         assert (context.maximum_version is ssl.TLSVersion.TLSv1_3) == ("TLS_AES_128_GCM_SHA256" in answer), (end, keys)
+
+
+async def test_a_java_client_with_several_keys_presents_the_one_that_the_listener_trusts(tmp_path):
+    root = certify("root")
+    alice, foreign = certify("alice", root), certify("foreign", certify("elsewhere"))
+    tls = ListenerTls(
+        "SSL",
+        TlsSettings(
+            keystore=certify("node", root).keystore, truststore=root.truststore, client_auth=ClientAuth.REQUIRED
+        ),
+    )
+
+    class Greeter(asyncio.Protocol):
+        def connection_made(self, transport):
+            transport.write(tls.principal_of(transport).encode())
+            transport.close()
+
+    server = await tls.serve(Greeter, "127.0.0.1", 0, backlog=8, timeout_s=300, refused=lambda address, cause: None)
+    asked = []
+    for first, second in ("ab", "ba"):
+        store = Made(
+            tmp_path / first, "JKS", False, "secret", "secret", {first: [alice], second: [foreign]}, {"ca": root}
+        )
+        keys = {**store.settings("keystore", "secret"), **store.settings("truststore", None)}
+        asked += [store.order(), question("connect", {**keys, "port": str(server.sockets[0].getsockname()[1])})]
+    try:
+        assert await asyncio.to_thread(verdicts, "StoreJudge", asked) == [[], ["CN=alice"]] * 2
+    finally:
+        server.close()
+        await server.wait_closed()
+
+
+@pytest.mark.skipif(shutil.which("openssl") is None, reason="needs openssl")
+@pytest.mark.parametrize(
+    "options", ["-v2 aes256", "-v2 des3", "-v2 aes128 -v2prf hmacWithSHA1", "-v1 PBE-SHA1-3DES", "-scrypt"]
+)
+def test_keys_that_openssl_encrypts(options):
+    node, password = certify("node"), FOREIGN_PASSWORDS[0]
+    command = ["openssl", "pkcs8", "-topk8", "-passout", f"pass:{password}", *options.split()]
+    key = subprocess.run(command, input=node.key_pem, check=True, capture_output=True).stdout
+    keys = {"ssl.keystore.key": key.decode(), "ssl.keystore.certificate.chain": node.pem.decode()}
+    assert [each.key for each in keys_of(parsed({**keys, "ssl.key.password": password}))] == [node.key_pem]

@@ -1,5 +1,6 @@
 import java.io.ByteArrayInputStream;
 import java.io.OutputStream;
+import java.net.Socket;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -31,6 +32,7 @@ public class StoreJudge {
             case "write": return write(rest);
             case "trust": return trusted(factory(rest));
             case "keys": return chains(rest);
+            case "connect": return greeting(rest);
             case "supported": return List.of(factory(rest).createServerSslEngine("", 0).getSupportedCipherSuites());
             default: return List.of(engine(input.get(0), factory(rest)).getEnabledCipherSuites());
         }
@@ -102,6 +104,14 @@ public class StoreJudge {
             }
         }
         return chains;
+    }
+
+    /** What the server on the local port in the setting "port" sends. */
+    private static List<String> greeting(List<String> pairs) throws Exception {
+        int port = Integer.parseInt(settings(pairs).get("port"));
+        try (Socket socket = factory(pairs).sslContext().getSocketFactory().createSocket("127.0.0.1", port)) {
+            return List.of(new String(socket.getInputStream().readAllBytes(), StandardCharsets.UTF_8));
+        }
     }
 
     private static List<String> encoded(Certificate[] certificates) throws Exception {
