@@ -245,6 +245,22 @@ class Sessions(RuleBasedStateMachine):
         self.handshake()
         self.token(user, lifetime_s)
 
+    @rule(
+        user=st.sampled_from([None, "alice", "bob", "forged"]),
+        before_s=st.sampled_from([1, 5]),
+        after_s=st.sampled_from([0, 5]),
+    )
+    def renew_and_ask(self, user, before_s, after_s):
+        """Single steps seldom get this far, because most mistakes close the connection."""
+        if self.wire.closed:
+            self.connect_again()
+        elif not self.wire.sent:
+            self.log_in("alice", 5)
+        self.wire.run(before_s).handshake()
+        if user is not None:
+            self.token(user, 5)
+        self.wire.run(after_s).request().run()
+
     @rule(count=st.integers(1, 3), at_once=st.booleans())
     def requests(self, count, at_once):
         for _ in range(count):
