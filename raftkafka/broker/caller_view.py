@@ -181,6 +181,15 @@ class View:
             leader_id=consensus.leader_id,
         )
 
+    def moving(self) -> list[tuple[str, int]]:
+        self.demand(AclOperation.DESCRIBE, api="LIST_PARTITION_REASSIGNMENTS")
+        return sorted(
+            (topic.name, each.index)
+            for topic in self._services.store.image.topics.values()
+            for each in topic.partitions
+            if (each.adding or each.removing) and self.offers(AclOperation.DESCRIBE, AclResourceType.TOPIC, topic.name)
+        )
+
     def broker_configs(self, names: tuple[str, ...]) -> Mapping[NodeId, Mapping[str, str]]:
         self.demand(AclOperation.DESCRIBE_CONFIGS, api="DESCRIBE_CONFIGS")
         return {

@@ -86,6 +86,13 @@ class CallerView(Protocol):
         """Needs DESCRIBE on the cluster."""
         ...
 
+    def moving(self) -> list[tuple[str, int]]:
+        """The partitions that are being reassigned, sorted, among the topics that the caller may describe.
+
+        Needs DESCRIBE on the cluster like ListPartitionReassignments, but no controller.
+        """
+        ...
+
     def broker_configs(self, names: tuple[str, ...]) -> Mapping[NodeId, Mapping[str, str]]:
         """The values of these dynamic configs on each broker that has one, even a stopped broker. Needs DESCRIBE_CONFIGS."""
         ...

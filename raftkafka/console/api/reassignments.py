@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Sequence
 from http import HTTPStatus
 from typing import Annotated, Final
@@ -17,8 +18,9 @@ from raftkafka.console.context import Context
 from raftkafka.console.own_broker import partition_of, see
 from raftkafka.console.sizes import Sizes, replica_sizes
 from raftkafka.model.api.cluster import PartitionMetadata
-from raftkafka.model.api.reassignments import OngoingReassignment
+from raftkafka.model.api.history import DescribePartitionHistoryResponse
 from raftkafka.model.frozen import frozen
+from raftkafka.model.ids import NodeId
 
 Id = Annotated[int, Range(0, INT32_MAX)]
 MOVES_MAX: Final = 10_000
@@ -128,17 +130,14 @@ async def plan_reassignment(call: Call[NoQuery, PlanRequest]) -> Plan:
 
 async def list_reassignments(call: Call[NoQuery, None]) -> Moving:
     context = call.context
-    ongoing = await (await context.admin()).list_partition_reassignments()
-    topics = await context.broker.topics() if ongoing else []
-    moving = [
-        (topic.name, partition, move)
-        for topic in topics
-        for partition in topic.partitions
-        if (move := ongoing.get(TopicPartition(topic.name, partition.partition))) is not None
-    ]
-    sizes = await replica_sizes(context, sorted({name for name, _, _ in moving})) if moving else {}
+    moving: dict[TopicPartition, DescribePartitionHistoryResponse] = {}
+    for topic, index in context.broker.view.moving():
+        if (state := await context.broker.history(topic, index)) is not None:
+            moving[TopicPartition(topic, index)] = state
+        await asyncio.sleep(0)  # thousands of partitions may be moving
+    sizes = await replica_sizes(context, sorted({each.topic for each in moving})) if moving else {}
     return Moving(
-        partitions=tuple([_moving(*each, sizes) for each in moving]),
+        partitions=tuple([_moving(key, each, sizes) for key, each in moving.items() if each.adding or each.removing]),
         throttle_bytes_per_s=context.throttle.bytes_per_s,
     )
 
@@ -215,35 +214,34 @@ async def existing(
 
 def _planned(topic: str, partition: PartitionMetadata, after: tuple[int, ...], sizes: Sizes) -> PlannedMove:
     new = [node for node in after if node not in partition.replica_nodes]
-    size = _size(topic, partition, sizes)
+    size = _size(sizes.get(TopicPartition(topic, partition.partition), {}), partition.leader_id, partition.isr_nodes)
     moved = 0 if not new else None if size is None else size * len(new)
     return PlannedMove(
         topic=topic, partition=partition.partition, before=partition.replica_nodes, after=after, bytes_to_move=moved
     )
 
 
-def _moving(topic: str, partition: PartitionMetadata, move: OngoingReassignment, sizes: Sizes) -> MovingPartition:
-    known = sizes.get(TopicPartition(topic, partition.partition), {})
-    size = _size(topic, partition, sizes)
+def _moving(key: TopicPartition, state: DescribePartitionHistoryResponse, sizes: Sizes) -> MovingPartition:
+    known = sizes.get(key, {})
+    size = _size(known, state.leader, state.isr)
     # A replica that has not started has no log yet. Progress is unknown if its broker does not respond.
-    done = sum(min(known.get(node, 0), size or 0) for node in move.adding_replicas)
+    done = sum(min(known.get(node, 0), size or 0) for node in state.adding)
     return MovingPartition(
-        topic=topic,
-        partition=partition.partition,
-        replicas=move.replicas,
-        adding=move.adding_replicas,
-        removing=move.removing_replicas,
+        topic=key.topic,
+        partition=key.partition,
+        replicas=state.replicas,
+        adding=state.adding,
+        removing=state.removing,
         bytes_done=None if size is None else done,
-        bytes_total=None if size is None else size * len(move.adding_replicas),
+        bytes_total=None if size is None else size * len(state.adding),
     )
 
 
-def _size(topic: str, partition: PartitionMetadata, sizes: Sizes) -> int | None:
+def _size(known: dict[NodeId, int], leader: NodeId, isr: Sequence[NodeId]) -> int | None:
     """The size on the leader, otherwise on the largest in-sync replica."""
-    known = sizes.get(TopicPartition(topic, partition.partition), {})
-    if partition.leader_id in known:
-        return known[partition.leader_id]
-    return max((known[node] for node in partition.isr_nodes if node in known), default=None)
+    if leader in known:
+        return known[leader]
+    return max((known[node] for node in isr if node in known), default=None)
 
 
 ROUTES: Final = (
