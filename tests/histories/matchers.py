@@ -112,10 +112,13 @@ def _only_bytes_of_records_differ(found: Difference) -> bool:
     return ours == kafkas
 
 
+def _is_lookup_by_time(found: Difference) -> bool:
+    return found.step.api == "ListOffsets" and found.field != "error" and found.step.time not in (LATEST, EARLIEST)
+
+
 def renumbered_records(found: Difference) -> bool:
     """Kafka's lookups by time go by the wrong offsets."""
-    is_lookup = found.step.api == "ListOffsets" and found.field != "error" and found.step.time not in (LATEST, EARLIEST)
-    return (is_lookup or _only_bytes_of_records_differ(found)) and _has_stored(
+    return (_is_lookup_by_time(found) or _only_bytes_of_records_differ(found)) and _has_stored(
         found, "offset deltas with a gap", "offset deltas all 0"
     )
 
@@ -187,7 +190,8 @@ def mixed_epochs_beside_other_error(found: Difference) -> bool:
 
 
 def append_time_attribute(found: Difference) -> bool:
-    return _only_bytes_of_records_differ(found) and _has_stored(found, "log append time")
+    """When Kafka compresses such a batch again, all its records get the batch's largest timestamp."""
+    return (_is_lookup_by_time(found) or _only_bytes_of_records_differ(found)) and _has_stored(found, "log append time")
 
 
 def invalid_acks_come_first(found: Difference) -> bool:

@@ -144,7 +144,9 @@ def write(
     out: list[Buffer] = []
     groups = _whole(topics, response, version, names) if whole else _news(topics, response, version, names)
     if response.error_code is not _NONE:
-        groups = []
+        # Older versions have no field for the error of the whole request, so each partition reports it.
+        refused = topics if version < SESSIONS_FROM else []
+        groups = [(response.error_code, each.key, [(index, None) for index in each.partitions]) for each in refused]
     pieces.append(_count(len(groups), flexible))
     for missing, key, partitions in groups:
         pieces += (key, _count(len(partitions), flexible))

@@ -50,11 +50,17 @@ async def _until_gone(client: Client, topic: str) -> None:
         found = await client.ask("OffsetFetch", 7, group_id=client.name(group), topics=rows, require_stable=True)
         return any(each.committed_offset >= 0 or each.error_code for row in found.topics for each in row.partitions)
 
+    async def has_directories() -> bool:
+        found = await client.ask("DescribeLogDirs", 4, topics=[{"topic": client.name(topic), "partitions": [0, 1, 2]}])
+        return any(row.partitions for each in found.results for row in each.topics)
+
     await settled(
         "the deletion of logs",
         lambda: _lookup_errors(client, topic, 3),
         {ErrorCode.UNKNOWN_TOPIC_OR_PARTITION}.issuperset,
     )
+    if client.broker.has_rights:  # only these histories list the directories
+        await settled("the removal of directories", has_directories, lambda found: not found)
     for group in client.groups:
         await settled("the deletion of offsets", lambda group=group: has_offsets(group), lambda found: not found)
 
