@@ -18,12 +18,12 @@ ROWS: Final = [line.strip("| ").split(" | ") for line in _SECTION.splitlines() i
 def marks_of(path: str, function: str) -> set[str]:
     """The marks on a test and on its module. Fails if the test does not exist."""
     body = ast.parse((ROOT / path).read_text(encoding="utf-8")).body
-    found = [
-        each for each in body if isinstance(each, ast.FunctionDef | ast.AsyncFunctionDef) and each.name == function
-    ]
-    assert found, f"{path} has no {function}"
-    shared = [each for each in body if isinstance(each, ast.Assign) and ast.unparse(each.targets[0]) == "pytestmark"]
-    return set(re.findall(r"pytest\.mark\.(\w+)", " ".join(map(ast.unparse, [*found[0].decorator_list, *shared]))))
+    assigned = {ast.unparse(each.targets[0]): each for each in body if isinstance(each, ast.Assign)}
+    found = [each for each in body if getattr(each, "name", None) == function]
+    # The test of a state machine is an assignment.
+    assert found or function in assigned, f"{path} has no {function}"
+    marks = [*(found[0].decorator_list if found else ()), assigned.get("pytestmark", ast.Pass())]
+    return set(re.findall(r"pytest\.mark\.(\w+)", " ".join(map(ast.unparse, marks))))
 
 
 def test_the_table_is_found() -> None:
@@ -33,7 +33,7 @@ def test_the_table_is_found() -> None:
 
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row[0][:40])
 def test_a_threat_names_its_tests(row: list[str]) -> None:
-    named = re.findall(r"`(tests/[^`]+\.py)::(test_\w+)`", row[2])
+    named = re.findall(r"`(tests/[^`]+\.py)::([Tt]est\w+)`", row[2])
     assert named, "the threat has no test"
     assert len(named) == row[2].count("`") / 2, "a test is not written as `path::function`"
     marks = [marks_of(*each) for each in named]
