@@ -31,6 +31,7 @@ CLUSTER_ID_CHARS_MAX: Final = 64
 DIRECTORY_ID_BYTES: Final = 16
 PROOF_BYTES: Final = 35
 """The size of a final message that holds only the proof."""
+_MARK_BYTES: Final = 4
 
 
 @frozen
@@ -86,6 +87,14 @@ def _proof(secret: bytes, role: bytes, client: _Side, server: _Side, acting: Act
         + cbor.encode([client.fields(), server.fields(), *([] if acting is None else [acting.user, acting.host])])
     )
     return hmac.new(secret, message, hashlib.sha256).digest()
+
+
+def address_check_nonce(secret: bytes, nonce: bytes) -> bytes:
+    """The nonce of a client that leaves after the server's proof. Its last bytes tell the server that this is no failed
+    login, and grant nothing. A server that does not know the mark sees an ordinary nonce.
+    """
+    drawn = nonce[:-_MARK_BYTES]
+    return drawn + hmac.digest(secret, b"raftkafka-node\0address check\0" + drawn, "sha256")[:_MARK_BYTES]
 
 
 def _check_cluster(own: _Side, peer: _Side) -> None:
@@ -175,6 +184,12 @@ class NodeAuthServer:
             raise ProtocolError("malformed node authentication message")
         self._client = client
         return cbor.encode([*self._own.fields(), _proof(self._secret, b"server", client, self._own)])
+
+    @property
+    def is_address_check(self) -> bool:
+        """Whether the client has announced with `address_check_nonce` that it will send no proof."""
+        client = self._client
+        return client is not None and hmac.compare_digest(client.nonce, address_check_nonce(self._secret, client.nonce))
 
     def on_proof(self, message: bytes) -> NodeId:
         """The node id that the client has proved.

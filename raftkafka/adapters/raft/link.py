@@ -139,7 +139,8 @@ class Link(asyncio.Protocol):
             return
         if self._handshake_timer is not None:
             self._handshake_timer.cancel()
-        if self._challenged and not self._aborted:
+        is_check = isinstance(self._auth, NodeAuthServer) and self._auth.is_address_check
+        if self._challenged and not self._aborted and not is_check:
             # A node with another secret notices that in the challenge, and leaves.
             self._note_failed_login("it closed the connection without proving that it knows the cluster secret")
         self._transport = None

@@ -32,7 +32,7 @@ from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import Listener
 from raftkafka.ports.consensus import RaftVoter
 from raftkafka.ports.tls import Tls
-from raftkafka.wire.node_auth import NONCE_BYTES, NodeAuthClient, NodeAuthServer, NodeIdentity
+from raftkafka.wire.node_auth import NONCE_BYTES, NodeAuthClient, NodeAuthServer, NodeIdentity, address_check_nonce
 
 _log = logging.getLogger("raftkafka.raft")
 
@@ -241,22 +241,23 @@ class Network:
         self._refusals.login(visitor(LISTENER, host), now, user="", mechanism=mechanism, reason=reason)
 
     def _dialled(self, voter: RaftVoter) -> Link:
-        link = Link(self, self._proof_for(voter), self._complaints)
+        link = Link(self, self._proof_for(voter, secrets.token_bytes(NONCE_BYTES)), self._complaints)
         self._strangers.add(link)
         return link
 
-    def _proof_for(self, voter: RaftVoter) -> NodeAuthClient:
+    def _proof_for(self, voter: RaftVoter, nonce: bytes) -> NodeAuthClient:
         return NodeAuthClient(
             secret=self._secret,
             node_id=self._node_id,
-            nonce=secrets.token_bytes(NONCE_BYTES),
+            nonce=nonce,
             expected=voter.node_id,
             identity=self._identity(),
         )
 
     async def answers(self, voter: RaftVoter) -> bool:
         """Whether the voter listens at its address with its directory. Existing links are not affected."""
-        return await answers(voter, self._proof_for(voter), self._client_tls())
+        nonce = address_check_nonce(self._secret, secrets.token_bytes(NONCE_BYTES))
+        return await answers(voter, self._proof_for(voter, nonce), self._client_tls())
 
     def _client_tls(self) -> SSLContext | None:
         return None if self._tls is None else self._tls.client_context()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 import socket
 from random import Random
 
@@ -16,10 +17,10 @@ from raftkafka.wire.node_auth import NodeIdentity
 from tests.servers import ended
 
 
-def network(node_id):
+def network(node_id, secret=b"a secret of some length"):
     return Network(
         node_id=NodeId(node_id),
-        cluster_secret=b"a secret of some length",
+        cluster_secret=secret,
         identity=lambda: NodeIdentity(),
         random=Random(1),
         on_message=lambda node, message: None,
@@ -73,3 +74,20 @@ def test_a_try_that_is_cancelled_at_any_turn_leaves_no_link_that_looks_alive(mak
 
     with asyncio.Runner(loop_factory=make_loop) as runner:
         runner.run(scenario())
+
+
+@pytest.mark.parametrize(("secret", "failures"), [(b"the same secret", 0), (b"another secret", 1)])
+async def test_the_check_of_an_address_is_a_failed_login_only_with_another_secret(secret, failures, caplog):
+    caplog.set_level(logging.INFO, "raftkafka.audit")
+    voter, links = network(2, b"the same secret"), []
+    voter._open = True
+
+    def accept():
+        links.append(voter._accept())
+        return links[-1]
+
+    server = await asyncio.get_running_loop().create_server(accept, "127.0.0.1", 0)
+    assert await network(1, secret).answers(voter_at(server.sockets[0].getsockname()[1])) == (not failures)
+    await links[0].closed
+    await ended(server)
+    assert caplog.text.count("login refused") == failures
