@@ -9,10 +9,11 @@ from struct import Struct
 from typing import Final
 
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.record.header import LENGTH_OVERHEAD, MAGIC
+from raftkafka.record.header import LENGTH_OVERHEAD, MAGIC, TRANSACTIONAL
 
 _START: Final = Struct(">qi")  # base offset and length
 _MAGIC_AT: Final = 16
+_FLAGS_AT: Final = 22  # the low byte of the attributes
 _LENGTH_MIN: Final = 14  # of a message in the oldest format
 
 
@@ -33,6 +34,19 @@ def only_batch(records: memoryview) -> memoryview:
     if base_offset:
         raise ApiError(ErrorCode.INVALID_RECORD, f"the base offset of a produced batch must be 0, not {base_offset}")
     return records[:size]
+
+
+def has_transactional_batch(records: memoryview) -> bool:
+    """Looks only at the headers, up to the first that is none of a batch."""
+    at, last = 0, len(records) - _FLAGS_AT
+    while at < last and records[at + _MAGIC_AT] == MAGIC:
+        if records[at + _FLAGS_AT] & TRANSACTIONAL:
+            return True
+        length: int = _START.unpack_from(records, at)[1]
+        if length < _LENGTH_MIN:
+            break
+        at += length + LENGTH_OVERHEAD
+    return False
 
 
 def _whole_size(records: memoryview) -> int | None:

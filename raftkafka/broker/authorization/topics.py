@@ -20,7 +20,7 @@ from raftkafka.model.api.producers import InitProducerId, InitProducerIdResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
-from raftkafka.record.header import TRANSACTIONAL
+from raftkafka.record.framing import has_transactional_batch
 
 _READ: Final = AclOperation.READ
 _WRITE: Final = AclOperation.WRITE
@@ -29,8 +29,6 @@ _CLUSTER: Final = AclResourceType.CLUSTER
 _TRANSACTIONAL_ID: Final = AclResourceType.TRANSACTIONAL_ID
 _NONE: Final = ErrorCode.NONE
 _REFUSED: Final = ERRORS[_TOPIC]
-_FLAGS_AT: Final = 22
-"""The position of the low byte of a batch's attributes."""
 
 _produce_rows: Final = topic_rows(_WRITE, ProducePartitionResponse)
 
@@ -40,13 +38,13 @@ def check_produce(access: Access, request: Produce, proceed: Proceed) -> Outcome
     name = request.transactional_id
     if name is None or not access.may(_WRITE, _TRANSACTIONAL_ID, name):
         for row in request.partitions:
-            if len(row.records) > _FLAGS_AT and row.records[_FLAGS_AT] & TRANSACTIONAL:
+            if has_transactional_batch(row.records):
                 access.authorizer.refused(access.context, _WRITE, _TRANSACTIONAL_ID, name or "", api=access.api)
                 # Each row of a merged request was a request of its own, so the handler refuses them one by one.
                 if access.context.requests == 1:
                     return _refused_transaction(access, request)
         if name is not None:
-            # Without the id, the handler refuses a transactional batch that follows an ordinary one.
+            # Without the id, the handler refuses the transactional rows of a merged request.
             request = replace(request, transactional_id=None, adds_partitions=False)
     for row in request.partitions:
         topic = access.image.topics.get(row.topic_id)
