@@ -57,9 +57,22 @@ EXPLAINED: Final = {
     "num.io.threads": "one event loop serves a node; more nodes on a host use more cores",
     "num.network.threads": "one event loop serves a node; more nodes on a host use more cores",
     "num.replica.fetchers": "one fetch loop per leading broker",
+    # The start scripts of Kafka's and Confluent's images leave these in the file, next to the keys that they derive.
+    "ssl.key.credentials": "only the start script of a container image reads it, to set ssl.key.password",
+    "ssl.keystore.credentials": "only the start script of a container image reads it, to set ssl.keystore.password",
+    "ssl.keystore.filename": "only the start script of a container image reads it, to set ssl.keystore.location",
+    "ssl.truststore.credentials": "only the start script of a container image reads it, to set ssl.truststore.password",
+    "ssl.truststore.filename": "only the start script of a container image reads it, to set ssl.truststore.location",
 }
 
 UNUSED: Final = frozenset(NAMES.split())
+
+UNENFORCED: Final = {
+    "alter.config.policy.class.name": "everyone with the right AlterConfigs may set any valid config",
+    "client.quota.callback.class": "only the quotas of rk config set apply",
+    "create.topic.policy.class.name": "everyone with the right Create may create any valid topic",
+}
+"""Unused keys that restrict clients in Kafka, and what happens instead. A value gets a warning."""
 
 _EVENT_LOOP: Final = "one event loop serves a node, without such threads and queues"
 _RAFT: Final = "this Raft implementation has its own intervals and sizes"

@@ -197,6 +197,8 @@ class Reading:
         note = note_on(name)
         if note is None:
             self.error(name, f"unknown key '{name}'{nearest(name)}")
+        elif name in kafka_keys.UNENFORCED and self.found[name].value:
+            self.warning(name, f"'{name}' is ignored: {note}; {kafka_keys.UNENFORCED[name]}")
         else:
             meant = nearest(name) if kafka_keys.is_misspelt(name) else ""
             self.note(name, f"'{name}' is ignored: {note}{meant}")
