@@ -184,8 +184,10 @@ def tls_of(value: Callable[[str], Any]) -> TlsSettings:
         "allows_dn_changes": values["ssl.allow.dn.changes"],
         "allows_san_changes": values["ssl.allow.san.changes"],
     }
+    keystore = _store(values, "ssl.keystore", ("key", "certificate.chain"))
     return TlsSettings(
-        keystore=_store(values, "ssl.keystore", ("key", "certificate.chain")),
+        # Templates leave these keys empty for a client without a certificate, which opens nothing.
+        keystore=StoreSettings(password=keystore.password) if keystore.pem == "" else keystore,
         truststore=_store(values, "ssl.truststore", ("certificates",)),
         checks_host=values["ssl.endpoint.identification.algorithm"] != "",
         **{name: found for name, found in fields.items() if found is not None},

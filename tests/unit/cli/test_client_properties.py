@@ -281,3 +281,8 @@ async def test_a_token_file_may_have_any_encoding(tmp_path):
     Path("token").write_text("a.b.c\r\n", encoding="utf-16")
     found = options(f"{TOKENS}sasl.oauthbearer.token.endpoint.url={(tmp_path / 'token').as_uri()}")
     assert await found["sasl_oauth_token_provider"]() == "a.b.c"
+
+
+@pytest.mark.parametrize("key", ["ssl.keystore.location", "ssl.keystore.key", "ssl.certificate.location"])
+def test_an_empty_keystore_setting_means_no_certificate(key):
+    assert name_after_handshake(f"{TRUSTING}{key}=\nssl.keystore.password=\n") is None
