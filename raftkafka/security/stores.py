@@ -93,6 +93,13 @@ def read_anchors(content: bytes, *, source: str, password: str | None = None) ->
         return list(dict.fromkeys(found))
 
 
+def read_former_anchors(content: bytes, *, source: str, password: str | None = None) -> list[bytes]:
+    """The certificates that release 0.2.0 took from this truststore, in DER."""
+    with _named(source):
+        entries = _entries(content, password)
+        return list(entries.keys[0].chain if entries.keys and content.startswith(jks.MAGICS) else entries.certificates)
+
+
 @contextmanager
 def _named(source: str) -> Iterator[None]:
     try:

@@ -69,9 +69,10 @@ def lint(
     """
     from raftkafka.adapters.settings_files import lint_files
     from raftkafka.cli.lint.acls import lint_acls
+    from raftkafka.cli.lint.stores import lint_stores
 
     contents = {path: _content(path) for path in files}
-    found = lint_files(list(contents.items()))
+    found = lint_files(list(contents.items())) + lint_stores(contents)
     if not no_acls:
         found += lint_acls(contents)
     if fix:

@@ -27,7 +27,7 @@ def keys_of(settings: TlsSettings) -> list[Store]:
         name = f"the key file {given.key_location}"
         key_file = name, _read(given.key_location, name)
     return read_keys(
-        _content(given, source),
+        content_of(given, source),
         source=source,
         password=given.password,
         key_password=settings.key_password,
@@ -45,7 +45,7 @@ def anchors_of(settings: TlsSettings) -> list[bytes]:
         names = {each: f"{source}: {each.name}" for each in files}
         found = [one for each, name in names.items() for one in read_anchors(_read(each, name), source=name)]
         return list(dict.fromkeys(found))
-    return read_anchors(_content(given, source), source=source, password=given.password)
+    return read_anchors(content_of(given, source), source=source, password=given.password)
 
 
 def source_of(given: StoreSettings, prefix: str) -> str:
@@ -55,7 +55,7 @@ def source_of(given: StoreSettings, prefix: str) -> str:
     return f"{given.setting or prefix + '.location'} {given.location}"
 
 
-def _content(given: StoreSettings, source: str) -> bytes:
+def content_of(given: StoreSettings, source: str) -> bytes:
     if given.location is None:
         return (given.pem or "").encode(errors="replace")
     return _read(given.location, source)

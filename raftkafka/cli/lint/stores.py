@@ -1,0 +1,168 @@
+"""The part of `rk lint` that opens keystores, truststores and the key sets of token issuers. Layer 5.
+
+Nothing here is an error: the node may run on another machine, which has other files under the same paths. No URL is
+fetched.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Final
+from urllib.parse import urlsplit
+from urllib.request import url2pathname
+
+from cryptography import x509
+
+from raftkafka.adapters.surroundings import OsSurroundings
+from raftkafka.adapters.tls import ListenerTls
+from raftkafka.client.connection.stores import anchors_of, content_of, keys_of, source_of
+from raftkafka.client.connection.tls import client_context, in_use
+from raftkafka.model.errors import ConfigurationError, CorruptionError
+from raftkafka.model.settings.findings import Finding, Level
+from raftkafka.model.settings.key_forms import PREFIX
+from raftkafka.model.settings.reading import Reading
+from raftkafka.model.settings.sasl import OAUTHBEARER
+from raftkafka.model.settings.tls import StoreSettings, TlsSettings
+from raftkafka.security.key_sets import RSA_BITS_MIN, read_key_set
+from raftkafka.security.store_entries import certificate_of
+from raftkafka.security.stores import read_former_anchors
+
+_KEYSTORE: Final = "ssl.keystore"
+_TRUSTSTORE: Final = "ssl.truststore"
+_URL: Final = "sasl.oauthbearer.jwks.endpoint.url"
+
+_Said = Iterator[tuple[str, Level, str]]
+"""The beginning of the key without a prefix, the level and the text."""
+
+
+def lint_stores(contents: Mapping[str, bytes]) -> list[Finding]:
+    """The findings for these files. A store that several listeners share is reported once."""
+    found: list[Finding] = []
+    for file, content in contents.items():
+        reading = Reading(content, source=file, overrides={}, surroundings=OsSurroundings(), is_elsewhere=True)
+        checks = [(name, _of_listener(name, tls)) for name, tls in reading.settings.tls]
+        for name, sasl in reading.settings.sasl:
+            if OAUTHBEARER in sasl.mechanisms:
+                checks.append((name, _of_key_set(sasl.oauth.jwks_url)))
+                if sasl.oauth.tls is not None:
+                    checks.append((name, _of_issuer(sasl.oauth.tls)))
+        # An invalid or unresolved value has been reported, and its default would mislead here.
+        if not any(reading.is_wrong(name) for name in reading.found if "ssl." in name):
+            found += [
+                Finding(file=file, line=_line(reading, listener, key), level=level, text=text)
+                for listener, said in checks
+                for key, level, text in said
+            ]
+    return list(dict.fromkeys(found))
+
+
+def _line(reading: Reading, listener: str, key: str) -> int:
+    own = f"{PREFIX}{listener.lower()}."
+    names = [
+        prefix + key + ending
+        for prefix in (f"{own}{OAUTHBEARER.lower()}.", own, "")
+        for ending in ("", ".location", ".key", ".certificates")
+    ]
+    return next((reading.found[name].line for name in names if name in reading.found), 0)
+
+
+def _is_here(store: StoreSettings) -> bool:
+    return store.location is None or os.access(store.location, os.R_OK)
+
+
+def _of_listener(name: str, tls: TlsSettings) -> _Said:
+    is_usable = tls.keystore.is_given
+    for key, store, check in ((_KEYSTORE, tls.keystore, _of_keys), (_TRUSTSTORE, tls.truststore, _of_trust)):
+        if not _is_here(store):
+            is_usable = False
+            yield key, Level.NOTE, f"{source_of(store, key)} is not checked: it cannot be read on this machine"
+        elif store.is_given:
+            try:
+                yield from check(tls)
+            except ConfigurationError as error:
+                is_usable = False
+                yield key, Level.WARNING, _stops(error)
+    if is_usable:
+        try:
+            ListenerTls(name, tls)
+        except ConfigurationError as error:
+            yield _KEYSTORE, Level.WARNING, _stops(error)
+
+
+def _of_issuer(tls: TlsSettings) -> _Said:
+    if _is_here(tls.keystore) and _is_here(tls.truststore):
+        try:
+            client_context(tls)
+        except ConfigurationError as error:
+            yield "sasl.jaas.config", Level.WARNING, _stops(error)
+
+
+def _stops(error: ConfigurationError) -> str:
+    return f"{error}; the node does not start with this"
+
+
+def _of_keys(tls: TlsSettings) -> _Said:
+    keys = keys_of(tls)
+    if len(keys) > 1:
+        chosen = _names([each.certificates[0] for each in in_use(keys)])
+        text = f"has {len(keys)} keys, and the node presents {chosen}; earlier releases took the first in the file"
+        yield _KEYSTORE, Level.NOTE, f"upgrade: {source_of(tls.keystore, _KEYSTORE)} {text}"
+
+
+def _of_trust(tls: TlsSettings) -> _Said:
+    store, anchors = tls.truststore, anchors_of(tls)
+    if store.location is not None and store.location.is_dir():
+        return  # earlier releases refused a directory
+    source = source_of(store, _TRUSTSTORE)
+    try:
+        now = [certificate_of(each) for each in anchors]
+        former = read_former_anchors(content_of(store, source), source=source, password=store.password)
+        before = [certificate_of(each) for each in former]
+    except CorruptionError:
+        return  # earlier releases refused such a certificate, and OpenSSL decides now
+    rooted = _rooted(before)
+    issuers = {each.subject for each in rooted}
+    if added := [each for each in now if each not in rooted and (_is_root(each) or each.issuer not in issuers)]:
+        text = f"now trusts {_names(added)}, as Kafka does and earlier releases did not; remove what is not intended"
+        yield _TRUSTSTORE, Level.NOTE, f"upgrade: {source} {text}"
+    if removed := [each for each in rooted if _is_root(each) and each not in now]:
+        text = f"no longer trusts {_names(removed)}, as in Kafka; to keep that trust, import it as a trusted entry"
+        yield _TRUSTSTORE, Level.WARNING, f"upgrade: {source} {text}"
+
+
+def _is_root(certificate: x509.Certificate) -> bool:
+    return certificate.subject == certificate.issuer
+
+
+def _rooted(certificates: Sequence[x509.Certificate]) -> list[x509.Certificate]:
+    """The roots, and the certificates that lead to one. Release 0.2.0 trusted only these."""
+    found = [each for each in certificates if _is_root(each)]
+    for link in found:
+        found += [each for each in certificates if each.issuer == link.subject and each not in found]
+    return found
+
+
+def _names(certificates: Sequence[x509.Certificate]) -> str:
+    return " and ".join([f"'{each.subject.rfc4514_string()}'" for each in certificates])
+
+
+def _of_key_set(url: str) -> _Said:
+    if not url.startswith("file:"):
+        return
+    try:
+        keys = read_key_set(Path(url2pathname(urlsplit(url).path)).read_bytes())
+    except OSError:
+        yield _URL, Level.NOTE, f"{_URL} {url} is not checked: it cannot be read on this machine"
+        return
+    except ValueError as error:
+        yield _URL, Level.WARNING, f"{_URL} {url}: no token is accepted, because this is no key set: {error}"
+        return
+    if not keys:
+        yield _URL, Level.WARNING, f"{_URL} {url}: no token is accepted, because it has no public key for signatures"
+    for key in keys:
+        if not key.algorithms:
+            name = "an RSA key" if key.key_id is None else f"the RSA key {key.key_id!r}"
+            text = f"{name} has fewer than {RSA_BITS_MIN} bits, so its tokens are now refused; replace it"
+            yield _URL, Level.WARNING, f"upgrade: {_URL} {url}: {text}"
