@@ -16,7 +16,7 @@ CN: Final = "2.5.4.3"
 ORGANIZATION: Final = "2.5.4.10"
 SERIAL_NUMBER: Final = "2.5.4.5"
 EMAIL: Final = "1.2.840.113549.1.9.1"
-UTF8, NUMERIC, PRINTABLE, T61, IA5, VISIBLE, GENERAL, UNIVERSAL, BMP = 12, 18, 19, 20, 22, 26, 27, 28, 30
+UTF8, NUMERIC, PRINTABLE, TELETEX, IA5, VISIBLE, GENERAL, UNIVERSAL, BMP = 12, 18, 19, 20, 22, 26, 27, 28, 30
 
 _OIDS: Final = (
     *[f"2.5.4.{each}" for each in (3, 3, 3, 4, 5, 7, 8, 9, 10, 11, 12, 17, 42, 46, 97)],
@@ -27,7 +27,7 @@ _ALPHABETS: Final = {
     UTF8: ("utf-8", _ASCII + "üé한扡\u00a0😀"),
     NUMERIC: ("ascii", "0123456789 "),
     PRINTABLE: ("ascii", "abcXYZ019 '()+,-./:=?"),
-    T61: ("latin-1", _ASCII + "üÃ¼"),
+    TELETEX: ("latin-1", _ASCII + "üÃ¼"),
     IA5: ("ascii", _ASCII),
     VISIBLE: ("ascii", "abc #=,"),
     GENERAL: ("ascii", _ASCII),
