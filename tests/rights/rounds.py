@@ -19,7 +19,8 @@ REFUSED_ON_CLUSTER = 31
 REFUSALS = {29, 30, REFUSED_ON_CLUSTER, 53, 403}
 DISRUPTIVE = re.compile("delete|abort|InitProducerId|EndTxn|Markers|JoinGroup|LeaveGroup", re.IGNORECASE)
 """These requests come last, or the others would find little to work on."""
-TRIES = 3
+TRIES = {"Produce": 12, "Fetch": 6, "CreateTopics": 6}
+"""Requests with many variants are sent more often than the others."""
 REQUESTS_PER_LOOK = 12
 SETTLE_S = 3.0
 """A forbidden change counts once it has lasted this long. A node that lags makes a fact look changed for a moment."""
@@ -63,9 +64,11 @@ class Round:
     async def _standing_still(self):
         scene, rng = self.scene, self._rng
         actions = sorted(rng.sample(ACTIONS, len(ACTIONS)), key=lambda each: bool(DISRUPTIVE.search(each[1])))
-        topics, groups = [*scene.topics, scene.fresh("TOPIC")], [*scene.groups, scene.fresh("GROUP")]
         for number, (protocol, action) in enumerate(actions, 1):
-            exchanges = [each for _ in range(TRIES) for each in await self._ask(protocol, action, topics, groups)]
+            topics, groups = [*scene.topics, scene.fresh("TOPIC")], [*scene.groups, scene.fresh("GROUP")]
+            exchanges = [
+                each for _ in range(TRIES.get(action, 3)) for each in await self._ask(protocol, action, topics, groups)
+            ]
             names = [*topics, *groups]
             marks = [*map(str.encode, names), *scene.topic_ids.values()]
             if any(mark in each.sent for each in exchanges for mark in marks):
