@@ -238,7 +238,8 @@ def _user_and_password(credentials: str) -> tuple[str, str]:
         user, _, password = b64decode(credentials, validate=True).decode().partition(":")
     except ValueError:
         return "", ""
-    return user, password
+    # Without a password, the name is probably a secret (`curl -u TOKEN:`), which must not reach the audit log.
+    return (user, password) if password else ("", "")
 
 
 def _forbidden(code: str, message: str) -> Refused:

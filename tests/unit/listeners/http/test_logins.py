@@ -136,6 +136,14 @@ async def test_every_refusal_is_audited_with_user_address_and_listener(make, use
     assert len(audited()) == 6
 
 
+@pytest.mark.parametrize("credentials", [b"a-secret", b"a-secret:"])
+async def test_a_secret_in_place_of_the_user_is_not_audited(make, users, audited, credentials):
+    world = await make(users=users)
+    await exchange(world.port, request_of("/api/v1/topics", Authorization=f"Basic {b64encode(credentials).decode()}"))
+    assert audited()
+    assert "a-secret" not in str(audited())
+
+
 async def test_failed_and_limited_logins_are_audited_without_their_secrets(make, users, audited):
     world = await make(users=users, token=b"the token")
     await exchange(world.port, request_of("/api/v1/topics", Authorization="Bearer a-secret"))
