@@ -18,7 +18,7 @@ import sys
 from collections.abc import Iterator, Mapping
 from typing import Final, TextIO
 
-from raftkafka.broker.partition import Partition
+from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.ids import TopicIdPartition
 
 JOURNAL_SOCKET: Final = "/run/systemd/journal/socket"

@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
-from raftkafka.broker.log_dirs import LogDirs
-from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.partition import Partition
-from raftkafka.broker.registration import Registration
-from raftkafka.broker.replicas import ReplicaTable
+from raftkafka.broker.logs.log_dirs import LogDirs
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.membership.registration import Registration
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.metadata.image import Image
 from raftkafka.model.ids import NO_NODE, NodeId, Offset, PartitionIndex, Term, TopicIdPartition
 from raftkafka.ports.clock import Clock

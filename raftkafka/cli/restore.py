@@ -14,7 +14,7 @@ from raftkafka.cli.options import json_option
 from raftkafka.cli.output import as_json, line, say
 
 if TYPE_CHECKING:
-    from raftkafka.node.restoring import Copy
+    from raftkafka.offline.restoring import Copy
 
 
 @click.group(no_args_is_help=True)
@@ -31,7 +31,7 @@ def show(files: Sequence[str], json: bool) -> int:
     Begin the new cluster with the node in the first line. This command writes nothing.
     """
     from raftkafka.node.main import load_settings
-    from raftkafka.node.restoring import look
+    from raftkafka.offline.restoring import look
 
     found = sorted(
         (look(load_settings(path)) for path in files), key=lambda each: (each.term, each.index), reverse=True
@@ -57,7 +57,7 @@ def begin(properties: str, json: bool) -> int:
     from uuid import uuid4
 
     from raftkafka.node.main import load_settings
-    from raftkafka.node.restoring import begin as begin_cluster
+    from raftkafka.offline.restoring import begin as begin_cluster
 
     settings = load_settings(properties)
     begun = asyncio.run(begin_cluster(settings, cluster_id=uuid4().hex, directory_id=secrets.token_bytes(16)))
@@ -80,7 +80,7 @@ def join(properties: str, cluster_id: str) -> int:
     """
     from raftkafka.model.errors import ConfigurationError
     from raftkafka.node.main import load_settings
-    from raftkafka.node.restoring import join as join_cluster
+    from raftkafka.offline.restoring import join as join_cluster
 
     if len(cluster_id) != 32 or set(cluster_id) - set("0123456789abcdef"):
         raise ConfigurationError("--cluster-id: must be the 32 hexadecimal digits that rk restore begin printed")
@@ -99,7 +99,7 @@ def follow(properties: str) -> int:
     remove-voter and then add-voter.
     """
     from raftkafka.node.main import load_settings
-    from raftkafka.node.restoring import follow as follow_others
+    from raftkafka.offline.restoring import follow as follow_others
 
     settings = load_settings(properties)
     path = follow_others(settings)

@@ -16,8 +16,8 @@ from ipaddress import IPv4Address, IPv6Address
 from typing import Final, Generic, Protocol, TypeVar
 
 from raftkafka._accepting import stop_accepting
-from raftkafka.broker.audit import Refusals
-from raftkafka.broker.audit import visitor as context_of
+from raftkafka.broker.access.audit import Refusals
+from raftkafka.broker.access.audit import visitor as context_of
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.model.errors import StartupError
 from raftkafka.model.hosts import address_of

@@ -9,7 +9,7 @@ import logging
 from collections.abc import Callable
 from typing import Final
 
-from raftkafka.broker.audit import Refusals
+from raftkafka.broker.access.audit import Refusals
 from raftkafka.listeners.arrivals import Arrivals
 from raftkafka.listeners.connection import ServerConnection
 from raftkafka.listeners.held_bytes import HELD_MAX_BYTES, HeldBytes

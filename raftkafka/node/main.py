@@ -26,7 +26,7 @@ from raftkafka.adapters.disk import OsDisk
 from raftkafka.adapters.journal import JournalHandler, goes_to_journal
 from raftkafka.adapters.service_manager import ServiceManager
 from raftkafka.adapters.settings_files import load_file
-from raftkafka.broker.audit import AUDIT_LOG
+from raftkafka.broker.access.audit import AUDIT_LOG
 from raftkafka.broker.background import DUTY
 from raftkafka.model.errors import ConfigurationError, InvariantViolationError, RaftKafkaError
 from raftkafka.model.settings.load import UnusableSettingsError

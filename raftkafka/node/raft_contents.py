@@ -9,7 +9,7 @@ from raftkafka.adapters.raft.journal_load import Loaded, load
 from raftkafka.adapters.raft.library import COMMAND_REGULAR
 from raftkafka.adapters.raft.snapshot import Snapshot, SnapshotStore
 from raftkafka.adapters.raft.voters import VoterBook, VoterSet
-from raftkafka.broker.metadata_store import MetadataStore
+from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.metadata.image import Image
 from raftkafka.model.errors import StartupError
 from raftkafka.model.frozen import frozen

@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Awaitable
 from typing import Any
 
-from raftkafka.broker.services import Outcome, Services
+from raftkafka.broker.requests.services import Outcome, Services
 from raftkafka.listeners.surroundings import Dispatch
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, Final
 
-from raftkafka.broker.services import Services
+from raftkafka.broker.requests.services import Services
 from raftkafka.group.consumer_protocol import decode_assignment
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetFetchResponse

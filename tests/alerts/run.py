@@ -28,7 +28,7 @@ from raftkafka.client.admin.open_transactions import open_transactions
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.node.main import load_settings
 from raftkafka.node.raft_files import DIRECTORY_NAME
-from raftkafka.node.restoring import follow
+from raftkafka.offline.restoring import follow
 from tests.alerts.cluster import WITH_SMALL_DISK, BreakableCluster
 from tests.open_transactions import leave_hanging
 from tests.prometheus_server import RULES, Prometheus, why_no_prometheus

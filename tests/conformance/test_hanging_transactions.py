@@ -12,7 +12,7 @@ import pytest
 from tests.clusters import Cluster
 from tests.conformance.apache_kafka import MISSING, run
 from tests.integration.test_adopting_transactions import KAFKA, committed, migrated, seen_in_kafka
-from tests.unit.node.test_adopting_transactions import OPEN_FROM, forget
+from tests.unit.offline.test_adopting_transactions import OPEN_FROM, forget
 
 pytestmark = [pytest.mark.skipif(MISSING is not None, reason=MISSING or ""), pytest.mark.timeout(300)]
 

@@ -8,7 +8,7 @@ from random import Random
 
 import pytest
 
-from raftkafka.broker import checking
+from raftkafka.broker.handlers import produce_checks as checking
 from raftkafka.client.connection.connection import Connection
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.produce import Produce, ProducePartition

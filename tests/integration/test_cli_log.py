@@ -10,8 +10,8 @@ import pytest
 
 from raftkafka.client import Producer
 from raftkafka.model.errors import StartupError
-from raftkafka.node.adopting import adopt
 from raftkafka.node.main import load_settings
+from raftkafka.offline.adopting import adopt
 from raftkafka.record.iterate import decode_records
 from tests.clusters import eventually
 

@@ -14,7 +14,7 @@ import pytest
 from raftkafka.client import Admin
 from raftkafka.model.errors import ConfigurationError, RaftKafkaError, StartupError
 from raftkafka.node.main import load_settings
-from raftkafka.node.restoring import begin, join, look
+from raftkafka.offline.restoring import begin, join, look
 from tests.clusters import ROOT
 
 if TYPE_CHECKING:

@@ -12,16 +12,16 @@ from dataclasses import replace
 from typing import Any
 
 from raftkafka.adapters.raft.core import RaftCore
-from raftkafka.broker import fetch_request
-from raftkafka.broker.coordinator_log import CoordinatorLog
-from raftkafka.broker.fetcher import LeaderFetcher
-from raftkafka.broker.found_logs import FoundLogs
+from raftkafka.broker.coordinators.log import CoordinatorLog
+from raftkafka.broker.fetch import request as fetch_request
 from raftkafka.broker.groups.shard import GroupShard
 from raftkafka.broker.handlers import fetch
 from raftkafka.broker.handlers.produce import PendingProduce
-from raftkafka.broker.partition import Partition
-from raftkafka.broker.purgatory import FetchWaiters
-from raftkafka.broker.registration import Registration
+from raftkafka.broker.logs.found_logs import FoundLogs
+from raftkafka.broker.membership.registration import Registration
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.partitions.purgatory import FetchWaiters
+from raftkafka.broker.replication.fetcher import LeaderFetcher
 from raftkafka.client.producer.batch import PartitionQueue
 from raftkafka.client.producer.sender import Sender
 from raftkafka.group.classic import ClassicMembership

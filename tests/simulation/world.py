@@ -16,7 +16,7 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from raftkafka.broker.partition import Partition
+from raftkafka.broker.partitions.partition import Partition
 from raftkafka.metadata.image import Image
 from raftkafka.model.errors import RaftKafkaError, StorageError
 from raftkafka.model.features import SUPPORTED, FeatureRange

@@ -25,7 +25,7 @@ from raftkafka.adapters.raft.address_check import answers
 from raftkafka.adapters.raft.link import Link
 from raftkafka.adapters.raft.log_limit import LimitedLog
 from raftkafka.adapters.raft.messages import Message, decode, encode
-from raftkafka.broker.audit import Refusals, visitor
+from raftkafka.broker.access.audit import Refusals, visitor
 from raftkafka.model.api.sasl import CLUSTER_SECRET
 from raftkafka.model.errors import StartupError
 from raftkafka.model.ids import NodeId

@@ -6,8 +6,8 @@ from collections.abc import Callable
 from copy import copy
 from typing import Final
 
-from raftkafka.broker.audit import Refusals
-from raftkafka.broker.metadata_store import MetadataStore
+from raftkafka.broker.access.audit import Refusals
+from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
 from raftkafka.model.context import RequestContext

@@ -11,8 +11,8 @@ from typing import Final, cast
 from raftkafka.broker.authorization.authorizer import Authorizer
 from raftkafka.broker.authorization.rules import Access, unrestricted
 from raftkafka.broker.authorization.table import RULES
-from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.services import Outcome, Routes
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.requests.services import Outcome, Routes
 from raftkafka.model.api import Request, Response, name_of
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.context import RequestContext

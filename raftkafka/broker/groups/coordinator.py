@@ -10,11 +10,11 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from itertools import islice
 
-from raftkafka.broker.coordinator_log import CoordinatorLog
+from raftkafka.broker.coordinators.internal_topic import InternalTopic
+from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.groups.shard import GroupShard
-from raftkafka.broker.internal_topic import InternalTopic
-from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.partition import Partition
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.partitions.partition import Partition
 from raftkafka.group.effects import GroupState
 from raftkafka.group.records import encode
 from raftkafka.metadata.changes import Changes

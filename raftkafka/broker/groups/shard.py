@@ -14,7 +14,7 @@ from functools import partial
 from typing import Any, Final
 
 from raftkafka.broker import background
-from raftkafka.broker.coordinator_log import CoordinatorLog, Settle
+from raftkafka.broker.coordinators.log import CoordinatorLog, Settle
 from raftkafka.group.effects import (
     Answer,
     AssignmentOf,

@@ -8,7 +8,7 @@ from __future__ import annotations
 from importlib import import_module
 from pkgutil import iter_modules
 
-from raftkafka.broker.services import Routes, Services
+from raftkafka.broker.requests.services import Routes, Services
 
 
 def all_routes(services: Services) -> Routes:

@@ -5,12 +5,12 @@ Layer 3. The response to a change is delayed until this broker's own image shows
 
 from __future__ import annotations
 
-from raftkafka.broker.audit import audit, described
-from raftkafka.broker.controller_channel import ControllerChannel
+from raftkafka.broker.access.audit import audit, described
 from raftkafka.broker.handlers.forwarding import forward
 from raftkafka.broker.handlers.metadata import APPLY_WAIT_S
-from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.services import Routes, Services
+from raftkafka.broker.membership.controller_channel import ControllerChannel
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.metadata.decide.acls import describe_acls
 from raftkafka.model.api.acls import (
     AclCreation,

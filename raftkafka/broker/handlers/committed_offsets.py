@@ -14,8 +14,8 @@ from typing import Final
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.groups.shard import refused_commit
 from raftkafka.broker.handlers.group_members import check_group_id
-from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.services import Routes, Services
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.transactions.verifying import Verifier
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.committed_offsets import (

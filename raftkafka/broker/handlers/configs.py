@@ -12,14 +12,14 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Final
 
-from raftkafka.broker.config_view import ConfigView, documentation
-from raftkafka.broker.controller_channel import ControllerChannel
+from raftkafka.broker.configs.loggers import alter_loggers, describe_loggers
+from raftkafka.broker.configs.store_reload import StoreReload, without_stores
+from raftkafka.broker.configs.view import ConfigView, documentation
 from raftkafka.broker.handlers.forwarding import forward
 from raftkafka.broker.handlers.metadata import APPLY_WAIT_S
-from raftkafka.broker.loggers import alter_loggers, describe_loggers
-from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.services import Routes, Services
-from raftkafka.broker.store_reload import StoreReload, without_stores
+from raftkafka.broker.membership.controller_channel import ControllerChannel
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.metadata.decide.configs import broker_of
 from raftkafka.metadata.image import ALL_BROKERS, Image
 from raftkafka.model.api.configs import (

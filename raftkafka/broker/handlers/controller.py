@@ -11,9 +11,9 @@ import asyncio
 from collections.abc import Callable
 from typing import Final, TypeVar
 
-from raftkafka.broker.audit import Refusals
-from raftkafka.broker.controller import Controller
-from raftkafka.broker.services import Routes, Services
+from raftkafka.broker.access.audit import Refusals
+from raftkafka.broker.controller.controller import Controller
+from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.model.api import Request, name_of
 from raftkafka.model.api.broker_lifecycle import (
     AlterPartition,

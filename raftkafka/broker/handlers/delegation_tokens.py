@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from raftkafka.broker.services import Routes, Services
+from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.model.api.delegation_tokens import DescribeDelegationToken, DescribeDelegationTokenResponse
 from raftkafka.model.context import ANONYMOUS, RequestContext
 from raftkafka.model.errors import ErrorCode

@@ -10,11 +10,11 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Final
 
-from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.partition import Partition
-from raftkafka.broker.purgatory import WAIT_MAX_S
-from raftkafka.broker.replicas import ReplicaTable
-from raftkafka.broker.services import Routes, Services
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
+from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.model.api.delete_records import (
     TO_HIGH_WATERMARK,
     DeleteRecords,

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from raftkafka.broker.controller import Controller
+from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.handlers.controller import NodesOnly
-from raftkafka.broker.services import Routes, Services
+from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.model.api.envelope import Envelope, EnvelopeResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError

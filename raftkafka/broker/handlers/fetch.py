@@ -1,7 +1,7 @@
 """Fetch: identifies the client, records follower progress and manages the fetch session.
 
 Layer 3. Consumers read below the high watermark, followers up to the log end. Only changed partitions are examined (see
-`broker.fetch_sessions`), so a follower of thousands of idle partitions costs next to nothing.
+`broker.fetch.sessions`), so a follower of thousands of idle partitions costs next to nothing.
 """
 
 from __future__ import annotations
@@ -10,14 +10,14 @@ import asyncio
 from dataclasses import replace
 from typing import Final
 
-from raftkafka.broker.fetch_reader import FetchReader, diverging
-from raftkafka.broker.fetch_request import FetchRequest
-from raftkafka.broker.fetch_sessions import FetchRow, FetchSession, FetchSessions, Topics
+from raftkafka.broker.fetch.reader import FetchReader, diverging
+from raftkafka.broker.fetch.replica_selector import RackAwareReplicaSelector
+from raftkafka.broker.fetch.request import FetchRequest
+from raftkafka.broker.fetch.sessions import FetchRow, FetchSession, FetchSessions, Topics
 from raftkafka.broker.handlers.controller import NodesOnly
-from raftkafka.broker.partition import Partition
-from raftkafka.broker.purgatory import Turns
-from raftkafka.broker.replica_selector import RackAwareReplicaSelector
-from raftkafka.broker.services import Routes, Services
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.partitions.purgatory import Turns
+from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.fetch import Fetch, FetchResponse

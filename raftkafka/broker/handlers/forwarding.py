@@ -11,7 +11,7 @@ from asyncio.tasks import sleep
 from collections.abc import Callable
 from typing import Final, TypeVar
 
-from raftkafka.broker.controller_channel import ControllerChannel
+from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.model.api import Request
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode

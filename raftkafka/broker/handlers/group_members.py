@@ -6,7 +6,7 @@ import asyncio
 from typing import Final
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
-from raftkafka.broker.services import Routes, Services
+from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.group.effects import Client
 from raftkafka.model.api.group_members import (
     Heartbeat,

@@ -9,11 +9,11 @@ import asyncio
 from asyncio.tasks import sleep
 from typing import Final
 
+from raftkafka.broker.coordinators.internal_topic import InternalTopic
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.handlers.group_members import check_group_id
-from raftkafka.broker.internal_topic import InternalTopic
-from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.services import Routes, Services
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.model.api.groups import (
     KEY_TYPE_GROUP,
     KEY_TYPE_TRANSACTION,

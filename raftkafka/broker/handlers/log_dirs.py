@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Container, Iterable
 from typing import Protocol
 
-from raftkafka.broker.partition import Partition
-from raftkafka.broker.services import Routes, Services
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.model.api.log_dirs import DescribedLogDir, DescribeLogDirs, DescribeLogDirsResponse, LogDirPartition
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode

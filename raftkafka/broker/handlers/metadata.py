@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 
-from raftkafka.broker.controller_channel import ControllerChannel
 from raftkafka.broker.handlers.forwarding import FORWARD_PURPOSE
-from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.services import Routes, Services
-from raftkafka.broker.topic_descriptions import TopicDescriptions
+from raftkafka.broker.handlers.topic_descriptions import TopicDescriptions
+from raftkafka.broker.membership.controller_channel import ControllerChannel
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Broker, Image
 from raftkafka.model.api.cluster import (

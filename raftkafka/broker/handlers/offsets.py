@@ -5,10 +5,10 @@ Layer 3.
 
 from __future__ import annotations
 
-from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.partition import Partition
-from raftkafka.broker.replicas import ReplicaTable
-from raftkafka.broker.services import Routes, Services
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.model.api.fetch import READ_COMMITTED
 from raftkafka.model.api.offsets import (
     EARLIEST,

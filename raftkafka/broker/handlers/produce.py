@@ -11,12 +11,12 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from raftkafka.broker.checking import CheckedPartition, CheckingProduce
-from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.partition import Partition
-from raftkafka.broker.purgatory import WAIT_MAX_S, CommitWait
-from raftkafka.broker.replicas import ReplicaTable
-from raftkafka.broker.services import Routes, Services
+from raftkafka.broker.handlers.produce_checks import CheckedPartition, CheckingProduce
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.partitions.purgatory import WAIT_MAX_S, CommitWait
+from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.transactions.producing import TransactionalProduce
 from raftkafka.model.api.produce import Produce, ProducePartition, ProducePartitionResponse, ProduceResponse
 from raftkafka.model.context import RequestContext

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.producer_ids import ProducerIds
-from raftkafka.broker.replicas import ReplicaTable
-from raftkafka.broker.services import Routes, Services
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
+from raftkafka.broker.transactions.producer_ids import ProducerIds
 from raftkafka.model.api.producers import (
     ActiveProducer,
     DescribeProducers,

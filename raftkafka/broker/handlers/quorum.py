@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import Final, TypeVar
 
-from raftkafka.broker.controller_channel import ControllerChannel
-from raftkafka.broker.services import Routes, Services
+from raftkafka.broker.membership.controller_channel import ControllerChannel
+from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.model.api import Request
 from raftkafka.model.api.features import UpdateFeatures, UpdateFeaturesResponse
 from raftkafka.model.api.quorum import AddRaftVoter, AddRaftVoterResponse, RemoveRaftVoter, RemoveRaftVoterResponse

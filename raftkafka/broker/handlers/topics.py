@@ -8,12 +8,12 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from raftkafka.broker.config_view import ConfigView
-from raftkafka.broker.controller_channel import ControllerChannel
+from raftkafka.broker.configs.view import ConfigView
 from raftkafka.broker.handlers.forwarding import forward
 from raftkafka.broker.handlers.metadata import APPLY_WAIT_S
-from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.services import Routes, Services
+from raftkafka.broker.membership.controller_channel import ControllerChannel
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.model.api.topics import (
     CreatedTopic,
     CreateTopics,

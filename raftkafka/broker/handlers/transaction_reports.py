@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from raftkafka.broker.services import Routes, Services
+from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.model.api.transactions import (
     DescribedTransaction,

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
-from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.services import Routes, Services
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.model.api.transactions import (
     AddOffsetsToTxn,

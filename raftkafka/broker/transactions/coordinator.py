@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterator
 
-from raftkafka.broker.coordinator_log import CoordinatorLog
-from raftkafka.broker.internal_topic import InternalTopic
-from raftkafka.broker.partition import Partition
+from raftkafka.broker.coordinators.internal_topic import InternalTopic
+from raftkafka.broker.coordinators.log import CoordinatorLog
+from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.transactions.marking import MarkerSender, MarkerWriter
 from raftkafka.broker.transactions.shard import TransactionShard
 from raftkafka.model.errors import ApiError, ErrorCode

@@ -11,10 +11,10 @@ from asyncio.tasks import sleep
 from typing import Final, Protocol, cast
 
 from raftkafka.broker import background
-from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.partition import Partition
-from raftkafka.broker.purgatory import CommitWait
-from raftkafka.broker.replicas import ReplicaTable
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.partitions.purgatory import CommitWait
+from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.model.api.transactions import (
     MarkedPartition,
     TxnMarker,

@@ -12,9 +12,9 @@ from dataclasses import replace
 from typing import Final, cast
 
 from raftkafka.broker import background
-from raftkafka.broker.partition import Partition
-from raftkafka.broker.replicas import ReplicaTable
-from raftkafka.broker.services import Outcome
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.requests.services import Outcome
 from raftkafka.broker.transactions.verifying import Verifier
 from raftkafka.model.api import Response
 from raftkafka.model.api.produce import Produce, ProducePartitionResponse, ProduceResponse

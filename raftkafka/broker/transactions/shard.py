@@ -14,7 +14,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from typing import Final
 
 from raftkafka.broker import background
-from raftkafka.broker.coordinator_log import CoordinatorLog
+from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.transactions.deadlines import Deadlines
 from raftkafka.broker.transactions.marking import MarkerSender
 from raftkafka.model.api.transactions import AddPartitionsToTxn, EndTxn

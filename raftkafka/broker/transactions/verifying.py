@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final, cast
 
-from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.partition import Partition
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.model.api.transactions import AddPartitionsToTxn, AddPartitionsToTxnResponse, TxnTopic
 from raftkafka.model.errors import ApiError, ErrorCode

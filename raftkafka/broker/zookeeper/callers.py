@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from raftkafka.broker.audit import Refusals, visitor
+from raftkafka.broker.access.audit import Refusals, visitor
 from raftkafka.model.context import RequestContext
 from raftkafka.model.zookeeper.errors import ZkErrorCode
 from raftkafka.model.zookeeper.ops import ErrorResult, MultiResult

@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Callable
 
 from raftkafka.broker.background import Tasks
-from raftkafka.broker.controller_channel import ControllerChannel
+from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.zookeeper.callers import Callers
 from raftkafka.broker.zookeeper.sessions import PURPOSE, Client, Sessions
 from raftkafka.metadata.znodes.draft import Outcome

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from raftkafka.broker.audit import visitor
+from raftkafka.broker.access.audit import visitor
+from raftkafka.broker.access.passwords import Passwords
 from raftkafka.broker.authorization.authorizer import Authorizer
-from raftkafka.broker.passwords import Passwords
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
 
 _TOPIC_CONFIGS: Final = "/config/topics/"

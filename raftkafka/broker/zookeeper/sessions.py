@@ -13,8 +13,8 @@ from collections.abc import Callable
 from typing import Final
 
 from raftkafka.broker.background import Tasks
-from raftkafka.broker.controller_channel import ControllerChannel
-from raftkafka.broker.metadata_store import MetadataStore
+from raftkafka.broker.membership.controller_channel import ControllerChannel
+from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.zookeeper import digest
 from raftkafka.broker.zookeeper.callers import Callers
 from raftkafka.metadata.image import Image

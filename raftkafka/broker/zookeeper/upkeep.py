@@ -11,8 +11,8 @@ import logging
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from typing import Final
 
-from raftkafka.broker.controller_queue import Decide
-from raftkafka.broker.metadata_store import MetadataStore
+from raftkafka.broker.controller.queue import Decide
+from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.commands import Command
 from raftkafka.metadata.decide import Decision, kafka_znodes_upkeep

@@ -99,8 +99,8 @@ def adopt(properties: str, directories: Sequence[str]) -> int:
 
 async def _adopt(properties: str, directories: Sequence[str]) -> int:
     from raftkafka.cli.output import line, say, sentence
-    from raftkafka.node.adopting import Refused, adopt_each
     from raftkafka.node.main import load_settings
+    from raftkafka.offline.adopting import Refused, adopt_each
 
     refused = partitions = records = 0
     async with aclosing(adopt_each(load_settings(properties), directories)) as results:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from raftkafka.broker.audit import FIELD_LENGTH_MAX, REMEMBERED_MAX, REPEATED_AFTER_S, Refusals, visitor
+from raftkafka.broker.access.audit import FIELD_LENGTH_MAX, REMEMBERED_MAX, REPEATED_AFTER_S, Refusals, visitor
 from raftkafka.ports.access import Caller
 
 DETAILS_MAX: Final = 200

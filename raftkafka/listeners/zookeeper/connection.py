@@ -15,7 +15,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final, cast
 
-from raftkafka.broker.audit import Refusals, visitor
+from raftkafka.broker.access.audit import Refusals, visitor
 from raftkafka.listeners.held_bytes import LIGHT_BYTES, HeldBytes
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.listeners.receive_ring import ReceiveRing

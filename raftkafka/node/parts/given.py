@@ -7,7 +7,7 @@ from random import Random
 from uuid import UUID
 
 from raftkafka.adapters.prometheus import PrometheusProbe
-from raftkafka.broker.metadata_store import MetadataStore
+from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.model.features import FeatureRange
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.values import Settings

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from uuid import UUID
 
-from raftkafka.broker.controller_channel import ControllerChannel
+from raftkafka.broker.coordinators.internal_topic import InternalTopic
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.groups.offsets_topic import offsets_topic
-from raftkafka.broker.internal_topic import InternalTopic
+from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.node.parts.given import Given
 
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 from typing import Final
 
 from raftkafka.adapters.raft.consensus import RaftConsensus
-from raftkafka.broker.cleaner import LogCleaner
+from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.groups.coordinator import GroupCoordinator
-from raftkafka.broker.housekeeping import Duty, Housekeeping
-from raftkafka.broker.isr import IsrProposer
-from raftkafka.broker.live_settings import LiveSettings
-from raftkafka.broker.log_dirs import LogDirs
-from raftkafka.broker.replicas import ReplicaTable
+from raftkafka.broker.logs.cleaner import LogCleaner
+from raftkafka.broker.logs.housekeeping import Duty, Housekeeping
+from raftkafka.broker.logs.log_dirs import LogDirs
+from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.replication.isr import IsrProposer
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.model.settings.values import FlushPolicy
 from raftkafka.node.parts.given import Given

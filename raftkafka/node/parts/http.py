@@ -9,9 +9,9 @@ from functools import cache
 from typing import TYPE_CHECKING, Final
 
 from raftkafka.adapters.prometheus import PrometheusProbe
-from raftkafka.broker.audit import visitor
-from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.services import Services
+from raftkafka.broker.access.audit import visitor
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.requests.services import Services
 from raftkafka.listeners.http.access import USER, Access
 from raftkafka.model.context import ANONYMOUS
 from raftkafka.model.rights import (
@@ -27,7 +27,7 @@ from raftkafka.node.parts.security import Security
 from raftkafka.ports.access import Caller
 
 if TYPE_CHECKING:
-    from raftkafka.broker.caller_view import CallerViews, View
+    from raftkafka.broker.access.caller_view import CallerViews, View
     from raftkafka.client.connection.pool import Channel, Connect
     from raftkafka.console.node import ConnectAs
     from raftkafka.listeners.http.app import Console
@@ -82,7 +82,7 @@ def http_port(
 
     @cache
     def views() -> CallerViews:
-        from raftkafka.broker.caller_view import CallerViews
+        from raftkafka.broker.access.caller_view import CallerViews
 
         return CallerViews(services, security.authorizer, probe)
 
@@ -139,7 +139,7 @@ class _Users:
     """Implements `listeners.http.access.Users` for the users of the cluster and of the settings file."""
 
     def __init__(self, settings: Settings, store: MetadataStore, cover: Callable[[], bytes]) -> None:
-        from raftkafka.broker.passwords import Passwords
+        from raftkafka.broker.access.passwords import Passwords
 
         self._store = store
         fixed = {name: password for _, each in settings.sasl for name, password in each.plain_users}

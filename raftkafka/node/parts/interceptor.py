@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from raftkafka.broker.services import Services
+from raftkafka.broker.requests.services import Services
 from raftkafka.listeners.surroundings import Dispatch
 from raftkafka.model.context import RequestContext
 

@@ -8,10 +8,10 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from raftkafka.adapters.tracing import Tracing
-from raftkafka.broker.client_quotas import ClientQuotas
-from raftkafka.broker.dispatch import Dispatch
 from raftkafka.broker.handlers import all_routes
-from raftkafka.broker.services import Services
+from raftkafka.broker.requests.client_quotas import ClientQuotas
+from raftkafka.broker.requests.dispatch import Dispatch
+from raftkafka.broker.requests.services import Services
 from raftkafka.listeners.arrivals import Arrivals
 from raftkafka.listeners.hold import Gate
 from raftkafka.listeners.server import BrokerServer
@@ -24,7 +24,7 @@ from raftkafka.node.parts.interceptor import Interceptor
 from raftkafka.node.parts.security import Security
 
 if TYPE_CHECKING:
-    from raftkafka.broker.tracing import TracedDispatch
+    from raftkafka.broker.requests.tracing import TracedDispatch
 
 
 def build_listeners(
@@ -113,7 +113,7 @@ def _arrivals(given: Given, listener: Listener) -> Arrivals:
 
 def _traced(given: Given, dispatch: AnyDispatch, tracing: Tracing) -> TracedDispatch:
     # Loaded only where requests are traced.
-    from raftkafka.broker.tracing import TracedDispatch
+    from raftkafka.broker.requests.tracing import TracedDispatch
 
     def topic_name(topic_id: TopicId) -> str | None:
         topic = given.store.image.topics.get(topic_id)

@@ -8,9 +8,9 @@ from typing import Final
 from raftkafka.adapters.peers import NodePeers
 from raftkafka.adapters.raft.consensus import RaftConsensus
 from raftkafka.adapters.tracing import Tracing
-from raftkafka.broker.controller import Controller, Guard
-from raftkafka.broker.controller_channel import ControllerChannel
-from raftkafka.broker.controller_queue import ControllerQueue
+from raftkafka.broker.controller.controller import Controller, Guard
+from raftkafka.broker.controller.queue import ControllerQueue
+from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId, TopicId
 from raftkafka.node.parts.given import Given
@@ -95,7 +95,7 @@ def _controller_queue(given: Given, consensus: RaftConsensus, tracing: Tracing |
     more = {}
     if tracing is not None:
         # Loaded only where requests are traced.
-        from raftkafka.broker.tracing import TracedControllerQueue
+        from raftkafka.broker.requests.tracing import TracedControllerQueue
 
         kind, more = TracedControllerQueue, {"tracer": tracing.tracer}
     return kind(

@@ -16,8 +16,8 @@ from raftkafka.node.parts.given import Given
 
 if TYPE_CHECKING:
     from raftkafka.adapters.tls import ListenerTls
+    from raftkafka.broker.access.logins import ClientLogins
     from raftkafka.broker.authorization.authorizer import Authorizer
-    from raftkafka.broker.logins import ClientLogins
 
 CONTROLLER: Final = "CONTROLLER"
 
@@ -51,7 +51,7 @@ def build_security(given: Given) -> Security:
 
 
 def _logins(given: Given, settings: SaslSettings) -> ClientLogins:
-    from raftkafka.broker.logins import ClientLogins
+    from raftkafka.broker.access.logins import ClientLogins
 
     check_token = None
     if OAUTHBEARER in settings.mechanisms:

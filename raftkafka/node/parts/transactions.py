@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 
+from raftkafka.broker.coordinators.internal_topic import InternalTopic
 from raftkafka.broker.groups.coordinator import GroupCoordinator
-from raftkafka.broker.internal_topic import InternalTopic
-from raftkafka.broker.replicas import ReplicaTable
-from raftkafka.broker.transaction_statistics import CountingMarkerSender, TransactionStatisticsReader
+from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.broker.transactions.marking import MarkerWriter
+from raftkafka.broker.transactions.statistics import CountingMarkerSender, TransactionStatisticsReader
 from raftkafka.model.api.topics import NewTopic
 from raftkafka.model.ids import ProducerId
 from raftkafka.model.settings.values import TransactionSettings

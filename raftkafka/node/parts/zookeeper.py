@@ -79,7 +79,7 @@ def build_zookeeper_port(
 def _guard(given: Given, security: Security, listener: str) -> ZooKeeperGuard | None:
     if security.authorizer is None:
         return None
-    from raftkafka.broker.passwords import Passwords
+    from raftkafka.broker.access.passwords import Passwords
     from raftkafka.broker.zookeeper.guard import ZooKeeperGuard
 
     passwords = Passwords(given.store, cover=security.cover)

@@ -12,9 +12,9 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
-from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.partial_refusals import after, refuse_rows
-from raftkafka.broker.services import Outcome
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.requests.partial_refusals import after, refuse_rows
+from raftkafka.broker.requests.services import Outcome
 from raftkafka.listeners.surroundings import Dispatch
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata

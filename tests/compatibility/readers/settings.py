@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from raftkafka.broker.config_view import ConfigView
+from raftkafka.broker.configs.view import ConfigView
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.metadata.topic_configs import TOPIC_CONFIGS
 from raftkafka.metadata.topic_configs import why_invalid as why_not_of_topic

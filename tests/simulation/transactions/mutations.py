@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Any, Final
 
-from raftkafka.broker.coordinator_log import CoordinatorLog
+from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.transactions.deadlines import Deadlines
 from raftkafka.broker.transactions.marking import PURPOSE, MarkerSender
 from raftkafka.broker.transactions.shard import LoadedTransactions, TransactionShard

@@ -13,7 +13,7 @@ from dataclasses import replace
 from random import Random
 from typing import Final
 
-from raftkafka.broker.partition import Partition
+from raftkafka.broker.partitions.partition import Partition
 from raftkafka.client import Admin, ApiError, Consumer, TopicPartition
 from raftkafka.model.api.committed_offsets import OffsetFetch, OffsetFetchGroup
 from raftkafka.model.api.groups import KEY_TYPE_GROUP

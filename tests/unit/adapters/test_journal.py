@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from raftkafka.adapters.journal import JournalHandler, goes_to_journal, priority
-from raftkafka.broker.partition import Partition
+from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.ids import PartitionIndex, TopicId, TopicIdPartition
 
 TOPIC_ID = TopicId(bytes(range(16)))

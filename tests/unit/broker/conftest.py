@@ -12,23 +12,23 @@ from types import SimpleNamespace
 import pytest
 
 from raftkafka.adapters.disk import OsDisk
-from raftkafka.broker.controller import Controller
-from raftkafka.broker.controller_channel import ControllerChannel
-from raftkafka.broker.controller_queue import ControllerQueue
-from raftkafka.broker.fetch_reader import FetchReader
-from raftkafka.broker.fetch_sessions import FetchSessions
-from raftkafka.broker.fetcher import Fetchers, LeaderFetcher
+from raftkafka.broker.configs.live_settings import LiveSettings
+from raftkafka.broker.controller.controller import Controller
+from raftkafka.broker.controller.queue import ControllerQueue
+from raftkafka.broker.coordinators.internal_topic import InternalTopic
+from raftkafka.broker.fetch.reader import FetchReader
+from raftkafka.broker.fetch.sessions import FetchSessions
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.groups.offsets_topic import offsets_topic
 from raftkafka.broker.handlers.fetch import FetchHandler
 from raftkafka.broker.handlers.produce import ProduceHandler
-from raftkafka.broker.internal_topic import InternalTopic
-from raftkafka.broker.live_settings import LiveSettings
-from raftkafka.broker.log_dirs import LogDirs
-from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.partition import Partition
-from raftkafka.broker.reconciler import Reconciler
-from raftkafka.broker.replicas import ReplicaTable
+from raftkafka.broker.logs.log_dirs import LogDirs
+from raftkafka.broker.membership.controller_channel import ControllerChannel
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.partitions.reconciler import Reconciler
+from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.replication.fetcher import Fetchers, LeaderFetcher
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.broker.transactions.marking import MarkerSender, MarkerWriter
 from raftkafka.broker.transactions.verifying import Verifier

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.broker.config_view import ConfigView
+from raftkafka.broker.configs.view import ConfigView
 from raftkafka.metadata.image import Image
 from raftkafka.model.settings.keys import BY_NAME
 from raftkafka.model.settings.values import Settings

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from raftkafka.broker.replicas import ReplicaTable
+from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.model.ids import BrokerEpoch
 
 

@@ -10,7 +10,7 @@ import struct
 
 import pytest
 
-from raftkafka.broker.metadata_store import MetadataStore
+from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.client.connection.connection import Connection, ConnectionClosedError
 from raftkafka.listeners.connection import PARTS_WAITING_MAX
 from raftkafka.model.api.cluster import ApiVersions, DescribeCluster, Metadata, MetadataResponse

@@ -11,8 +11,8 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
-from raftkafka.broker.logins import ClientLogins
-from raftkafka.broker.metadata_store import MetadataStore
+from raftkafka.broker.access.logins import ClientLogins
+from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.listeners.connection import ServerConnection
 from raftkafka.listeners.server import BrokerServer
 from raftkafka.model.api.cluster import DescribeCluster

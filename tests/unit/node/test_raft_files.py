@@ -25,7 +25,7 @@ from raftkafka.model.features import SUPPORTED
 from raftkafka.model.ids import DirectoryId, NodeId, RaftIndex
 from raftkafka.model.settings.values import Settings, Voter
 from raftkafka.node.raft_files import raft_path
-from raftkafka.node.restoring import follow, join
+from raftkafka.offline.restoring import follow, join
 from raftkafka.ports.consensus import RaftVoter
 from raftkafka.ports.probe import NullProbe
 from raftkafka.storage.directory import identify

@@ -11,8 +11,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftkafka.broker import passwords
-from raftkafka.broker.passwords import Passwords
+from raftkafka.broker.access import passwords
+from raftkafka.broker.access.passwords import Passwords
 from raftkafka.model.errors import LoginRefusedError
 from raftkafka.model.rights import CredentialKey, ScramCredential, ScramMechanism
 from raftkafka.security.decoys import Decoys

@@ -7,7 +7,7 @@ import asyncio
 import pytest
 from crc32c import crc32c
 
-from raftkafka.broker.coordinator_log import CoordinatorLog
+from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.groups import coordinator
 from raftkafka.broker.handlers.committed_offsets import CommittedOffsetsHandler
 from raftkafka.broker.handlers.group_members import MembershipHandler

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.broker.purgatory import WAIT_MAX_S
+from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
 from raftkafka.model.api.fetch import Fetch, FetchPartition
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import CorruptionError, ErrorCode, InvariantViolationError, StorageError

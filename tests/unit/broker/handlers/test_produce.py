@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from raftkafka.broker.purgatory import WAIT_MAX_S
+from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import PartitionIndex, TopicId, TopicIdPartition
 from raftkafka.record.build import encode_values

@@ -3,7 +3,7 @@
 import pytest
 
 from raftkafka.adapters.settings_files import lint_files
-from raftkafka.broker.config_view import ConfigView
+from raftkafka.broker.configs.view import ConfigView
 from raftkafka.metadata.image import Image
 from raftkafka.model.settings import logins, tls
 from raftkafka.model.settings.dynamic import not_dynamic

@@ -1,0 +1,1 @@
+"""Layer 3: the configs that clients see and change."""

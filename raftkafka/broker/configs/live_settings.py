@@ -1,0 +1,43 @@
+"""This node's effective settings: its file, overridden by the dynamic configs in the metadata (KIP-226).
+
+Layer 3. Created before its readers, so that it is the first subscriber to get a new image.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.metadata.changes import Changes
+from raftkafka.metadata.image import ALL_BROKERS, Image
+from raftkafka.model.settings.dynamic import overlaid
+from raftkafka.model.settings.values import LogSettings, ReplicaSettings, Settings
+
+_log = logging.getLogger("raftkafka.settings")
+
+
+class LiveSettings:
+    """Do not cache `log` and `replica`. `on_change` is called after they change, before other subscribers get the
+    image.
+    """
+
+    def __init__(self, settings: Settings, store: MetadataStore) -> None:
+        self.file = settings
+        """The settings that the node started with."""
+        self.log: LogSettings = settings.log
+        self.replica: ReplicaSettings = settings.replica
+        self.on_change: list[Callable[[], None]] = []
+        store.subscribe(self._on_change)
+
+    def _on_change(self, image: Image, changes: Changes) -> None:
+        if not changes.broker_configs:
+            return
+        of_all, own = image.broker_configs.get(ALL_BROKERS, {}), image.broker_configs.get(self.file.node_id, {})
+        settings = overlaid(self.file, {**of_all, **own})
+        if (settings.log, settings.replica) == (self.log, self.replica):
+            return
+        _log.info("dynamic configs in force: %s", ", ".join(f"{k}={v}" for k, v in {**of_all, **own}.items()) or "none")
+        self.log, self.replica = settings.log, settings.replica
+        for tell in self.on_change:
+            tell()

@@ -1,0 +1,198 @@
+"""The content of DescribeConfigs: every config with its value, source and synonyms.
+
+Layer 3, pure. The precedence is Kafka's: the topic, this broker, all brokers, the file, the default.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from enum import Enum
+from typing import Final
+
+from raftkafka.broker.configs.implied import implied_configs
+from raftkafka.metadata.image import ALL_BROKERS, Image, Topic
+from raftkafka.metadata.topic_configs import TOPIC_CONFIGS, WITHOUT_EFFECT, TopicConfig
+from raftkafka.model.api.configs import ConfigSource, ConfigSynonym, ConfigType, DescribedConfig, ResourceType
+from raftkafka.model.frozen import frozen
+from raftkafka.model.settings.dynamic import DYNAMIC
+from raftkafka.model.settings.keys import BY_NAME, HOUR_MS, KEYS, MINUTE_MS, Key
+from raftkafka.model.settings.security_keys import is_secret
+from raftkafka.model.settings.values import Settings, Voter
+
+_DEFAULTS: Final = Settings()
+_OF_TOPICS: Final = {**TOPIC_CONFIGS, **{name: each for name, each in WITHOUT_EFFECT.items() if each.default}}
+_KAFKAS_DEFAULTS: Final = {
+    "log.retention.hours": "168",
+    "log.retention.minutes": None,
+    "log.roll.hours": "168",
+    "log.roll.jitter.hours": "0",
+}
+"""As in Kafka, a key in a coarser unit keeps its default when a key that takes precedence is set."""
+
+
+@frozen
+class ConfigView:
+    """The configs as one broker sees them: `settings` are those of its file."""
+
+    settings: Settings
+    image: Image
+
+    def of_topic(self, topic: Topic) -> Iterator[DescribedConfig]:
+        return self.of_topic_with(topic.configs)
+
+    def of_topic_with(self, configs: Mapping[str, str]) -> Iterator[DescribedConfig]:
+        """The configs of a topic with these overrides."""
+        for name, config in _OF_TOPICS.items():
+            behind = self._behind(config.broker_keys) if config.broker_keys else _default(name, config)
+            own = configs.get(name) if name in TOPIC_CONFIGS else None
+            if own is not None:
+                behind = [ConfigSynonym(name=name, value=own, source=ConfigSource.DYNAMIC_TOPIC_CONFIG), *behind]
+            value = behind[0].value
+            if own is None and config.broker_keys and behind[0].source >= ConfigSource.STATIC_BROKER_CONFIG:
+                # Use the unit of the topic config, whichever broker key supplied the value.
+                value = _text(_field(self.settings, BY_NAME[config.broker_keys[0]]))
+            yield DescribedConfig(
+                name=name,
+                value=value,
+                source=behind[0].source,
+                config_type=config.kind,
+                synonyms=tuple(behind),
+            )
+
+    def of_broker(self) -> Iterator[DescribedConfig]:
+        """The configs of this broker."""
+        given = dict(self.settings.given)
+        names: dict[tuple[str, str], list[str]] = {}
+        for key in KEYS:
+            names.setdefault((key.section, key.field), []).append(key.name)
+        for same in names.values():
+            first = BY_NAME[same[0]]
+            behind = self._behind(tuple(same))
+            value = behind[0].value
+            if behind[0].source >= ConfigSource.STATIC_BROKER_CONFIG:
+                value = _text(_field(self.settings, first))
+            yield _broker_config(first.name, value, behind, _kind(first))
+            for other in same[1:]:
+                if other in given:
+                    yield _alone(other, given[other], ConfigSource.STATIC_BROKER_CONFIG, _kind(first))
+                elif other in _KAFKAS_DEFAULTS:
+                    yield _alone(other, _KAFKAS_DEFAULTS[other], ConfigSource.DEFAULT_CONFIG, _kind(first))
+                else:
+                    yield _broker_config(other, value, behind, _kind(first))
+        kinds: dict[str, ConfigType] = {}
+        for name, kind, implied in implied_configs(self.settings):
+            kinds[name] = kind
+            if name not in given:
+                yield _alone(name, _text(implied), ConfigSource.DEFAULT_CONFIG, kind)
+        for name, text in given.items():
+            if name not in BY_NAME:
+                yield _alone(name, text, ConfigSource.STATIC_BROKER_CONFIG, kinds.get(name, ConfigType.STRING))
+
+    def of_all_brokers(self) -> Iterator[DescribedConfig]:
+        """Only the cluster-wide defaults that were set explicitly, as in Kafka."""
+        for name, value in self.image.broker_configs.get(ALL_BROKERS, {}).items():
+            yield _alone(name, value, ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG, _kind(BY_NAME[name]))
+
+    def _behind(self, names: tuple[str, ...]) -> list[ConfigSynonym]:
+        """The values of these broker keys in order of precedence, ending with the default."""
+        found: list[ConfigSynonym] = []
+        for node_id, source in (
+            (self.settings.node_id, ConfigSource.DYNAMIC_BROKER_CONFIG),
+            (ALL_BROKERS, ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG),
+        ):
+            configs = self.image.broker_configs.get(node_id, {})
+            found += [ConfigSynonym(name=name, value=configs[name], source=source) for name in names if name in configs]
+        given = dict(self.settings.given)
+        static = [name for name in names if name in given]
+        value, default = _field(self.settings, BY_NAME[names[0]]), _default_of(self.settings, BY_NAME[names[0]])
+        for name in static:
+            found.append(ConfigSynonym(name=name, value=given[name], source=ConfigSource.STATIC_BROKER_CONFIG))
+        if not static and value != default:
+            # Given to the node by other means than a file.
+            found.append(ConfigSynonym(name=names[0], value=_text(value), source=ConfigSource.STATIC_BROKER_CONFIG))
+        found.append(ConfigSynonym(name=names[0], value=_text(default), source=ConfigSource.DEFAULT_CONFIG))
+        return found
+
+
+def documentation(resource_type: int, name: str) -> str | None:
+    """The description of a config; None for an unknown one."""
+    if resource_type == ResourceType.TOPIC:
+        if name in WITHOUT_EFFECT:
+            return "accepted for compatibility; has no effect"
+        config = TOPIC_CONFIGS[name]
+        return config.meaning or BY_NAME[config.broker_keys[0]].meaning
+    return BY_NAME[name].meaning if name in BY_NAME else None
+
+
+def _default(name: str, config: TopicConfig) -> list[ConfigSynonym]:
+    return [ConfigSynonym(name=name, value=config.default, source=ConfigSource.DEFAULT_CONFIG)]
+
+
+def _alone(name: str, value: str | None, source: ConfigSource, kind: ConfigType) -> DescribedConfig:
+    """A broker config that is its own only synonym."""
+    return _broker_config(name, value, [ConfigSynonym(name=name, value=value, source=source)], kind)
+
+
+def _broker_config(name: str, value: str | None, behind: list[ConfigSynonym], kind: ConfigType) -> DescribedConfig:
+    sensitive = is_secret(name)
+    return DescribedConfig(
+        name=name,
+        value=None if sensitive else value,
+        source=behind[0].source,
+        read_only=name not in DYNAMIC,
+        is_sensitive=sensitive,
+        config_type=ConfigType.PASSWORD if sensitive else kind,
+        synonyms=() if sensitive else tuple(behind),
+    )
+
+
+def _field(settings: Settings, key: Key) -> object:
+    """The value of a setting in the unit of `key`. Settings hold minutes and hours as milliseconds."""
+    value: object = getattr(getattr(settings, key.section) if key.section else settings, key.field)
+    if value is None:
+        return _derived(settings).get(key.name)
+    if isinstance(value, int) and value > 0 and key.name.endswith((".minutes", ".hours")):
+        return value // (HOUR_MS if key.name.endswith(".hours") else MINUTE_MS)
+    return value
+
+
+def _default_of(settings: Settings, key: Key) -> object:
+    return _derived(settings).get(key.name, _field(_DEFAULTS, key))
+
+
+def _derived(settings: Settings) -> dict[str, int]:
+    """The defaults that depend on other settings."""
+    voters = len(settings.voters)
+    return {
+        "offsets.topic.replication.factor": _DEFAULTS.groups.replication_factor(voters),
+        "transaction.state.log.replication.factor": _DEFAULTS.transactions.replication_factor(voters),
+        "transaction.state.log.min.isr": min(2, settings.transactions.replication_factor(voters)),
+    }
+
+
+def _text(value: object) -> str | None:
+    """A value formatted as in a settings file; None if it is unset."""
+    if value is None:
+        return None
+    if isinstance(value, bool):
+        return "true" if value else "false"
+    if isinstance(value, tuple):
+        return ",".join(_text(each) or "" for each in value)
+    if isinstance(value, Enum):
+        return str(value.value)
+    if isinstance(value, Voter):
+        return f"{value.node_id}@{value.host}:{value.port}"
+    return str(value)
+
+
+def _kind(key: Key) -> ConfigType:
+    default = _field(_DEFAULTS, key)
+    if isinstance(default, bool):
+        return ConfigType.BOOLEAN
+    if isinstance(default, int):
+        return (
+            ConfigType.LONG if key.name.endswith((".ms", ".bytes", ".rate", ".hours", ".minutes")) else ConfigType.INT
+        )
+    if isinstance(default, float):
+        return ConfigType.DOUBLE
+    return ConfigType.LIST if isinstance(default, tuple) else ConfigType.STRING

@@ -1,0 +1,1 @@
+"""Layer 3: the duties of the node that leads Raft."""

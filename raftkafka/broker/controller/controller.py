@@ -1,0 +1,543 @@
+"""The controller: the duties of the node that leads Raft.
+
+Layer 3. It tracks broker heartbeats (soft state), fences brokers that stop sending them, and uses `metadata.decide` to
+turn requests into commands. It acts only between a barrier in its own term and the loss of its leadership. When a
+broker's connection closes, the controller probes the broker and fences it if it does not answer, so failover need not
+wait for the session timeout. The probe is repeated while the link is down, because a dying process may still answer the
+first one.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from asyncio.tasks import sleep
+from collections.abc import Callable
+from functools import partial
+from random import Random
+from typing import Any, Final, Protocol
+
+from raftkafka.broker.background import Tasks
+from raftkafka.broker.controller.leader_balance import LeaderBalance
+from raftkafka.broker.controller.liveness import BrokerLiveness
+from raftkafka.broker.controller.queue import ControllerQueue, Decide
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.zookeeper.upkeep import ZooKeeperUpkeep
+from raftkafka.metadata.decide import (
+    Decision,
+    acls,
+    brokers,
+    configs,
+    elections,
+    features,
+    new_partitions,
+    partitions,
+    producers,
+    quotas,
+    reassignments,
+    topics,
+    users,
+    znodes,
+)
+from raftkafka.metadata.decide.available_brokers import available_brokers
+from raftkafka.metadata.decide.kafka_znodes import Rules
+from raftkafka.metadata.image import Broker, Defaults, Image
+from raftkafka.metadata.znodes.kafka_znodes import CONTROLLER
+from raftkafka.model.api import Request, Response
+from raftkafka.model.api.acls import CreateAcls, DeleteAcls
+from raftkafka.model.api.broker_lifecycle import (
+    AlterPartition,
+    BrokerHeartbeat,
+    BrokerHeartbeatResponse,
+    BrokerRegistration,
+)
+from raftkafka.model.api.configs import IncrementalAlterConfigs
+from raftkafka.model.api.elections import ElectLeaders
+from raftkafka.model.api.features import UpdateFeatures
+from raftkafka.model.api.partitions import CreatePartitions
+from raftkafka.model.api.producers import AllocateProducerIds
+from raftkafka.model.api.quorum import (
+    NO_DIRECTORY,
+    AddRaftVoter,
+    AddRaftVoterResponse,
+    RemoveRaftVoter,
+    RemoveRaftVoterResponse,
+)
+from raftkafka.model.api.quotas import AlterClientQuotas
+from raftkafka.model.api.reassignments import AlterPartitionReassignments, ListPartitionReassignments
+from raftkafka.model.api.scram import AlterUserScramCredentials
+from raftkafka.model.api.topics import CreateTopics, DeleteTopics
+from raftkafka.model.api.znodes import AlterZkSession, ChangeZnodes, TouchZkSessions
+from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.features import SUPPORTED, FeatureRange
+from raftkafka.model.ids import NodeId, Term, TimestampMs, TopicId
+from raftkafka.model.settings.values import Settings
+from raftkafka.ports.consensus import Consensus, NotLeaderError, OutcomeUnknownError, RaftVoter
+from raftkafka.ports.peer import Peers
+from raftkafka.ports.probe import Probe
+
+_log = logging.getLogger("raftkafka.controller")
+
+INITIALIZE_RETRY_S: Final = 0.1
+BARRIER_RETRY_S: Final = 0.02
+PROBES: Final = 2
+"""How often a broker is probed if it keeps answering while its link stays down."""
+PROBE_AGAIN_S: Final = 0.2
+BROKERS_START_S: Final = 10.0
+"""How long, after an election, a request waits for brokers that are still starting."""
+VOTER_PATIENCE_MAX_S: Final = 60.0
+"""The longest wait for an observer to catch up, regardless of the request's timeout."""
+
+
+class Guard(Protocol):
+    """Checks a client's rights in `image`. Implemented by `authorization.changes.ChangeRights`."""
+
+    def __call__(self, caller: RequestContext, image: Image, request: Request, proceed: Callable[[Any], Any]) -> Any:
+        """What `proceed` returns for the permitted rows, with the refusals added; a response if no row is permitted.
+
+        Raises:
+            ApiError: the whole request is refused.
+        """
+
+
+class Controller:
+    """Active only on the node that leads Raft. `guard` is None if the node has no authorizer."""
+
+    def __init__(
+        self,
+        *,
+        settings: Settings,
+        consensus: Consensus,
+        queue: ControllerQueue,
+        store: MetadataStore,
+        peers: Peers,
+        probe: Probe,
+        random: Random,
+        known_features: FeatureRange = SUPPORTED,
+        new_cluster_id: Callable[[], str],
+        new_topic_id: Callable[[], TopicId],
+        now_ms: Callable[[], TimestampMs],
+        guard: Guard | None = None,
+    ) -> None:
+        self.guard = guard
+        self._settings = settings
+        self._consensus = consensus
+        self._queue = queue
+        self._store = store
+        self._peers = peers
+        self._probe = probe
+        self._random = random
+        self._features = known_features
+        self._new_cluster_id = new_cluster_id
+        self._new_topic_id = new_topic_id
+        self._liveness = BrokerLiveness(timeout_s=settings.controller.broker_session_timeout_ms / 1000)
+        self._tasks = Tasks("controller")
+        self._suspected: dict[NodeId, int] = {}
+        self._fencing: set[NodeId] = set()
+        self._timer: asyncio.TimerHandle | None = None
+        self._term: Term | None = None
+        self._next_tick = 0.0
+        self._woke_at = self._confirmed_at = 0.0
+        self._in_office_since = 0.0
+        self._vacated = -1
+        self._balance = LeaderBalance(settings=settings.controller, store=store, submit=queue.submit, probe=probe)
+        self._zookeeper = ZooKeeperUpkeep(
+            store=store,
+            submit=queue.submit,
+            now=self._now,
+            now_ms=now_ms,
+            probe=probe,
+            delete_topic_enable=settings.delete_topic_enable,
+        )
+        self.active = False
+        consensus.on_leader_change(self._leader_changed)
+        consensus.on_peer_change(self._peer_changed)
+
+    async def handle(self, request: Request, caller: RequestContext | None = None) -> Response:
+        """Handle a request of the client `caller`, or of a node.
+
+        Raises:
+            ApiError: NOT_CONTROLLER if this node is not the controller, or the caller lacks a right to the cluster.
+        """
+        if not self.active:
+            raise ApiError(ErrorCode.NOT_CONTROLLER, "this node is not the controller")
+        match request:
+            case BrokerHeartbeat() if caller is None:
+                return await self._heartbeat(request)
+            case BrokerRegistration() if caller is None:
+                return await self._register(request)
+            case TouchZkSessions() if caller is None:
+                return self._zookeeper.heard(request)
+            case AddRaftVoter() | RemoveRaftVoter():
+                changed: Response = await self.check_here(caller, request, self._change_voters)
+                return changed
+            case CreateTopics():
+                default = self._settings.default_replication_factor
+                factors = [
+                    default if each.replication_factor == -1 else each.replication_factor for each in request.topics
+                ]
+                await self._brokers_registered(max(factors, default=1), timeout_ms=request.timeout_ms)
+            case CreatePartitions():
+                await self._brokers_registered(1, timeout_ms=request.timeout_ms)
+
+        def decide(image: Image) -> Decision:
+            outcome = self._guarded(caller, image, request, partial(self._decide, image))
+            return outcome if isinstance(outcome, Decision) else Decision(respond=lambda _: outcome)
+
+        answer = await self._submit(decide)
+        if isinstance(request, ChangeZnodes):
+            self._look_for_resignation()
+        return answer
+
+    def check_here(self, caller: RequestContext | None, request: Request, proceed: Callable[[Any], Any]) -> Any:
+        """Apply the guard with this node's image, to a request that does not pass through this node's queue."""
+        return self._guarded(caller, self._store.image, request, proceed)
+
+    def _guarded(
+        self, caller: RequestContext | None, image: Image, request: Request, proceed: Callable[[Any], Any]
+    ) -> Any:
+        if caller is None or self.guard is None:
+            return proceed(request)
+        return self.guard(caller, image, request, proceed)
+
+    def _decide(self, image: Image, request: Request) -> Decision:
+        settings = self._settings
+        match request:
+            case AlterPartition():
+                return partitions.decide_alter_partition(image, request)
+            case UpdateFeatures():
+                return features.decide_update_features(image, request, known=self._features)
+            case CreateTopics():
+                return topics.decide_create_topics(
+                    image,
+                    request,
+                    default_partitions=settings.num_partitions,
+                    default_replication_factor=settings.default_replication_factor,
+                    new_topic_id=self._new_topic_id,
+                    random=self._random,
+                )
+            case DeleteTopics():
+                return topics.decide_delete_topics(image, request, delete_topic_enable=settings.delete_topic_enable)
+            case AllocateProducerIds():
+                return producers.decide_allocate_producer_ids(image, request)
+            case CreatePartitions():
+                return new_partitions.decide_create_partitions(image, request, random=self._random)
+            case AlterPartitionReassignments():
+                return reassignments.decide_reassign(image, request)
+            case ListPartitionReassignments():
+                return reassignments.decide_list_reassignments(request)
+            case IncrementalAlterConfigs():
+                return configs.decide_alter_configs(image, request)
+            case AlterClientQuotas():
+                return quotas.decide_alter_quotas(image, request)
+            case CreateAcls():
+                return acls.decide_create_acls(image, request)
+            case DeleteAcls():
+                return acls.decide_delete_acls(image, request)
+            case AlterUserScramCredentials():
+                return users.decide_alter_users(image, request)
+            case AlterZkSession():
+                return znodes.decide_alter_session(image, request)
+            case ChangeZnodes():
+                return znodes.decide_change_znodes(image, request, self._rules())
+            case ElectLeaders():
+                return elections.decide_elect_leaders(image, request)
+            case _:
+                raise ApiError(ErrorCode.INVALID_REQUEST, f"{type(request).__name__} is not for the controller")
+
+    async def stop(self) -> None:
+        self._resign()
+        await self._tasks.stop()
+
+    # Gaining and losing leadership
+
+    def _leader_changed(self, leader: NodeId | None, term: Term) -> None:
+        elected = leader == self._consensus.node_id
+        if elected and term == self._term:
+            return
+        if self._term is not None:
+            _log.info("no longer the controller of term %d", self._term)
+            self._resign()
+        if elected:
+            self._term = term
+            self._tasks.start(self._enter_office(term))
+
+    async def _enter_office(self, term: Term) -> None:
+        """Activate the controller once its image includes everything that earlier leaders committed."""
+        timeout_s = self._settings.controller.request_timeout_ms / 1000
+        while self._term == term:
+            try:
+                await self._consensus.barrier(timeout_s=timeout_s)
+            except (NotLeaderError, OutcomeUnknownError) as error:
+                _log.info("elected in term %d, but not active as controller yet: %s", term, error)
+                await sleep(BARRIER_RETRY_S)
+            else:
+                break
+        if self._term == term:
+            self._take_office(term)
+
+    def _take_office(self, term: Term) -> None:
+        _log.info("this node is the controller, term %d", term)
+        self.active = True
+        self._in_office_since = now = self._now()
+        image = self._store.image
+        self._liveness.begin(self._unfenced(), now)
+        self._zookeeper.begin()
+        self._next_tick = now
+        self._tick()
+        self._tasks.start(self._initialize(term))
+        self._balance.begin()
+        # A broker that died earlier is already disconnected and will cause no further event.
+        for broker in image.brokers.values():
+            if not broker.fenced and broker.node_id != self._consensus.node_id and not self._linked(broker.node_id):
+                self._suspect(broker.node_id)
+
+    def _resign(self) -> None:
+        self.active = False
+        self._term = None
+        self._balance.end()
+        self._zookeeper.end()
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
+        self._queue.fail_all(ApiError(ErrorCode.NOT_CONTROLLER, "this node is no longer the controller"))
+
+    async def _initialize(self, term: Term) -> None:
+        """Commit the cluster id, this controller's defaults and its identity, retrying until that succeeds."""
+        cluster_id, level = self._new_cluster_id(), self._features.highest
+        log = self._settings.log
+        defaults = Defaults(
+            min_insync_replicas=log.min_insync_replicas, unclean_leader_election=log.unclean_leader_election_enable
+        )
+
+        def settled(image: Image) -> bool:
+            named = bool(image.cluster_id) and image.configured_defaults == defaults
+            return named and not brokers.is_vacant(image, self._consensus.node_id, term)
+
+        while self.active and self._term == term and not settled(self._store.image):
+            try:
+                await self._submit(
+                    lambda image: brokers.decide_initialize_cluster(image, cluster_id, feature_level=level)
+                )
+                await self._submit(lambda image: brokers.decide_defaults(image, defaults))
+                await self._submit(lambda image: brokers.decide_take_office(image, self._consensus.node_id, term))
+            except ApiError as error:
+                _log.info("cannot initialize the cluster metadata yet: %s", error)
+                await sleep(INITIALIZE_RETRY_S)
+
+    def _look_for_resignation(self) -> None:
+        """Restart the controller if a ZooKeeper client has deleted /controller. Kafka would elect one; here it stays on
+        the Raft leader.
+        """
+        term = self._term
+        if term is None or not self.active or self._store.image.znodes.get(CONTROLLER) is not None:
+            return
+        if self._store.image.controller_epoch < term:
+            # The image does not name this node as the controller yet.
+            return
+        if self._vacated != self._store.image.controller_epoch:
+            self._vacated = self._store.image.controller_epoch
+            _log.warning(
+                "a ZooKeeper client has deleted /controller: restarting the controller in the same term %d", term
+            )
+            self._resign()
+            self._term = term
+            self._take_office(term)
+
+    # Brokers
+
+    async def _register(self, request: BrokerRegistration) -> Response:
+        alive = await self._earlier_incarnation_lives(request)
+        answer = await self._submit(lambda image: brokers.decide_register(image, request, alive=alive))
+        self._liveness.touch(request.broker_id, self._now())
+        return answer
+
+    async def _earlier_incarnation_lives(self, request: BrokerRegistration) -> bool:
+        """True when another process holds this broker id: unfenced, at another address, and answering there."""
+        known = self._store.image.brokers.get(request.broker_id)
+        if known is None or known.fenced or known.incarnation_id == request.incarnation_id:
+            return False
+        if known.listeners == request.listeners or request.broker_id == self._consensus.node_id:
+            # The registering process listens there: two processes cannot share an address, or the Raft files of this node.
+            return False
+        return await self._peers.probe(request.broker_id, timeout_s=self._probe_timeout_s)
+
+    async def _heartbeat(self, request: BrokerHeartbeat) -> BrokerHeartbeatResponse:
+        await self._confirm_office()
+        broker = self._store.image.brokers.get(request.broker_id)
+        if broker is None:
+            return BrokerHeartbeatResponse(error_code=ErrorCode.BROKER_ID_NOT_REGISTERED)
+        if broker.epoch != request.broker_epoch:
+            return BrokerHeartbeatResponse(error_code=ErrorCode.STALE_BROKER_EPOCH)
+        self._liveness.touch(request.broker_id, self._now())
+        if any(True for _ in partitions.losses(self._store.image, request)):
+            await self._submit(lambda image: partitions.decide_lose_replicas(image, request))
+        if request.want_shut_down and not broker.in_controlled_shutdown:
+            await self._submit(lambda image: brokers.decide_controlled_shutdown(image, request.broker_id))
+        elif broker.fenced and request.applied_index >= broker.epoch and not request.want_shut_down:
+            await self._unfence(broker)
+        return brokers.heartbeat_response(self._store.image, request.broker_id, request.broker_epoch)
+
+    async def _unfence(self, broker: Broker) -> None:
+        await self._submit(lambda image: brokers.decide_unfence(image, broker.node_id, broker.epoch))
+
+    async def _fence(self, broker: Broker, reason: str, *, silent: bool) -> bool:
+        """Fence this registration of a broker, but not a later one. Returns True if no retry is needed."""
+        node_id = broker.node_id
+        _log.warning("fencing broker %d: %s", node_id, reason)
+        led = sum(1 for _ in self._store.image.led_by(node_id))
+        try:
+            await self._submit(lambda image: brokers.decide_fence(image, node_id, broker.epoch, silent=silent))
+        except ApiError as error:
+            _log.warning("broker %d could not be fenced: %s", node_id, error)
+            return False
+        after = self._store.image.brokers.get(node_id)
+        if after is None or after.fenced:
+            self._liveness.forget(node_id)
+        for _ in range(led):
+            self._probe.leader_election()
+        return True
+
+    def _peer_changed(self, node_id: NodeId, connected: bool) -> None:
+        if self.active and not connected:
+            self._suspect(node_id)
+
+    def _linked(self, node_id: NodeId) -> bool:
+        return self._consensus.is_connected(node_id)
+
+    def _suspect(self, node_id: NodeId) -> None:
+        """Probe whether this broker is alive. There is one task per broker, and each call resets its probe count."""
+        running = node_id in self._suspected
+        self._suspected[node_id] = PROBES
+        if not running:
+            self._tasks.start(self._investigate(node_id))
+
+    async def _investigate(self, node_id: NodeId) -> None:
+        try:
+            while self.active and self._suspected[node_id]:
+                self._suspected[node_id] -= 1
+                broker = self._store.image.brokers.get(node_id)
+                if broker is None or broker.fenced:
+                    return
+                answers = await self._peers.probe(node_id, timeout_s=self._probe_timeout_s)
+                if not answers and self.active:
+                    if await self._fence(broker, "its connection was closed and it does not answer", silent=False):
+                        return
+                    # The outcome is unknown: probe again.
+                    self._suspected[node_id] = PROBES
+                if self._suspected[node_id]:
+                    await sleep(PROBE_AGAIN_S)
+                    if self._linked(node_id):
+                        return
+        finally:
+            del self._suspected[node_id]
+
+    # Voters
+
+    async def _change_voters(self, request: AddRaftVoter | RemoveRaftVoter) -> Response:
+        """Change the voter set directly in Raft, bypassing the metadata and its queue."""
+        cluster_id, timeout_s = self._store.image.cluster_id, min(request.timeout_ms / 1000, VOTER_PATIENCE_MAX_S)
+        if request.cluster_id not in (None, cluster_id):
+            raise ApiError(ErrorCode.INCONSISTENT_CLUSTER_ID, f"this is cluster {cluster_id}")
+        directory_id = b"" if request.voter_directory_id == NO_DIRECTORY else request.voter_directory_id
+        try:
+            if isinstance(request, RemoveRaftVoter):
+                await self._consensus.remove_voter(request.voter_id, directory_id, timeout_s=timeout_s)
+                return RemoveRaftVoterResponse()
+            voter = RaftVoter(node_id=request.voter_id, host=request.host, port=request.port, directory_id=directory_id)
+            await self._consensus.add_voter(voter, timeout_s=timeout_s)
+            return AddRaftVoterResponse()
+        except NotLeaderError as error:
+            raise ApiError(ErrorCode.NOT_CONTROLLER, str(error)) from error
+        except OutcomeUnknownError as error:
+            raise ApiError(ErrorCode.REQUEST_TIMED_OUT, f"the outcome is unknown: {error}") from error
+
+    # Topics
+
+    async def _brokers_registered(self, wanted: int, *, timeout_ms: int) -> None:
+        """While a cluster starts, wait for `wanted` brokers to register, if it has that many: ports open before
+        registration ends. After startup, do not wait for missing brokers.
+        """
+        left_s = min(self._in_office_since + BROKERS_START_S - self._now(), timeout_ms / 2000)
+        expected = min(wanted, max(len(self._store.image.brokers), len(self._consensus.voters())))
+        if left_s > 0:
+            await self._store.wait_for(lambda image: len(available_brokers(image)) >= expected, timeout_s=left_s)
+
+    def _rules(self) -> Rules:
+        return Rules(
+            delete_topic_enable=self._settings.delete_topic_enable,
+            new_topic_id=self._new_topic_id,
+            random=self._random,
+        )
+
+    # Time
+
+    async def _confirm_office(self) -> None:
+        """Confirm leadership with a majority before renewing any lease, including this node's: a paused node may have
+        been replaced.
+
+        Raises:
+            ApiError: NOT_CONTROLLER.
+        """
+        self._notice_sleep()
+        while self._confirmed_at < self._woke_at:
+            asked_at = self._now()
+            try:
+                await self._consensus.barrier(timeout_s=self._settings.controller.request_timeout_ms / 1000)
+            except (NotLeaderError, OutcomeUnknownError) as error:
+                raise ApiError(
+                    ErrorCode.NOT_CONTROLLER, f"this node was paused and may no longer be the leader: {error}"
+                ) from error
+            self._confirmed_at = asked_at
+            self._notice_sleep()
+
+    def _notice_sleep(self) -> None:
+        if self._now() - self._next_tick > self._tick_s:
+            self._woke_at = self._now()
+
+    @property
+    def _tick_s(self) -> float:
+        return self._settings.controller.broker_session_timeout_ms / 1000 / 10
+
+    @property
+    def _probe_timeout_s(self) -> float:
+        return self._settings.controller.probe_timeout_ms / 1000
+
+    @staticmethod
+    def _now() -> float:
+        return asyncio.get_running_loop().time()
+
+    def _tick(self) -> None:
+        """Check for expired broker sessions, ten times per session timeout."""
+        now = self._now()
+        timeout_s = self._settings.controller.broker_session_timeout_ms / 1000
+        self._notice_sleep()
+        late_s, self._next_tick = now - self._next_tick, now + self._tick_s
+        self._timer = asyncio.get_running_loop().call_at(self._next_tick, self._tick)
+        if late_s > timeout_s / 2:
+            # This node was paused. Heartbeats may be unread in its sockets, so restart all sessions.
+            self._liveness.begin(self._unfenced(), now)
+            self._zookeeper.begin()
+            return
+        if self._zookeeper.due():
+            self._tasks.start(self._zookeeper.work())
+        for node_id in self._liveness.expired(now):
+            broker = self._store.image.brokers.get(node_id)
+            if broker is None or broker.fenced:
+                self._liveness.forget(node_id)
+            elif node_id not in self._fencing:
+                self._fencing.add(node_id)
+                self._tasks.start(self._fence_silent(broker))
+
+    async def _fence_silent(self, broker: Broker) -> None:
+        try:
+            await self._fence(broker, "no heartbeat within broker.session.timeout.ms", silent=True)
+        finally:
+            self._fencing.discard(broker.node_id)
+
+    def _unfenced(self) -> list[NodeId]:
+        return [broker.node_id for broker in self._store.image.brokers.values() if not broker.fenced]
+
+    async def _submit(self, decide: Decide) -> Response:
+        return await self._queue.submit(decide)

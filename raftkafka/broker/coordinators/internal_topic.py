@@ -1,0 +1,98 @@
+"""`__consumer_offsets` and `__transaction_state`: which partition a group or a transactional id belongs to, and the
+creation of the topic on first use.
+
+Layer 3.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+
+from raftkafka.broker import background
+from raftkafka.broker.membership.controller_channel import ControllerChannel
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.group.partition_of import partition_of
+from raftkafka.metadata.image import PartitionState
+from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, NewTopic
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import NodeId, TopicIdPartition
+
+_log = logging.getLogger("raftkafka.groups")
+
+
+class InternalTopic:
+    """One creation at a time, however many clients ask."""
+
+    def __init__(
+        self,
+        *,
+        store: MetadataStore,
+        channel: ControllerChannel,
+        topic: NewTopic,
+        timeout_s: float,
+    ) -> None:
+        """`topic` is the specification to create it with."""
+        self._store = store
+        self._channel = channel
+        self._topic = topic
+        self._timeout_s = timeout_s
+        self._creating: asyncio.Task[None] | None = None
+        self._failure = ""
+
+    def partition_of(self, key: str) -> TopicIdPartition | None:
+        """Where the records of `key` belong; None while there is no such topic."""
+        topic = self._store.image.topic_by_name(self._topic.name)
+        if topic is None:
+            return None
+        return TopicIdPartition(topic.topic_id, partition_of(key, len(topic.partitions)))
+
+    def count_led_by(self, node_id: NodeId) -> int:
+        """How many partitions the image assigns to this leader. Each needs a loaded shard for a complete listing."""
+        topic = self._store.image.topic_by_name(self._topic.name)
+        return 0 if topic is None else sum(each.leader == node_id for each in topic.partitions)
+
+    async def create(self) -> None:
+        """Try to create the topic with its own settings. A failure is logged, and the topic stays missing."""
+        if self._creating is None:
+            self._creating = background.start(self._create(), name=f"creation of {self._topic.name}")
+        await asyncio.shield(self._creating)
+
+    async def require(self, key: str) -> PartitionState:
+        """The partition of `key` as the image has it; the topic is created first where there is none.
+
+        Raises:
+            ApiError: COORDINATOR_NOT_AVAILABLE, it cannot be created now (too few brokers, no controller).
+        """
+        place = self.partition_of(key)
+        if place is None:
+            await self.create()
+            place = self.partition_of(key)
+        state = None if place is None else self._store.image.partition(place)
+        if state is None:
+            raise ApiError(
+                ErrorCode.COORDINATOR_NOT_AVAILABLE, f"{self._topic.name} does not exist yet: {self._failure}"
+            )
+        return state
+
+    async def _create(self) -> None:
+        try:
+            self._failure = await self._ask()
+            if self._failure:
+                _log.warning("%s cannot be created: %s", self._topic.name, self._failure)
+        except ApiError as error:
+            self._failure = str(error)
+        finally:
+            self._creating = None
+
+    async def _ask(self) -> str:
+        """Ask the controller to create the topic. Returns why it is still missing, or an empty string."""
+        answer = await self._channel.ask(
+            CreateTopics(topics=(self._topic,)), timeout_s=self._timeout_s, purpose="forward"
+        )
+        assert isinstance(answer, CreateTopicsResponse)
+        (created,) = answer.topics
+        if created.error_code not in (ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS):
+            return created.error_message or created.error_code.name
+        known = await self._store.wait_for(lambda image: self._topic.name in image.topic_ids, timeout_s=self._timeout_s)
+        return "" if known else "it was created, but is not in this broker's metadata yet"

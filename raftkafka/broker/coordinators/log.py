@@ -1,0 +1,177 @@
+"""A partition of `__consumer_offsets` or `__transaction_state` as its coordinator uses it: read to the high watermark,
+then append, and wait for the commit.
+
+Layer 3. Records are appended as by a produce with acks=all. Invariants (I11): appends carry the leader epoch in which
+the state was loaded, so a coordinator that was deposed appends nothing; `settle` is called once per append, in the
+order of the log.
+"""
+
+from __future__ import annotations
+
+from asyncio.tasks import sleep
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Final, Generic, Protocol, TypeVar
+
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.partitions.purgatory import CommitWait
+from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
+from raftkafka.model.ids import LeaderEpoch, Offset
+from raftkafka.ports.clock import Clock
+from raftkafka.record.build import RECORD_OVERHEAD_MAX, encode_records
+from raftkafka.record.header import HEADER_BYTES, iter_headers
+from raftkafka.record.iterate import decode_pairs
+from raftkafka.record.layout import RecordFields
+from raftkafka.record.markers import read_marker
+
+LOAD_CHUNK_BYTES: Final = 64 << 10
+"""Bytes read and decoded per loop iteration: a few milliseconds of work."""
+
+Settle = Callable[[ErrorCode], None]
+
+
+R = TypeVar("R")
+
+
+class Loaded(Protocol):
+    """Takes the records of the log in their order. `unreadable` counts those that are malformed."""
+
+    unreadable: int
+
+    def feed(self, key: bytes | None, value: bytes | None, producer_id: int = -1) -> None:
+        """`producer_id` identifies the record's transaction; -1 if it has none."""
+        ...
+
+    def end_transaction(self, producer_id: int, *, commits: bool) -> None: ...
+
+
+class CoordinatorLog(Generic[R]):
+    """`epoch` is the leader epoch in which this broker is the coordinator. `encode` returns the key and value of a
+    record.
+    """
+
+    def __init__(
+        self,
+        *,
+        partition: Partition,
+        epoch: LeaderEpoch,
+        clock: Clock,
+        has_lease: Callable[[], bool],
+        encode: Callable[[R], tuple[bytes, bytes | None]],
+    ) -> None:
+        self._encode = encode
+        self.partition = partition
+        self.epoch = epoch
+        self._clock = clock
+        self._has_lease = has_lease
+
+    @property
+    def is_led(self) -> bool:
+        """True while the leadership in which the state was loaded lasts and this broker holds its lease."""
+        partition = self.partition
+        return partition.leader is not None and partition.leader_epoch == self.epoch and self._has_lease()
+
+    def when_committed(self, settle: Settle) -> None:
+        """Call `settle` when everything that is in the log now is committed, or this leadership is over."""
+        end = self.partition.log.log_end_offset
+        if self.partition.high_watermark >= end:
+            settle(ErrorCode.NONE)
+        else:
+            self.partition.waiting_commits.add(CommitWait(Offset(end - 1), settle))
+
+    async def load(self, into: Loaded) -> None:
+        """Read everything below the high watermark.
+
+        Raises:
+            ApiError, CorruptionError, StorageError: as `Log.read`; the last two concern this replica's disk.
+        """
+        log = self.partition.log
+        end = self.partition.high_watermark
+        offset = log.log_start_offset
+        while offset < end:
+            read = log.read(offset, max_bytes=LOAD_CHUNK_BYTES, end=end)
+            if read is None:
+                read = await log.read_cold(offset, max_bytes=LOAD_CHUNK_BYTES, end=end)
+            records = bytes(read.records)
+            for position, header in iter_headers(records):
+                try:
+                    if header.is_control:
+                        marker = read_marker(records, position)
+                        if marker is not None:
+                            into.end_transaction(header.producer_id, commits=marker.commits)
+                        continue
+                    producer_id = header.producer_id if header.is_transactional else -1
+                    # The reader has compared the checksums already.
+                    for _, key, value in decode_pairs(records, position, check_crc=False):
+                        into.feed(key, value, producer_id)
+                except CorruptionError:
+                    # Not disk damage: the batch was written this way, and every replica has it.
+                    into.unreadable += 1
+            if read.next_offset <= offset:
+                return  # nothing but a gap that compaction left
+            offset = read.next_offset
+            await sleep(0)
+
+    def append(self, records: Sequence[R], settle: Settle, *, producer: tuple[int, int] | None = None) -> None:
+        """Append one batch. `settle` receives NONE once it is committed, or the error for the client. With a `producer`
+        (id and epoch), the records belong to that producer's transaction.
+        """
+        try:
+            rows = self._rows(records)
+            now_ms = self._clock.now_ms()
+            if producer is None:
+                batch = memoryview(encode_records(rows))
+                appended = self.partition.append(batch, epoch=self.epoch, needs_isr=True, now_ms=now_ms)
+            else:
+                appended = self.partition.append_in_transaction(rows, producer, epoch=self.epoch, now_ms=now_ms)
+        except ApiError as error:
+            settle(told_to_clients(error.code))
+            return
+        done = partial(self._settled, settle)
+        if self.partition.high_watermark > appended.last_offset:
+            done(ErrorCode.NONE)
+        else:
+            self.partition.waiting_commits.add(CommitWait(appended.last_offset, done))
+
+    def _settled(self, settle: Settle, code: ErrorCode) -> None:
+        if code is ErrorCode.NONE and not self._has_lease():
+            code = ErrorCode.NOT_LEADER_OR_FOLLOWER  # another broker may already lead (I2)
+        settle(told_to_clients(code))
+
+    def _rows(self, records: Sequence[R]) -> list[RecordFields]:
+        if not self._has_lease():
+            raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker has lost touch with the controller")
+        now_ms = self._clock.now_ms()
+        left = self.partition.log.config.message_max_bytes - HEADER_BYTES
+        rows: list[RecordFields] = []
+        for record in records:
+            key, value = self._encode(record)
+            left -= len(key) + (0 if value is None else len(value)) + RECORD_OVERHEAD_MAX
+            if left < 0:
+                # Check before encoding the rest: a small request can repeat a long group id in many records.
+                raise ApiError(
+                    ErrorCode.MESSAGE_TOO_LARGE, "the records do not fit in one batch of the coordinator's log"
+                )
+            rows.append((key, value, now_ms, ()))
+        return rows
+
+
+def told_to_clients(code: ErrorCode) -> ErrorCode:
+    """Map a log error to a coordinator error, as Kafka's GroupMetadataManager does, so that the client retries or finds
+    the new coordinator.
+    """
+    return _TOLD.get(code, code)
+
+
+_TOLD: Final = {
+    ErrorCode.UNKNOWN_TOPIC_OR_PARTITION: ErrorCode.COORDINATOR_NOT_AVAILABLE,
+    ErrorCode.NOT_ENOUGH_REPLICAS: ErrorCode.COORDINATOR_NOT_AVAILABLE,
+    ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND: ErrorCode.COORDINATOR_NOT_AVAILABLE,
+    ErrorCode.REQUEST_TIMED_OUT: ErrorCode.COORDINATOR_NOT_AVAILABLE,
+    ErrorCode.NOT_LEADER_OR_FOLLOWER: ErrorCode.NOT_COORDINATOR,
+    ErrorCode.FENCED_LEADER_EPOCH: ErrorCode.NOT_COORDINATOR,
+    ErrorCode.UNKNOWN_LEADER_EPOCH: ErrorCode.NOT_COORDINATOR,
+    ErrorCode.KAFKA_STORAGE_ERROR: ErrorCode.NOT_COORDINATOR,
+    ErrorCode.MESSAGE_TOO_LARGE: ErrorCode.INVALID_COMMIT_OFFSET_SIZE,
+    ErrorCode.RECORD_LIST_TOO_LARGE: ErrorCode.INVALID_COMMIT_OFFSET_SIZE,
+}

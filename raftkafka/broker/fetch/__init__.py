@@ -1,0 +1,1 @@
+"""Layer 3: serves fetches of consumers and followers."""

@@ -1,0 +1,133 @@
+"""Checks whether this node may serve a partition of a fetch, and builds the error response if not.
+
+Layer 3.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from raftkafka.broker.fetch.sessions import FetchRow
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.replication.throttle import ReplicaThrottle
+from raftkafka.model.api.fetch import AbortedTransaction, EpochEndOffset, FetchPartition, FetchPartitionResponse
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import NO_NODE, NodeId, Offset, ProducerId, TopicIdPartition
+
+SelectsReplica = Callable[[Partition, FetchPartition, str], NodeId]
+"""Where a consumer in that rack should read this partition; NO_NODE: from the leader."""
+
+
+class FetchReader:
+    """`select_replica` is None if consumers read from leaders only (no `replica.selector.class`). `throttle` returns
+    the current throttle, or None while no `leader.replication.throttled.rate` is set.
+    """
+
+    def __init__(
+        self,
+        *,
+        replicas: ReplicaTable,
+        store: MetadataStore,
+        select_replica: SelectsReplica | None = None,
+        throttle: Callable[[], ReplicaThrottle | None] = lambda: None,
+    ) -> None:
+        self.replicas = replicas
+        self.store = store
+        self.select_replica = select_replica
+        self.throttle = throttle
+
+    def check(self, row: FetchRow, *, replica: bool, rack_id: str) -> Partition:
+        """The partition to read.
+
+        Raises:
+            ApiError: with the code that goes into the answer.
+        """
+        wanted = row.asked
+        partition = self.replicas.get(row.key)
+        if row.deleted_topic is not None:
+            # Kafka's session remembers the name, and reports whether another topic has taken it.
+            topic = self.store.image.topic_by_name(row.deleted_topic)
+            is_taken = topic is not None and topic.partition(wanted.partition) is not None
+            raise ApiError(ErrorCode.INCONSISTENT_TOPIC_ID if is_taken else ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+        # The log of a deleted topic stays open until the reconciler reaches it.
+        if partition is None or wanted.topic_id not in self.store.image.topics:
+            known = self.store.image.partition(row.key) is not None
+            raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER if known else ErrorCode.UNKNOWN_TOPIC_ID)
+        if rack_id and not replica and partition.leader is None:
+            # KIP-392: a follower serves a rack-aware consumer the records that it knows to be committed.
+            partition.check_follower(wanted.current_leader_epoch)
+            if partition.high_watermark < wanted.fetch_offset <= partition.log.log_end_offset:
+                raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE)
+            return partition
+        leader = partition.check_leader(wanted.current_leader_epoch)
+        if replica:
+            return partition
+        if not leader.hw_serves_consumers():
+            # An earlier leader may have served records above this high watermark: wait until it catches up.
+            raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE)
+        return partition
+
+    def refusal(self, wanted: FetchPartition, code: ErrorCode) -> FetchPartitionResponse:
+        key = TopicIdPartition(wanted.topic_id, wanted.partition)
+        state = self.store.image.partition(key)
+        partition = self.replicas.get(key)
+        return FetchPartitionResponse(
+            topic_id=wanted.topic_id,
+            partition=wanted.partition,
+            error_code=code,
+            log_start_offset=partition.log.log_start_offset if partition is not None else wanted.log_start_offset,
+            current_leader=state.leader if state is not None else NO_NODE,
+            current_leader_epoch=state.leader_epoch if state is not None else wanted.current_leader_epoch,
+        )
+
+    def told(self, row: FetchRow, node_id: NodeId) -> None:
+        """Record that the outgoing response carries `row.sent_watermark` to the follower."""
+        if self.select_replica is not None and row.partition is not None and row.partition.leader is not None:
+            follower = row.partition.leader.follower(node_id)
+            if follower is not None:
+                follower.told_watermark = row.sent_watermark
+
+
+def diverging(partition: Partition, wanted: FetchPartition) -> EpochEndOffset | None:
+    """Where the follower's log diverges from the leader's, or None (KIP-595)."""
+    if wanted.last_fetched_epoch < 0:
+        return None
+    log = partition.log
+    epoch, end_offset = log.epochs.end_offset_for(wanted.last_fetched_epoch, log.log_end_offset)
+    if epoch < wanted.last_fetched_epoch or end_offset < wanted.fetch_offset:
+        return EpochEndOffset(epoch=epoch, end_offset=end_offset)
+    return None
+
+
+def respond(
+    partition: Partition,
+    wanted: FetchPartition,
+    records: bytes | memoryview,
+    *,
+    cut: EpochEndOffset | None = None,
+    preferred: NodeId = NO_NODE,
+    aborted: tuple[AbortedTransaction, ...] = (),
+) -> FetchPartitionResponse:
+    return FetchPartitionResponse(
+        topic_id=wanted.topic_id,
+        partition=wanted.partition,
+        high_watermark=partition.high_watermark,
+        last_stable_offset=partition.last_stable_offset,
+        log_start_offset=partition.log.log_start_offset,
+        diverging_epoch=cut,
+        preferred_read_replica=preferred,
+        records=records,
+        aborted_transactions=aborted,
+    )
+
+
+def aborted_in(partition: Partition, start: Offset, end: Offset) -> tuple[AbortedTransaction, ...]:
+    """The aborted transactions between two offsets, which a `read_committed` consumer must skip."""
+    return tuple(
+        [
+            AbortedTransaction(producer_id=ProducerId(each.producer_id), first_offset=Offset(each.first_offset))
+            for each in partition.log.aborted.between(start, end)
+        ]
+    )

@@ -1,0 +1,184 @@
+"""The logs found and missing at startup, which the broker reports when it registers.
+
+Layer 3. A missing log must not count as an empty one: the cluster would elect a leader without the records that it had
+acknowledged (I4).
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from typing import Final
+
+from raftkafka.broker.logs.log_dir import OpenLogDir
+from raftkafka.metadata.image import Image
+from raftkafka.model.api.broker_lifecycle import HeldLogs
+from raftkafka.model.errors import StartupError
+from raftkafka.model.ids import (
+    NO_BROKER_EPOCH,
+    NO_NODE,
+    BrokerEpoch,
+    DirectoryId,
+    NodeId,
+    PartitionIndex,
+    TopicId,
+    TopicIdPartition,
+)
+from raftkafka.storage.inventory import ListedLog, LogName
+
+_log = logging.getLogger("raftkafka.log")
+
+NAMES_MAX: Final = 20
+"""Maximum partition names in one log line."""
+
+
+class FoundLogs:
+    """Implements `registration.Disks`. `dirs` and `dir_of` are owned by `LogDirs`."""
+
+    def __init__(
+        self,
+        *,
+        node_id: NodeId,
+        dirs: list[OpenLogDir],
+        dir_of: dict[TopicIdPartition, OpenLogDir],
+        new_id: Callable[[], bytes],
+    ) -> None:
+        self._node_id = node_id
+        self._dirs = dirs
+        self._dir_of = dir_of
+        self._new_id = new_id
+        self._losses_admitted = False
+
+    def newer_copy(self, key: TopicIdPartition, topic: str, opened: OpenLogDir) -> OpenLogDir:
+        """Choose between two copies of a log, in `opened` and in an earlier directory, and set the older one aside.
+
+        A log is created a second time only after the cluster has given up the first one, with its disk.
+
+        Raises:
+            StartupError: the newer copy cannot be determined.
+        """
+        other = self._dir_of.get(key)
+        if other is None:
+            return opened
+        name = (topic, int(key.partition))
+        older, newer = sorted((other, opened), key=lambda each: each.directory.inventory.logs[name].since)
+        same_age = older.directory.inventory.logs[name].since == newer.directory.inventory.logs[name].since
+        if same_age or name in older.arrived or name in newer.arrived:
+            raise StartupError(
+                f"the log of {topic}-{key.partition} is in two log directories, {other.directory.path} and "
+                f"{opened.directory.path}: remove the one that is out of date"
+            )
+        del older.found[key]
+        kept = older.directory.set_aside(older.directory.partition_path(topic, key.partition))
+        _log.warning(
+            "%s-%d is in %s and, out of date, in %s: the old log is kept in %s",
+            topic,
+            key.partition,
+            newer.directory.path,
+            older.directory.path,
+            kept,
+        )
+        return newer
+
+    def match_moved_logs(self) -> None:
+        """A log that was moved by hand from one log directory to another is not lost; its checkpoints follow it."""
+        here = {(topic, int(key.partition)): key for opened in self._dirs for key, topic in opened.found.items()}
+        for opened in self._dirs:
+            for name, listed in list(opened.lost.items()):
+                key = here.get(name)
+                if key is None or listed.topic_id not in (None, key.topic_id):
+                    continue
+                target = self._dir_of[key]
+                if listed.topic_id is not None and name in target.arrived:
+                    for before, now in zip(opened.offsets(), target.offsets(), strict=True):
+                        if name in before:
+                            now.setdefault(name, before[name])
+                opened.strike(name)
+
+    @property
+    def previous_broker_epoch(self) -> BrokerEpoch:
+        """The epoch of the last clean shutdown; -1 if any directory was not closed cleanly. If the directories disagree
+        (one may be an old copy), the oldest epoch.
+        """
+        epochs = {opened.directory.previous_broker_epoch for opened in self._dirs}
+        stops = epochs - {NO_BROKER_EPOCH}
+        return min(stops) if stops and (len(stops) > 1 or len(epochs) == 1) else NO_BROKER_EPOCH
+
+    @property
+    def were_synced(self) -> bool:
+        """True when everything that was acknowledged before this start was synced first, or by an orderly stop."""
+        return all(opened.directory.was_synced for opened in self._dirs)
+
+    @property
+    def directory_ids(self) -> tuple[DirectoryId, ...]:
+        return tuple([opened.directory.identity.directory_id for opened in self._dirs])
+
+    def held(self) -> tuple[HeldLogs, ...]:
+        """The logs that were here at the start, topic by topic."""
+        topics: dict[TopicId, list[PartitionIndex]] = {}
+        for key in sorted(key for opened in self._dirs for key in opened.found):
+            topics.setdefault(key.topic_id, []).append(key.partition)
+        return tuple(
+            [HeldLogs(topic_id=topic_id, partitions=tuple(partitions)) for topic_id, partitions in topics.items()]
+        )
+
+    def admit_losses(self, image: Image) -> bool:
+        """True when a log that this broker ought to have is missing. Its directory then gets a new id, so that the
+        cluster relies only on the logs that `held` names.
+
+        `image` may be stale: a log of an unknown topic counts as expected, which is harmless if the topic was deleted.
+        """
+
+        def may_be_expected(name: LogName, listed: ListedLog) -> bool:
+            unknown = listed.topic_id is not None and listed.topic_id not in image.topics
+            return unknown or _is_expected(image, name, listed, self._node_id)
+
+        for opened in [] if self._losses_admitted else self._dirs:
+            if any(may_be_expected(name, listed) for name, listed in opened.lost.items()):
+                opened.directory.rename_identity(DirectoryId(self._new_id()))
+                self._losses_admitted = True
+        return self._losses_admitted
+
+    def report_missing(self, image: Image) -> None:
+        """Log which assigned replicas are missing. `image` includes the current registration."""
+        own = self._node_id
+        for opened in self._dirs:
+            for name, listed in list(opened.lost.items()):
+                if not _is_expected(image, name, listed, own):
+                    opened.strike(name)
+        missing = [
+            (f"{image.topics[key.topic_id].name}-{key.partition}", partition.leader)
+            for key, partition in image.partitions()
+            if own in partition.emptied and key not in self._dir_of
+        ]
+        waiting = [name for name, leader in missing if leader == NO_NODE]
+        fetched = [name for name, leader in missing if leader not in (NO_NODE, own)]
+        if fetched:
+            _log.warning("%s missing, fetched again from the leaders: %s", _counted(fetched), _listed(fetched))
+        if waiting:
+            _log.error(
+                "%s missing, and no other replica is known to be complete: %s. They stay offline until a start finds them, "
+                "or until `rk cluster elect-leaders --unclean` elects a leader without them",
+                _counted(waiting),
+                _listed(waiting),
+            )
+
+
+def _counted(names: list[str]) -> str:
+    return "1 log is" if len(names) == 1 else f"{len(names)} logs are"
+
+
+def _listed(names: list[str]) -> str:
+    more = f" and {len(names) - NAMES_MAX} more" if len(names) > NAMES_MAX else ""
+    return ", ".join(names[:NAMES_MAX]) + more
+
+
+def _is_expected(image: Image, name: LogName, listed: ListedLog, node_id: NodeId) -> bool:
+    """Whether `image` assigns the log to this broker; a log without a topic id is matched by topic name."""
+    topic_id = listed.topic_id or image.topic_ids.get(name[0])
+    return topic_id is not None and is_wanted(image, TopicIdPartition(topic_id, PartitionIndex(name[1])), node_id)
+
+
+def is_wanted(image: Image, key: TopicIdPartition, node_id: NodeId) -> bool:
+    state = image.partition(key)
+    return state is not None and node_id in state.replicas

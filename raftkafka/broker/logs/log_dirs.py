@@ -1,0 +1,491 @@
+"""The log directories of this broker: opens, deletes, checkpoints and cleanly closes their logs.
+
+Layer 3. A directory that fails or disappears stays offline until the process ends, because after a failed sync data may
+be lost even if a retry succeeds. The other directories keep working. A full disk is not a failure: its data can be read
+(see `disk_space`). Operations on all logs run in batches and yield to the event loop in between.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Awaitable, Callable, Iterable
+from contextlib import suppress
+from dataclasses import replace
+
+from raftkafka.broker.configs.live_settings import LiveSettings
+from raftkafka.broker.logs.disk_space import DiskSpace
+from raftkafka.broker.logs.flusher import Flusher
+from raftkafka.broker.logs.found_logs import FoundLogs, is_wanted
+from raftkafka.broker.logs.log_dir import OpenLogDir, in_turns, name_of
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.metadata.image import Image, Topic
+from raftkafka.model.errors import (
+    CorruptionError,
+    DiskFullError,
+    StartupError,
+    StorageError,
+    SyncFailedError,
+    UnfitSettingsError,
+)
+from raftkafka.model.ids import (
+    NO_BROKER_EPOCH,
+    BrokerEpoch,
+    DirectoryId,
+    NodeId,
+    Offset,
+    TopicIdPartition,
+)
+from raftkafka.model.settings.values import FlushPolicy
+from raftkafka.ports.clock import Clock
+from raftkafka.ports.disk import Disk
+from raftkafka.ports.probe import LogDirectoryStatistics, Probe
+from raftkafka.storage import checkpoint
+from raftkafka.storage.config import log_config
+from raftkafka.storage.directory import LogDirectory, write_identity
+from raftkafka.storage.log import Log
+from raftkafka.storage.open_segments import OpenSegments
+
+_log = logging.getLogger("raftkafka.log")
+
+
+class LogDirs:
+    """Implements `reconciler.OpensPartitions`."""
+
+    def __init__(
+        self,
+        *,
+        live: LiveSettings,
+        disk: Disk,
+        clock: Clock,
+        probe: Probe,
+        now: Callable[[], float],
+        new_id: Callable[[], bytes],
+        isr_may_change: Callable[[Partition], None],
+        went_offline: Callable[[], None],
+        on_all_failed: Callable[[StorageError], None],
+    ) -> None:
+        """Lock and identify every directory.
+
+        Raises:
+            StartupError: a directory is locked, damaged, or belongs to another broker or cluster.
+        """
+        self._live = live
+        self._settings = settings = live.file
+        self._disk = disk
+        self._clock = clock
+        self._probe = probe
+        self._now = now
+        self._new_id = new_id
+        self._isr_may_change = isr_may_change
+        self._went_offline = went_offline
+        self._on_all_failed = on_all_failed
+        self._dirs: list[OpenLogDir] = []
+        self._open_segments = OpenSegments(settings.log.open_segments_max)
+        self._dir_of: dict[TopicIdPartition, OpenLogDir] = {}
+        self.found = FoundLogs(node_id=settings.node_id, dirs=self._dirs, dir_of=self._dir_of, new_id=new_id)
+        self._broker_epoch = NO_BROKER_EPOCH
+        self._unusable: dict[str, StorageError] = {}
+        """Log directories that could not be opened; they are offline."""
+        self.cluster_id = ""
+        try:
+            for path in settings.log_dirs:
+                self._open_if_usable(self._disk.real_path(str(path.absolute())))
+            if not self._dirs:
+                raise StartupError(
+                    "; ".join(
+                        [f"the log directory {path} cannot be used: {error}" for path, error in self._unusable.items()]
+                    )
+                )
+            self.found.match_moved_logs()
+        except StorageError as error:
+            self.release()
+            raise StartupError(str(error)) from error
+        except StartupError:
+            self.release()
+            raise
+
+    def _open_if_usable(self, path: str) -> None:
+        """Open a log directory, or leave it offline if its disk fails.
+
+        Raises:
+            DiskFullError: the directory is intact, and a later start may succeed.
+            StartupError: as the constructor.
+        """
+        try:
+            self._dirs.append(self._open_directory(path, self._settings.node_id))
+        except DiskFullError:
+            raise
+        except StorageError as error:
+            self._unusable[path] = error
+            _log.error("the log directory %s is offline, it cannot be used: %s", path, error)
+
+    def _open_directory(self, path: str, node_id: NodeId) -> OpenLogDir:
+        directory = LogDirectory.open(
+            self._disk,
+            path,
+            cluster_id=self.cluster_id,
+            broker_id=node_id,
+            new_directory_id=DirectoryId(self._new_id()),
+            acknowledges_unsynced=self._settings.log.flush_policy is not FlushPolicy.GROUP,
+        )
+        self.cluster_id = self.cluster_id or directory.identity.cluster_id
+        try:
+            found = directory.discover()
+            arrived = {
+                (log.topic, int(log.topic_partition.partition)) for log in found
+            } - directory.inventory.logs.keys()
+            recovery_points = directory.read_offsets(checkpoint.RECOVERY_POINT_FILE)
+            watermarks = directory.read_offsets(checkpoint.HIGH_WATERMARK_FILE)
+            opened = OpenLogDir(
+                directory=directory,
+                flusher=Flusher(disk=self._disk, probe=self._probe, on_failure=lambda error: opened.fail(error)),  # noqa: PLW0108
+                space=DiskSpace(self._disk, path, changed=self._went_offline),
+                on_failure=self._failed,
+                found={log.topic_partition: log.topic for log in found},
+                lost=directory.take_inventory(found, {**recovery_points, **watermarks}),
+                arrived=arrived,
+                recovery_points=recovery_points,
+                watermarks=watermarks,
+                log_starts=directory.read_offsets(checkpoint.LOG_START_FILE),
+                cleaner_offsets=directory.read_offsets(checkpoint.CLEANER_FILE),
+            )
+            for key, topic in list(opened.found.items()):
+                self._dir_of[key] = self.found.newer_copy(key, topic, opened)
+        except BaseException:
+            directory.close()
+            raise
+        return opened
+
+    def image_is_current(self, image: Image) -> None:
+        """Called once `image` includes the current registration."""
+        self._broker_epoch = image.brokers[self._settings.node_id].epoch
+        self.found.report_missing(image)
+
+    def holds(self, key: TopicIdPartition) -> bool:
+        """True for a partition whose log is here."""
+        return key in self._dir_of
+
+    def stamp(self, cluster_id: str) -> None:
+        """Write the cluster id to directories that do not have it yet.
+
+        Raises:
+            StartupError: a directory belongs to another cluster.
+        """
+        for opened in self._dirs:
+            identity = opened.directory.identity
+            if identity.cluster_id == cluster_id:
+                continue
+            if identity.cluster_id:
+                raise UnfitSettingsError(
+                    f"the log directory {opened.directory.path} belongs to cluster {identity.cluster_id}, "
+                    f"this is cluster {cluster_id}"
+                )
+            opened.directory.identity = replace(identity, cluster_id=cluster_id)
+            write_identity(self._disk, opened.directory.path, opened.directory.identity)
+        self.cluster_id = cluster_id
+
+    def flusher_of(self, partition: Partition) -> Flusher:
+        return self._dir_of[partition.topic_partition].flusher
+
+    # The interface that the reconciler uses
+
+    async def open(self, key: TopicIdPartition, topic: Topic) -> Partition:
+        """Open the log of a partition, recovering it after an unclean stop; a new one goes to the emptiest directory."""
+        opened = self._dir_of.get(key) or self._emptiest()
+        if not opened.is_there():
+            raise StorageError(f"the log directory {opened.directory.path} is offline: {opened.failed}")
+        self._forget_displaced(opened, key, topic.name)
+        # Files may exist from here on, so a retry must choose the same directory.
+        self._dir_of[key] = opened
+        if key not in opened.found:
+            opened.unfinished[key] = topic.name
+        opened.opening += 1
+        try:
+            # A retry must not mistake a failed sync for a completed one.
+            with opened.taking_offline(SyncFailedError):
+                partition = await self._open_in(opened, key, topic)
+        finally:
+            opened.opening -= 1
+        opened.unfinished.pop(key, None)
+        return partition
+
+    async def _open_in(self, opened: OpenLogDir, key: TopicIdPartition, topic: Topic) -> Partition:
+        settings = self._settings
+        path = await opened.directory.create(topic.name, key, since=self._broker_epoch)
+        name = (topic.name, int(key.partition))
+        existed = key in opened.found
+        if not existed:
+            for each in self._online():
+                if each is not opened:
+                    each.strike(name)
+                await each.forget_checkpoints(name)
+        log = await Log.open(
+            self._disk,
+            path,
+            topic_partition=key,
+            topic=topic.name,
+            config=log_config(self._live.log, topic.configs),
+            clean=opened.directory.was_clean and existed,
+            recovery_point=Offset(opened.recovery_points.get(name, 0) if existed else 0),
+            log_start_offset=Offset(opened.log_starts.get(name, 0) if existed else 0),
+            now_ms=self._clock.now_ms(),
+            cleaned_until=Offset(opened.cleaner_offsets.get(name, 0) if existed else 0),
+            open_segments=self._open_segments,
+        )
+        partition = Partition(
+            log=log,
+            topic=topic.name,
+            node_id=settings.node_id,
+            flusher=opened.flusher,
+            flush_policy=settings.log.flush_policy,
+            high_watermark=Offset(opened.watermarks.get(name, 0) if existed else 0),
+            now=self._now,
+            lag_time_max_s=settings.replica.lag_time_max_ms / 1000,
+            isr_may_change=self._isr_may_change,
+            went_offline=self._went_offline,
+            device_failed=self.device_failed,
+            space=opened.space,
+        )
+        opened.partitions[key] = partition
+        if not log.is_saved:
+            # Recovered bytes may still be in the page cache only.
+            opened.flusher.request(partition)
+        if log.offline is not None:
+            partition.take_offline(log.offline)
+        return partition
+
+    def configure(self, partition: Partition, topic: Topic) -> None:
+        """Apply the current topic configs and broker settings to the log."""
+        config = log_config(self._live.log, topic.configs)
+        if partition.log.config != config:
+            partition.log.reconfigure(config)
+
+    def _forget_displaced(self, opened: OpenLogDir, key: TopicIdPartition, name: str) -> None:
+        """Forget the log of an older topic of this name, which `LogDirectory.create` moves aside. The new log takes its
+        path, so that path must not be deleted as a stray.
+        """
+        other = opened.found_by_name.get((name, int(key.partition)), key)
+        if other != key and other in opened.found and other not in opened.partitions:
+            del opened.found[other]
+            self._dir_of.pop(other, None)
+
+    def _emptiest(self) -> OpenLogDir:
+        # A removed or unmounted directory would be recreated, possibly on another file system.
+        online = [opened for opened in self._dirs if opened.is_there()]
+        if not online:
+            raise StorageError("every log directory is offline")
+        return min(online, key=lambda each: (each.space.refusal is not None, len(each.partitions) + each.opening))
+
+    async def delete(self, partition: Partition) -> None:
+        """Remove the log of a partition permanently.
+
+        Raises:
+            StorageError: the deletion failed; the directory is offline, and its next start removes what is left.
+        """
+        opened = self._let_go(partition)
+        await opened.flusher.next_sync()
+        path = opened.directory.partition_path(partition.topic, partition.topic_partition.partition)
+        partition.log.close(to_be_deleted=True)
+        with opened.taking_offline(StorageError, unless=DiskFullError):
+            await opened.directory.delete(path, unique=self._new_id())
+        del self._dir_of[partition.topic_partition]
+        _log.debug("%s: deleted", partition)
+
+    def _let_go(self, partition: Partition) -> OpenLogDir:
+        """Forget a partition, but keep its location until the log is removed. A later log of the same name inherits
+        nothing.
+        """
+        opened = self._dir_of[partition.topic_partition]
+        opened.partitions.pop(partition.topic_partition, None)
+        opened.found.pop(partition.topic_partition, None)
+        opened.deleted.add(name_of(partition))
+        opened.flusher.forget(partition)
+        return opened
+
+    async def set_aside(self, partition: Partition) -> None:
+        """Take a damaged log out of use and keep its files for inspection; the next `open` creates an empty one."""
+        opened = self._let_go(partition)
+        await opened.flusher.next_sync()
+        path = opened.directory.partition_path(partition.topic, partition.topic_partition.partition)
+        partition.log.close()
+        with opened.taking_offline(StorageError):
+            kept = opened.directory.set_aside(path)
+        del self._dir_of[partition.topic_partition]
+        _log.warning("%s: the damaged log is kept in %s, a new one is fetched from the leader", partition, kept)
+
+    async def delete_strays(self, image: Image) -> None:
+        """Delete the logs that the image does not assign to this broker: those found at the start, and unfinished ones."""
+        for opened in self._online():
+            for key, topic in [*opened.found.items(), *opened.unfinished.items()]:
+                if is_wanted(image, key, self._settings.node_id) or key in opened.partitions:
+                    continue
+                opened.found.pop(key, None)
+                opened.unfinished.pop(key, None)
+                self._dir_of.pop(key, None)
+                path = opened.directory.partition_path(topic, key.partition)
+                if not opened.directory.has(topic, key):
+                    continue
+                _log.info(
+                    "%s-%d: deleting the log, the partition is no longer assigned to this broker", topic, key.partition
+                )
+                with suppress(StorageError), opened.taking_offline(StorageError):
+                    await opened.directory.delete(path, unique=self._new_id())
+                if opened.failed is not None:
+                    break
+
+    # Maintenance
+
+    async def checkpoint_watermarks(self) -> None:
+        await self._in_each(OpenLogDir.write_watermarks)
+
+    async def checkpoint_recovery_points(self) -> None:
+        """Sync dirty logs, then record the offsets at which crash recovery can start."""
+        await self.flush_all()
+        await self._in_each(OpenLogDir.write_recovery_points)
+
+    async def checkpoint_log_starts(self) -> None:
+        await self._in_each(OpenLogDir.write_log_starts)
+
+    async def save_log_starts(self, partitions: Iterable[Partition]) -> None:
+        """Make the log starts of these partitions durable (DeleteRecords), then remove the segments that are entirely
+        below them.
+
+        Raises:
+            StorageError: a write failed.
+        """
+        moved: dict[int, list[Partition]] = {}
+        for partition in partitions:
+            opened = self._dir_of.get(partition.topic_partition)
+            if opened is not None:
+                moved.setdefault(self._dirs.index(opened), []).append(partition)
+        for at, here in moved.items():
+            try:
+                await self._dirs[at].write_log_starts()
+            except DiskFullError:
+                # Delete the segments first to make room for the checkpoint. The request is not answered yet.
+                self._delete_segments_of(self._dirs[at], here)
+                await self._dirs[at].write_log_starts()
+            self._delete_segments_of(self._dirs[at], here)
+
+    def _delete_segments_of(self, opened: OpenLogDir, partitions: Iterable[Partition]) -> None:
+        for partition in partitions:
+            if opened.partitions.get(partition.topic_partition) is partition and partition.offline is None:
+                self._delete_old_segments(partition)
+
+    def contents(self) -> list[tuple[LogDirectoryStatistics, tuple[Partition, ...]]]:
+        """Each directory with its partitions."""
+        opened = [(each.statistics(), tuple(each.partitions.values())) for each in self._dirs]
+        return [*opened, *((_offline(path), ()) for path in self._unusable)]
+
+    def online_partitions(self) -> list[Partition]:
+        return [each for opened in self._online() for each in opened.partitions.values() if each.offline is None]
+
+    async def save_cleaner_offset(self, partition: Partition) -> None:
+        """Note how far the log has been compacted."""
+        opened = self._dir_of.get(partition.topic_partition)
+        if opened is not None and opened.failed is None:
+            await opened.write_cleaner_offsets()
+
+    async def flush_all(self) -> None:
+        for opened in self._online():
+            async for partition in in_turns(opened.partitions.values()):
+                if partition.offline is None and not partition.log.is_saved:
+                    opened.flusher.request(partition)
+            await opened.flusher.next_sync()
+
+    async def delete_old_segments(self) -> None:
+        """Retention, over whole closed segments below the high watermark."""
+
+        async def delete_in(opened: OpenLogDir) -> None:
+            async for partition in in_turns(opened.partitions.values()):
+                if partition.offline is None and opened.partitions.get(partition.topic_partition) is partition:
+                    self._delete_old_segments(partition)
+            await opened.write_log_starts()
+
+        await self._in_each(delete_in)
+
+    def _delete_old_segments(self, partition: Partition) -> None:
+        try:
+            gone = partition.log.delete_old_segments(
+                now_ms=self._clock.now_ms(), high_watermark=partition.high_watermark
+            )
+        except (CorruptionError, StorageError) as error:
+            # Retention reads batches for their timestamps. Damage takes this log offline, not the broker.
+            partition.take_offline(error)
+            return
+        if gone:
+            _log.info("%s: %d old segments deleted, starts at %d", partition, gone, partition.log.log_start_offset)
+
+    async def expire_producers(self) -> None:
+        """Forget idempotent producers that have been idle for `producer.id.expiration.ms`."""
+        expiration_ms = self._live.log.producer_id_expiration_ms
+        for opened in self._online():
+            async for partition in in_turns(opened.partitions.values()):
+                partition.log.expire_producers(now_ms=self._clock.now_ms(), expiration_ms=expiration_ms)
+
+    # Shutdown
+
+    async def close(self, *, broker_epoch: BrokerEpoch) -> None:
+        """Sync and close everything; a directory where that worked is marked as cleanly closed."""
+        try:
+            await self.flush_all()
+            await self._in_each(lambda opened: opened.close(broker_epoch))
+        except StorageError as error:
+            _log.error("not closed cleanly: %s", error)
+        finally:
+            self.release()
+
+    def abandon(self) -> None:
+        """After a failed start, leave the directories unchanged, including the clean-shutdown marker."""
+        for opened in self._dirs:
+            if opened.directory.was_clean:
+                opened.directory.mark_clean(opened.directory.previous_broker_epoch)
+        self.release()
+
+    def drop(self) -> None:
+        """As when the process is killed: close the files as they are; nothing more is written, synced or marked."""
+        killed = StorageError("the node was killed")
+        for opened in self._dirs:
+            for partition in opened.partitions.values():
+                partition.log.take_offline(killed)
+                partition.log.close()
+        self.release()
+
+    def release(self) -> None:
+        for opened in self._dirs:
+            opened.space.close()
+            opened.directory.close()
+
+    # Internals
+
+    def _online(self) -> list[OpenLogDir]:
+        return [opened for opened in self._dirs if opened.failed is None]
+
+    async def _in_each(self, work: Callable[[OpenLogDir], Awaitable[None]]) -> None:
+        """Run `work` in every online directory, then raise the last storage error, if any."""
+        refusal: StorageError | None = None
+        for opened in self._online():
+            try:
+                await work(opened)
+            except StorageError as error:
+                refusal = error
+        if refusal is not None:
+            raise refusal
+
+    def device_failed(self, partition: Partition, error: StorageError) -> None:
+        """Take the whole directory offline after a write or sync failed outside the flusher: the device may have lost
+        other data too.
+        """
+        opened = self._dir_of.get(partition.topic_partition)
+        if opened is None or opened.partitions.get(partition.topic_partition) is not partition:
+            return  # deleted meanwhile, and its files with it
+        _log.error("%s: %s, the log directory %s goes offline", partition, error, opened.directory.path)
+        opened.fail(error)
+
+    def _failed(self, error: StorageError) -> None:
+        if not self._online():
+            self._on_all_failed(error)
+
+
+def _offline(path: str) -> LogDirectoryStatistics:
+    return LogDirectoryStatistics(path=path, is_online=False, size_bytes=0, free_bytes=None, capacity_bytes=None)

@@ -1,0 +1,90 @@
+"""Waits until this node has applied the metadata that the controller has committed.
+
+Layer 3. A client can learn of a topic or a leader from a node that is ahead of this one. Invariant: a caller is released
+by a question that was sent after its call, so the answer covers everything that its client can have seen.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Final
+
+from raftkafka.broker import background
+from raftkafka.broker.membership.controller_channel import ControllerChannel
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.model.api.cluster import DescribeQuorum, DescribeQuorumResponse
+from raftkafka.model.errors import ApiError
+from raftkafka.ports.consensus import Consensus
+
+ASK_MAX_S: Final = 0.5
+APPLY_MAX_S: Final = 3.0
+LOOK_S: Final = 0.02
+"""Raft's own entries move the applied index without a change of the image, so the index is polled as well."""
+REST_S: Final = 3.0
+"""After a failure no caller waits for this long, so a frozen controller or a slow disk delays few requests."""
+
+
+class CatchUp:
+    """One question to the controller at a time, however many requests wait."""
+
+    def __init__(self, *, consensus: Consensus, store: MetadataStore, channel: ControllerChannel) -> None:
+        self._consensus = consensus
+        self._store = store
+        self._channel = channel
+        self._now = asyncio.get_running_loop().time
+        self._tasks = background.Tasks("catching up with the controller")
+        self._next: asyncio.Future[None] | None = None
+        self._running = False
+        self._rests_until = float("-inf")
+
+    @property
+    def may_help(self) -> bool:
+        """False on the controller, without a controller, and shortly after a failure."""
+        consensus = self._consensus
+        return consensus.leader_id not in (None, consensus.node_id) and self._now() >= self._rests_until
+
+    @property
+    def has_unapplied(self) -> bool:
+        """Whether this node's Raft log has entries that other nodes may already have applied."""
+        return self._consensus.last_index > self._consensus.applied_index
+
+    async def wait(self, *, timeout_s: float | None = None) -> None:
+        """Return when this node has caught up, or has failed to."""
+        if self._next is None:
+            self._next = asyncio.get_running_loop().create_future()
+        waited = self._next
+        if not self._running:
+            self._running = True
+            self._tasks.start(self._run())
+        await asyncio.wait([waited], timeout=timeout_s)
+
+    async def stop(self) -> None:
+        await self._tasks.stop()
+
+    async def _run(self) -> None:
+        try:
+            while self._next is not None:
+                waited, self._next = self._next, None
+                try:
+                    if self.may_help and not await self._catch_up():
+                        self._rests_until = self._now() + REST_S
+                finally:
+                    waited.set_result(None)
+        finally:
+            self._running = False
+
+    async def _catch_up(self) -> bool:
+        try:
+            # A connection of its own: responses arrive in order, and a forwarded request may take long.
+            answer = await self._channel.ask(DescribeQuorum(), timeout_s=ASK_MAX_S, purpose="catch-up")
+        except ApiError:
+            return False
+        assert isinstance(answer, DescribeQuorumResponse)
+        until = self._now() + APPLY_MAX_S
+        while self._consensus.applied_index < answer.commit_index:
+            if self._now() >= until:
+                return False
+            await self._store.wait_for(lambda _: self._store.applied_index >= answer.commit_index, timeout_s=LOOK_S)
+            if self._store.applied_index >= answer.commit_index:
+                break
+        return True

@@ -1,0 +1,76 @@
+"""Sends requests to the controller: by a local call, or over the network to the Raft leader.
+
+Layer 3. Invariant: on a node with an authorizer, no part of a client's request reaches the controller's decision
+without a check of the client's rights.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable
+from functools import partial
+from typing import Final
+
+from raftkafka.broker.controller.controller import Controller
+from raftkafka.model.api import Request, Response
+from raftkafka.model.api.envelope import EnvelopeResponse
+from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import NodeId
+from raftkafka.ports.consensus import Consensus
+from raftkafka.ports.envelopes import Envelopes
+from raftkafka.ports.peer import Peers, PeerUnavailableError
+
+_CANNOT_CHECK: Final = frozenset({ErrorCode.UNSUPPORTED_VERSION, ErrorCode.SECURITY_DISABLED})
+"""What a controller of an earlier release, or one without an authorizer, answers to an envelope."""
+
+
+class ControllerChannel:
+    """Makes one attempt per call. The caller retries, because only it knows whether that is safe."""
+
+    def __init__(self, *, consensus: Consensus, controller: Controller, peers: Peers, envelopes: Envelopes) -> None:
+        self.envelopes = envelopes
+        self._consensus = consensus
+        self._controller = controller
+        self._peers = peers
+
+    async def ask(
+        self, request: Request, *, timeout_s: float, caller: RequestContext | None = None, purpose: str = "control"
+    ) -> Response:
+        """Return the controller's response.
+
+        `caller` is the connection that sent the request, or None for this node's own. A request from another node is
+        not forwarded again, or two nodes with stale leader information would bounce it between them. Client requests
+        use a separate `purpose`, so that they do not delay heartbeats.
+
+        Raises:
+            ApiError: NOT_CONTROLLER if there is no leader or it timed out; after a timeout, the outcome of a change is
+                unknown. CLUSTER_AUTHORIZATION_FAILED if the caller lacks a right to the cluster.
+        """
+        if caller is not None and caller.is_node:
+            return await self._controller.handle(request)
+        if self._controller.active:
+            return await self._controller.handle(request, caller)
+        leader = self._consensus.leader_id
+        if leader is None or leader == self._consensus.node_id:
+            raise ApiError(ErrorCode.NOT_CONTROLLER, "no controller is elected at the moment")
+        send = partial(self._send, leader, timeout_s=timeout_s, purpose=purpose)
+        if caller is None or self._controller.guard is None:
+            return await send(request)
+        try:
+            envelope = await send(self.envelopes.enclose_request(caller, request))
+        except ApiError as error:
+            if error.code not in _CANNOT_CHECK:
+                raise
+            # This node's image may lag. A rule passes on no row for being unknown, so a newer topic is safe.
+            outcome: Response | Awaitable[Response] = self._controller.check_here(caller, request, send)
+            return outcome if isinstance(outcome, Response) else await outcome
+        assert isinstance(envelope, EnvelopeResponse)
+        return self.envelopes.enclosed_response(request, envelope)
+
+    async def _send(self, leader: NodeId, request: Request, *, timeout_s: float, purpose: str) -> Response:
+        try:
+            return await self._peers.request(leader, request, timeout_s=timeout_s, purpose=purpose)
+        except PeerUnavailableError as error:
+            raise ApiError(
+                ErrorCode.NOT_CONTROLLER, f"the controller (node {leader}) did not answer: {error}"
+            ) from error

@@ -1,0 +1,390 @@
+"""Brings this node's partitions in line with the image: open, lead, follow, delete.
+
+Layer 3. The image is the desired state; the replica table is the actual state. Open logs change role in the loop
+iteration that applies the change, so failover is not delayed. Thousands of changes are spread over several iterations,
+starting with the partitions that this node leads, because other nodes wait for them. Partitions that need disk work
+(opening, deleting) are marked dirty for a single worker, so a burst of changes costs one pass per partition.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from asyncio.tasks import sleep
+from collections.abc import Callable, Iterable
+from itertools import islice
+from typing import Protocol
+
+from raftkafka.broker import background
+from raftkafka.broker.configs.live_settings import LiveSettings
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.replication.fetcher import Fetchers
+from raftkafka.metadata.changes import Changes
+from raftkafka.metadata.image import Image, PartitionState, Topic
+from raftkafka.model.api.broker_lifecycle import OfflineReplica
+from raftkafka.model.errors import CorruptionError, DiskFullError, ErrorCode, InvariantViolationError, StorageError
+from raftkafka.model.ids import NO_NODE, NodeId, TopicIdPartition
+
+_log = logging.getLogger("raftkafka.reconciler")
+
+LOGS_PER_TURN = 8
+"""Logs opened or deleted in one turn of the loop, at some milliseconds each."""
+
+ROLES_PER_TURN = 256
+"""Role changes per loop iteration; together they take a few milliseconds."""
+
+OFFLINE_MAX = 1_000
+"""Maximum offline replicas reported in one heartbeat."""
+
+RETRY_MIN_S = 0.5
+RETRY_MAX_S = 30.0
+"""The longest delay between attempts to open a log, for example on a full disk. The delay doubles with each attempt."""
+
+
+class OpensPartitions(Protocol):
+    """Where logs live, as the reconciler sees it."""
+
+    def holds(self, key: TopicIdPartition) -> bool: ...
+
+    async def open(self, key: TopicIdPartition, topic: Topic) -> Partition: ...
+
+    def configure(self, partition: Partition, topic: Topic) -> None: ...
+
+    async def delete(self, partition: Partition) -> None: ...
+
+    async def set_aside(self, partition: Partition) -> None: ...
+
+    async def delete_strays(self, image: Image) -> None: ...
+
+    def image_is_current(self, image: Image) -> None: ...
+
+
+class Reconciler:
+    """Subscribes to the metadata store; idle until `start`."""
+
+    def __init__(
+        self,
+        *,
+        node_id: NodeId,
+        store: MetadataStore,
+        replicas: ReplicaTable,
+        logs: OpensPartitions,
+        fetchers: Fetchers,
+        live: LiveSettings,
+        role_changed: Callable[[Partition], None] = lambda _: None,
+    ) -> None:
+        self._node_id = node_id
+        self._store = store
+        self._replicas = replicas
+        self._logs = logs
+        self._fetchers = fetchers
+        self._live = live
+        self._log_settings = live.log
+        self._role_changed = role_changed
+        self._changed: dict[TopicIdPartition, None] = {}
+        """Partitions whose role still has to be updated, in order."""
+        self._turn: asyncio.Handle | None = None
+        self._dirty: dict[TopicIdPartition, None] = {}
+        """Partitions whose log is to be opened or deleted, in order."""
+        self._work = asyncio.Event()
+        self._progress = asyncio.Event()
+        self._task: asyncio.Task[None] | None = None
+        self._strays_wanted = False
+        self._told = 0
+        """Where the next report of offline replicas resumes, if they do not fit in one."""
+        self._may_lead = False
+        self.failed: dict[TopicIdPartition, CorruptionError | StorageError] = {}
+        """Partitions that cannot be opened, and why; they are tried again at the next change, and after a pause."""
+        store.subscribe(self._on_change)
+
+    def start(self) -> None:
+        """Start reconciling all partitions assigned to this node."""
+        self._task = background.start(self._run(), name="reconciler")
+        for key, state in self._store.image.partitions():
+            if self._node_id in state.replicas:
+                self._dirty[key] = None
+        self._work.set()
+
+    def image_is_current(self) -> None:
+        """Called once this node has applied its current registration. From then on, leaderships in the image belong to
+        this incarnation, and unlisted logs belong to deleted topics or removed replicas.
+        """
+        self._strays_wanted = True
+        if not self._may_lead:
+            self._may_lead = True
+            image = self._store.image
+            self._logs.image_is_current(image)
+            for key, state in image.partitions():
+                held = self._replicas.get(key)
+                if self._node_id in state.replicas:
+                    waits = held is None or state.leader == self._node_id or held.offline is not None
+                else:
+                    waits = held is not None
+                if waits:
+                    self._changed[key] = None
+            self._begin_turns()
+        self._work.set()
+
+    def offline(self) -> tuple[OfflineReplica, ...]:
+        """Up to OFFLINE_MAX replicas to report as offline. If there are more, reports rotate through those that the
+        controller still relies on.
+        """
+        unopened = [
+            OfflineReplica(topic_id=key.topic_id, partition=key.partition, damaged=isinstance(error, CorruptionError))
+            for key, error in self.failed.items()
+        ]
+        lost = (*self._replicas.offline(), *unopened)
+        if len(lost) <= OFFLINE_MAX:
+            return lost
+        counted = tuple([each for each in lost if self._is_counted_on(each)])
+        start = self._told % max(1, len(counted))
+        self._told = start + OFFLINE_MAX
+        return (*counted[start:], *counted[:start])[:OFFLINE_MAX]
+
+    def _is_counted_on(self, lost: OfflineReplica) -> bool:
+        state = self._store.image.partition(TopicIdPartition(lost.topic_id, lost.partition))
+        return state is not None and (self._node_id in state.isr or (lost.damaged and self._node_id in state.elr))
+
+    @property
+    def is_current(self) -> bool:
+        """True once this start's registration has been applied here."""
+        return self._may_lead
+
+    def is_pending(self, key: TopicIdPartition) -> bool:
+        """Whether the role or the log of this partition does not match the image yet."""
+        return key in self._dirty or key in self._changed
+
+    async def wait_for(self, keys: Iterable[TopicIdPartition]) -> None:
+        """Wait until each of these partitions matches the image, or has failed to open."""
+        for key in keys:
+            while self.is_pending(key):
+                self._progress.clear()
+                await self._progress.wait()
+
+    async def stop(self) -> None:
+        self._changed.clear()
+        if self._task is not None:
+            self._task.cancel()
+            await asyncio.wait([self._task])
+
+    def _on_change(self, image: Image, changes: Changes) -> None:
+        if self._task is None:
+            return
+        # Apply configs before roles: a leader needs the new minimum before it adopts a smaller ISR.
+        if changes.configs or self._log_settings is not self._live.log:
+            self._configure(image, changes)
+        keys = sorted(changes.partitions)
+        if keys:
+            _log.debug("%d partitions changed", len(keys))
+        if len(keys) > ROLES_PER_TURN or changes.topics_deleted:
+            keys.sort(key=lambda each: self._rank(image, each))
+        self._changed.update(dict.fromkeys(keys))
+        self._begin_turns()
+
+    def _rank(self, image: Image, key: TopicIdPartition) -> int:
+        """Deletions come first, because a recreated topic needs the directory of the old one."""
+        state = image.partition(key)
+        if state is None:
+            return 0
+        return 1 if state.leader == self._node_id else 2
+
+    def _begin_turns(self) -> None:
+        if self._turn is None:
+            self._take_roles()
+
+    def _take_roles(self) -> None:
+        """Update the roles of the next changed partitions from the current image."""
+        image = self._store.image
+        try:
+            for key in list(islice(self._changed, ROLES_PER_TURN)):
+                del self._changed[key]
+                if not self._reconcile_open(image, key):
+                    self._dirty[key] = None
+        finally:
+            self._turn = asyncio.get_running_loop().call_soon(self._take_roles) if self._changed else None
+            self._progress.set()
+            if self._dirty:
+                self._work.set()
+
+    def _configure(self, image: Image, changes: Changes) -> None:
+        """Apply the current configs to the open logs."""
+        all_of_them = self._log_settings is not self._live.log
+        self._log_settings = self._live.log
+        for partition in list(self._replicas):
+            topic = image.topics.get(partition.topic_partition.topic_id)
+            if topic is not None and (all_of_them or topic.topic_id in changes.configs):
+                self._logs.configure(partition, topic)
+                partition.set_min_insync_replicas(self._min_insync(topic))
+
+    def _reconcile_open(self, image: Image, key: TopicIdPartition) -> bool:
+        """True when nothing is left to do; False when the worker has to open or delete a log."""
+        state = image.partition(key)
+        partition = self._replicas.get(key)
+        if state is None:
+            return partition is None and key not in self.failed
+        if self._node_id not in state.replicas:
+            if partition is not None:
+                self._fetchers.forget(key)
+                partition.leave()
+                self._role_changed(partition)
+            # Keep the log until the image is current. The replica may since have been assigned here again and hold
+            # acknowledged records.
+            return (partition is None and key not in self.failed) or not self._may_lead
+        if partition is None or key in self._dirty or self._is_to_be_rebuilt(partition, state):
+            return False
+        self._take_role(image, partition, state)
+        self._role_changed(partition)
+        return True
+
+    def _take_role(self, image: Image, partition: Partition, state: PartitionState) -> None:
+        key = partition.topic_partition
+        if partition.offline is not None:
+            self._fetchers.forget(key)
+            return
+        try:
+            if state.leader == self._node_id:
+                self._fetchers.forget(key)
+                if not self._may_lead:
+                    # A stale image may name this broker as the leader of an epoch whose records its disk has since
+                    # lost. Followers in that epoch would truncate to match it (I1).
+                    return
+                partition.lead(state, min_insync_replicas=self._min_insync(image.topics[key.topic_id]))
+                return
+            moved = (partition.leader_id, partition.leader_epoch) != (state.leader, state.leader_epoch)
+            partition.follow(state)
+        except (StorageError, InvariantViolationError) as error:
+            self._fetchers.forget(key)
+            partition.take_offline(error if isinstance(error, StorageError) else StorageError(str(error)))
+            return
+        if state.leader == NO_NODE:
+            self._fetchers.forget(key)
+        elif moved:
+            self._fetchers.follow(partition, state.leader)
+
+    def _min_insync(self, topic: Topic) -> int:
+        configured = topic.configs.get("min.insync.replicas")
+        return int(configured) if configured is not None else self._live.log.min_insync_replicas
+
+    # Disk work
+
+    async def _run(self) -> None:
+        loop = asyncio.get_running_loop()
+        pause_s = RETRY_MIN_S
+        retry_at: float | None = None
+        while True:
+            if not self.failed:
+                pause_s, retry_at = RETRY_MIN_S, None
+            elif retry_at is None:
+                retry_at = loop.time() + pause_s
+            try:
+                async with asyncio.timeout_at(retry_at):
+                    await self._work.wait()
+            except TimeoutError:
+                # Retry periodically: no event signals that a full disk has space again.
+                self._dirty.update(dict.fromkeys(self.failed))
+                pause_s, retry_at = min(2 * pause_s, RETRY_MAX_S), None
+            self._work.clear()
+            done = 0
+            while self._dirty:
+                keys = self._next_to_do()
+                # Logs that are opened at the same time share the device's commits, which take most of the time.
+                await asyncio.gather(*map(self._reconcile, keys))
+                self._progress.set()
+                done += len(keys)
+                # Opening and deleting often do not yield; a thousand in one iteration would stall Raft into an
+                # election.
+                if done >= LOGS_PER_TURN:
+                    done = 0
+                    await sleep(0)
+            if self._strays_wanted:
+                self._strays_wanted = False
+                await self._logs.delete_strays(self._store.image)
+
+    def _next_to_do(self) -> list[TopicIdPartition]:
+        """The next run of dirty partitions that all need their logs opened, or all need them deleted."""
+        keys: list[TopicIdPartition] = []
+        first = (False, False)
+        for key in self._dirty:
+            state = self._store.image.partition(key)
+            wanted = state is not None and self._node_id in state.replicas
+            change = wanted, self._replicas.get(key) is not None
+            if keys and change != first:
+                break
+            keys.append(key)
+            first = change
+            if change == (True, True) or len(keys) == LOGS_PER_TURN:
+                break
+        return keys
+
+    async def _reconcile(self, key: TopicIdPartition) -> None:
+        image = self._store.image
+        state = image.partition(key)
+        partition = self._replicas.get(key)
+        try:
+            if state is None or self._node_id not in state.replicas:
+                if partition is not None and (state is None or self._may_lead):
+                    await self._delete(partition)
+                elif key in self.failed and self._may_lead:
+                    # Clean up the remains of a log that could not be created.
+                    self._strays_wanted = True
+            else:
+                if partition is not None and self._is_to_be_rebuilt(partition, state):
+                    await self._set_aside(partition)
+                    partition = None
+                if partition is None and (self._logs.holds(key) or self._may_create(state)):
+                    opened = await self._logs.open(key, image.topics[key.topic_id])
+                    topic = self._store.image.topics.get(key.topic_id)
+                    if topic is not None:
+                        # The configs may have changed while the log was opening.
+                        self._logs.configure(opened, topic)
+                    self._replicas.add(opened)
+            self.failed.pop(key, None)
+        except (CorruptionError, StorageError) as error:
+            # A full disk is already logged once, and may affect thousands of partitions.
+            if str(self.failed.get(key)) != str(error) and not isinstance(error, DiskFullError):
+                _log.error("partition %s cannot be served: %s", key, error)
+            self.failed[key] = error
+        # The image may have changed during the disk work, so apply the latest role. A log that must now be deleted
+        # stays first in the queue, because the next topic of its name needs its directory.
+        del self._dirty[key]
+        newest = self._store.image.partition(key)
+        waits = newest is not None and self._replicas.get(key) is None and not self._may_create(newest)
+        if key not in self.failed and not waits and not self._reconcile_open(self._store.image, key):
+            self._dirty = {key: None, **self._dirty}
+
+    def _may_create(self, state: PartitionState) -> bool:
+        """Whether this broker may create an empty log for a replica that has none.
+
+        The controller must know of a loss first, or the next start would mistake the empty log for the lost one.
+        Creation also waits while the lost log may be the last complete copy: its disk may return, and otherwise an
+        operator must decide (I1).
+        """
+        return self._may_lead and not (state.leader == NO_NODE and self._node_id in state.emptied)
+
+    def _is_to_be_rebuilt(self, partition: Partition, state: PartitionState) -> bool:
+        """Whether to replace a damaged log with a copy from the leader (I15). The replica must no longer be eligible,
+        or the empty replacement could be elected (I4). The image must be current, because this replica may since have
+        become the last eligible one.
+        """
+        return (
+            self._may_lead
+            and isinstance(partition.offline, CorruptionError)
+            and self._node_id not in (*state.isr, *state.elr)
+            and state.leader not in (NO_NODE, self._node_id)
+        )
+
+    async def _set_aside(self, partition: Partition) -> None:
+        self._fetchers.forget(partition.topic_partition)
+        self._replicas.remove(partition.topic_partition)
+        self._role_changed(partition)
+        await self._logs.set_aside(partition)
+
+    async def _delete(self, partition: Partition) -> None:
+        self._fetchers.forget(partition.topic_partition)
+        self._replicas.remove(partition.topic_partition)
+        gone = self._store.image.partition(partition.topic_partition) is None
+        partition.close(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION if gone else ErrorCode.NOT_LEADER_OR_FOLLOWER)
+        self._role_changed(partition)
+        await self._logs.delete(partition)

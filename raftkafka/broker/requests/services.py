@@ -1,0 +1,64 @@
+"""The dependencies of request handlers. Layer 3."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import field
+from random import Random
+from typing import Any
+
+from raftkafka.broker.controller.controller import Controller
+from raftkafka.broker.groups.coordinator import GroupCoordinator
+from raftkafka.broker.logs.log_dirs import LogDirs
+from raftkafka.broker.membership.controller_channel import ControllerChannel
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.replication.throttle import ReplicaThrottles
+from raftkafka.broker.transactions.coordinator import TransactionCoordinator
+from raftkafka.broker.transactions.producer_ids import ProducerIds
+from raftkafka.broker.transactions.verifying import Verifier
+from raftkafka.model.api import Request, Response
+from raftkafka.model.context import RequestContext
+from raftkafka.model.frozen import frozen
+from raftkafka.model.ids import BrokerEpoch
+from raftkafka.model.settings.values import Settings
+from raftkafka.ports.clock import Clock
+from raftkafka.ports.consensus import Consensus
+from raftkafka.ports.tls import Tls
+
+Outcome = Response | Awaitable[Response] | None
+"""A ready response is returned directly and needs no task. None means no response (acks=0)."""
+
+Routes = Mapping[type[Request], Callable[[RequestContext, Any], Outcome]]
+"""Handlers by the class of their request."""
+
+
+@frozen
+class Services:
+    settings: Settings
+    store: MetadataStore
+    replicas: ReplicaTable
+    log_dirs: LogDirs
+    consensus: Consensus
+    channel: ControllerChannel
+    controller: Controller
+    groups: GroupCoordinator
+    transactions: TransactionCoordinator
+    verifier: Verifier
+    producer_ids: ProducerIds
+    throttles: ReplicaThrottles
+    broker_epoch: Callable[[], BrokerEpoch]
+    has_lease: Callable[[], bool]
+    is_current: Callable[[], bool]
+    """Whether the partitions of this node match the current metadata."""
+    has_started: Callable[[], bool]
+    """Whether the current metadata lists this node, and the node may lead."""
+    clock: Clock
+    random: Random
+    tls: Mapping[str, Tls] = field(default_factory=dict)
+    """By the names of the listeners that encrypt."""
+
+    @property
+    def timeout_s(self) -> float:
+        """The timeout for requests to the controller."""
+        return self.settings.controller.request_timeout_ms / 1000

@@ -1,0 +1,270 @@
+"""Adopts Kafka's segments as the log of an empty partition, with the same records at the same offsets.
+
+Layer 5, for a stopped node. Fields that refer to the old cluster are reset. The leader epoch becomes 0, which is older
+than any epoch here. The producer id is removed, because this cluster will assign it to another producer, whose records
+would look like duplicates. Transactions keep their records and markers under new producer ids (`kafka_transactions`),
+so the new log has its own producer snapshots and abort indexes, and an open transaction can still end. Deleted records
+are skipped.
+
+Invariants: a log with records is never modified; the new log is installed completely or not at all, after its records
+have been read back and compared with Kafka's; damaged or incomplete sources are refused.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import AsyncGenerator, Iterable, Sequence
+from contextlib import aclosing
+from functools import cached_property
+from itertools import chain
+from typing import Final
+
+from raftkafka.adapters.disk import OsDisk
+from raftkafka.metadata.image import Image
+from raftkafka.model.errors import RaftKafkaError, StartupError
+from raftkafka.model.frozen import frozen
+from raftkafka.model.ids import NO_PRODUCER_ID, Offset
+from raftkafka.model.settings.values import Settings
+from raftkafka.model.topics import TRANSACTIONS_TOPIC
+from raftkafka.node.raft_contents import read
+from raftkafka.node.raft_files import with_raft_files
+from raftkafka.offline.adopted_log import AdoptedLog, Tally
+from raftkafka.offline.kafka_coordinators import CoordinatorRecords, UnfinishedTransactions, unfinished
+from raftkafka.offline.kafka_files import KafkaLog, is_in_use, read_log
+from raftkafka.offline.kafka_transactions import producer_here
+from raftkafka.offline.kept_batches import KeptBatches
+from raftkafka.offline.other_replicas import OtherReplicas
+from raftkafka.offline.restoring import log_paths, stopped
+from raftkafka.record.header import BatchHeader, set_producer, stamp
+from raftkafka.storage import checkpoint
+from raftkafka.storage.directory import PARTITION_METADATA_FILE
+from raftkafka.storage.segment import base_offsets, file_name
+
+_REPLACED: Final = ".replaced"
+
+
+@frozen
+class Adopted:
+    """The result for one partition: offsets from `first_offset` up to `next_offset` (exclusive), possibly with gaps.
+
+    `path` is None if nothing was adopted, and `left_out` gives the reason. `records` includes transactional records, of
+    which `aborted_records` were aborted and `open_records` are in open transactions. `hanging` has the first offsets of
+    transactions that were already hanging in Kafka.
+    """
+
+    partition: str
+    path: str | None
+    first_offset: int = 0
+    next_offset: int = 0
+    batches: int = 0
+    records: int = 0
+    aborted_records: int = 0
+    open_records: int = 0
+    hanging: tuple[int, ...] = ()
+    left_out: str = ""
+
+
+@frozen
+class Refused:
+    """A directory that was not adopted. The partition is unchanged."""
+
+    source: str
+    error: RaftKafkaError
+
+
+async def adopt(settings: Settings, sources: Iterable[str]) -> list[Adopted]:
+    """Adopt the partition directories `sources` (`.../topic-0`) of a stopped Kafka broker. Stop at the first refusal.
+
+    Raises:
+        ConfigurationError: a source is not a partition directory, or has no segments.
+        StartupError: the node is running, a partition already has records, or a source cannot be adopted.
+    """
+    adopted = []
+    async with aclosing(adopt_each(settings, sources)) as results:
+        async for each in results:
+            if isinstance(each, Refused):
+                raise each.error
+            adopted.append(each)
+    return adopted
+
+
+async def adopt_each(settings: Settings, sources: Iterable[str]) -> AsyncGenerator[Adopted | Refused, None]:
+    """Like `adopt`, but continue after a refusal.
+
+    Raises:
+        StartupError: the node is running.
+    """
+    with stopped(settings) as disk:
+        paths = list(map(os.path.abspath, sources))
+        node = _Node(disk, settings, paths)
+        for source in paths:
+            try:
+                yield await _adopt(node, source)
+            except RaftKafkaError as error:
+                yield Refused(source=source, error=error)
+
+
+class _Node:
+    """The node that adopts `sources`, and its view of the cluster."""
+
+    def __init__(self, disk: OsDisk, settings: Settings, sources: Sequence[str]) -> None:
+        self.disk = disk
+        self.settings = settings
+        self._sources = sources
+        self._others = OtherReplicas(settings.node_id, lambda: self.image)
+
+    @cached_property
+    def unfinished(self) -> UnfinishedTransactions:
+        """The transactions that this cluster's coordinators will end; none if it has no `__transaction_state` to adopt
+        into.
+        """
+        partitions = self.partitions(TRANSACTIONS_TOPIC)
+        return UnfinishedTransactions(self._sources if partitions or not self.image.topics else (), partitions)
+
+    @cached_property
+    def image(self) -> Image:
+        """The latest metadata on this node."""
+        found = with_raft_files(self.settings, self.disk)
+        return read(self.disk, found[0]).image if found else Image.empty()
+
+    def partitions(self, topic: str) -> int:
+        """The topic's partition count, or 0 if this node does not know the topic."""
+        known = self.image.topic_by_name(topic)
+        return 0 if known is None else len(known.partitions)
+
+    def check_others(self, log: KafkaLog) -> None:
+        """Refuse a log that would be truncated to match an empty replica, or whose transactions would end in empty
+        logs.
+        """
+        if running := self._others.running(log.topic, log.partition):
+            raise StartupError(
+                f"{log.name} also has replicas on the running nodes {_listed(running)}. An empty replica would lead and "
+                "truncate this log. Create the topic with one replica and add the others later, or stop these nodes and adopt "
+                "the log on each of them"
+            )
+        for transaction in unfinished(log) if log.topic == TRANSACTIONS_TOPIC else ():
+            for place in sorted(transaction.partitions):
+                if running := self._others.running(*place):
+                    raise StartupError(
+                        f"{log.name}: {transaction.transactional_id!r} has a transaction that is still open in {place[0]}-{place[1]}, and nodes "
+                        f"{_listed(running)} with that partition are running: it would end before its records are there. Stop all nodes, take the logs "
+                        "over on each of them, then start them"
+                    )
+
+
+def _listed(nodes: Iterable[int]) -> str:
+    return ", ".join(map(str, nodes))
+
+
+async def _adopt(node: _Node, source: str) -> Adopted:
+    disk, settings = node.disk, node.settings
+    if not is_in_use(source):
+        return Adopted(partition=os.path.basename(source), path=None, left_out="not in use by Kafka")
+    log = read_log(source)
+    directory = next((each for each in log_paths(settings) if _has_replica(disk, f"{each}/{log.name}")), None)
+    if directory is None:
+        return Adopted(partition=log.name, path=None, left_out="no replica here")
+    target, making = f"{directory}/{log.name}", f"{directory}/{log.name}.adopting"
+    if any(disk.file_size(f"{target}/{file_name(base)}") for base in base_offsets(disk.list_dir(target))):
+        raise StartupError(f"{target} has records: only an empty partition can take over a log")
+    node.check_others(log)
+    _remove(disk, making)
+    disk.make_dir(making)
+    try:
+        disk.write_atomic(f"{making}/{PARTITION_METADATA_FILE}", disk.read_file(f"{target}/{PARTITION_METADATA_FILE}"))
+        kept = KeptBatches(log, node.unfinished)
+        records = CoordinatorRecords(log, node.partitions(log.topic))
+        written = await _written(disk, kept, records, making, index_interval_bytes=settings.log.index_interval_bytes)
+        await _forget_checkpoints(disk, directory, log)
+        _put_in_place(disk, making, target)
+    except BaseException:
+        _remove(disk, making)
+        raise
+    return Adopted(
+        partition=log.name,
+        path=target,
+        first_offset=log.log_start_offset,
+        next_offset=kept.end_offset,
+        batches=written.batches,
+        records=written.records - kept.markers - kept.hidden_records,
+        aborted_records=kept.aborted_records,
+        open_records=kept.open_records,
+        hanging=tuple(kept.hanging.values()),
+    )
+
+
+async def _written(
+    disk: OsDisk, kept: KeptBatches, records: CoordinatorRecords, directory: str, *, index_interval_bytes: int
+) -> Tally:
+    """Write the batches to a log in `directory`, verify it by reading it back, and return the tally."""
+    wanted, found = Tally(), chain.from_iterable(map(records.taken_over, kept))
+    first = next(found, None)
+    start = kept.log.log_start_offset
+    if first is not None:
+        start = min(start, first.header.base_offset)  # the log start may lie within a batch
+    log = await AdoptedLog.create(disk, directory, start_offset=start, index_interval_bytes=index_interval_bytes)
+    try:
+        segment = None
+        for each in chain(() if first is None else (first,), found):
+            wanted.note(each.header, each.content)
+            batch = restamped(each.header, bytes(each.content))
+            await log.add(batch, each.header, begins_segment=each.segment != segment)
+            segment = each.segment
+        await log.fill(kept.end_offset)
+    except BaseException:
+        log.abandon()
+        raise
+    written = await log.finish()
+    if written != wanted:
+        raise StartupError(f"{directory}: what was read back is not what was written ({written}, not {wanted})")
+    return written
+
+
+def _has_replica(disk: OsDisk, path: str) -> bool:
+    """Whether the partition directory exists. Restores a directory that an interrupted adoption left renamed."""
+    if not disk.exists(path) and disk.exists(path + _REPLACED):
+        disk.rename(path + _REPLACED, path)
+    return disk.exists(path)
+
+
+async def _forget_checkpoints(disk: OsDisk, directory: str, log: KafkaLog) -> None:
+    """Checkpoint the new log start offset, and remove the other checkpoint entries of the empty log."""
+    for file in (checkpoint.RECOVERY_POINT_FILE, checkpoint.HIGH_WATERMARK_FILE, checkpoint.CLEANER_FILE):
+        offsets = dict(checkpoint.read(disk, f"{directory}/{file}"))
+        if offsets.pop((log.topic, log.partition), None) is not None:
+            await checkpoint.write(disk, f"{directory}/{file}", offsets)
+    starts = checkpoint.read(disk, f"{directory}/{checkpoint.LOG_START_FILE}")
+    starts = {**starts, (log.topic, log.partition): Offset(log.log_start_offset)}
+    await checkpoint.write(disk, f"{directory}/{checkpoint.LOG_START_FILE}", starts)
+
+
+def _put_in_place(disk: OsDisk, made: str, target: str) -> None:
+    _remove(disk, target + _REPLACED)
+    disk.rename(target, target + _REPLACED)
+    disk.rename(made, target)
+    disk.sync_dir(os.path.dirname(target))
+    disk.remove_tree(target + _REPLACED)
+
+
+def _remove(disk: OsDisk, path: str) -> None:
+    if disk.exists(path):
+        disk.remove_tree(path)
+
+
+def restamped(header: BatchHeader, batch: bytes) -> bytes:
+    """Return the batch with leader epoch 0 and the same records. Its producer id is remapped in a transaction, else
+    removed.
+    """
+    changed = bytearray(batch)
+    stamp(changed, 0, header.base_offset, leader_epoch=0)
+    if header.is_transactional and header.producer_id != NO_PRODUCER_ID:
+        set_producer(
+            changed,
+            0,
+            producer_id=producer_here(header.producer_id),
+            producer_epoch=header.producer_epoch,
+            base_sequence=header.base_sequence,
+        )
+    elif header.producer_id != NO_PRODUCER_ID:
+        set_producer(changed, 0, producer_id=NO_PRODUCER_ID, producer_epoch=-1, base_sequence=-1)
+    return bytes(changed)

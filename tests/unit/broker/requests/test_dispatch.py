@@ -1,0 +1,84 @@
+"""One row per API: whatever the connection does not answer itself has a handler."""
+
+from __future__ import annotations
+
+import asyncio
+from random import Random
+from types import SimpleNamespace
+
+import pytest
+
+from raftkafka.broker.handlers import all_routes
+from raftkafka.broker.requests.client_quotas import ClientQuotas
+from raftkafka.broker.requests.dispatch import Dispatch, error_of
+from raftkafka.broker.requests.services import Services
+from raftkafka.model.api import requests
+from raftkafka.model.api.cluster import ApiVersions, DescribeCluster
+from raftkafka.model.api.elections import ElectedPartition, ElectedTopic, ElectLeadersResponse
+from raftkafka.model.api.offsets import ListOffsets
+from raftkafka.model.api.sasl import SaslAuthenticate, SaslHandshake
+from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import ApiError, ErrorCode
+
+OF_THE_CONNECTION = {ApiVersions, SaslHandshake, SaslAuthenticate}
+CONTEXT = RequestContext(listener="PLAINTEXT", client_address="test")
+
+
+@pytest.fixture
+async def dispatch(world) -> Dispatch:
+    world.requests = []
+    world.probe.request = lambda api, error, seconds: world.requests.append((api, error))
+    services = Services(
+        settings=world.settings,
+        store=world.store,
+        replicas=world.replicas,
+        log_dirs=world.logs,
+        consensus=world.consensus,
+        channel=world.channel,
+        controller=world.controller,
+        groups=world.groups,
+        transactions=world.transactions,
+        verifier=SimpleNamespace(),
+        producer_ids=SimpleNamespace(),
+        throttles=SimpleNamespace(leader=None),
+        broker_epoch=lambda: world.epoch(1),
+        has_lease=lambda: True,
+        is_current=lambda: True,
+        has_started=lambda: True,
+        clock=world.clock,
+        random=Random(3),
+    )
+    quotas = ClientQuotas(
+        store=world.store, probe=world.probe, now=asyncio.get_running_loop().time, window_num=11, window_size_s=1
+    )
+    return Dispatch(all_routes(services), client_quotas=quotas, probe=world.probe, now=asyncio.get_running_loop().time)
+
+
+async def test_every_api_but_the_connections_own_is_served(dispatch):
+    assert set(dispatch._handlers) == set(requests().values()) - OF_THE_CONNECTION
+
+
+async def test_a_late_request_is_not_mistaken_for_a_merged_produce(world, dispatch):
+    await dispatch(RequestContext(listener="PLAINTEXT", client_address="test", requests=5), DescribeCluster())
+    assert len(world.requests) == 1
+
+
+async def test_anything_else_is_refused(dispatch):
+    with pytest.raises(ApiError) as refused:
+        dispatch(CONTEXT, ApiVersions())
+    assert refused.value.code is ErrorCode.UNSUPPORTED_VERSION
+
+
+async def test_what_is_ready_costs_no_task_and_what_is_not_is_awaited(world, dispatch):
+    world.start_brokers(1)
+    assert dispatch(CONTEXT, ListOffsets(partitions=())).partitions == ()
+    assert len((await dispatch(CONTEXT, DescribeCluster())).brokers) == 1
+    assert [api for api, _ in world.requests] == ["LIST_OFFSETS", "DESCRIBE_CLUSTER"]
+
+
+def test_an_answer_whose_topics_only_group_partitions_stands_for_the_first_error_among_them():
+    fine = ElectedPartition(partition=0)
+    refused = ElectedPartition(partition=1, error_code=ErrorCode.ELECTION_NOT_NEEDED)
+    topics = (ElectedTopic(name="a", partitions=(fine,)), ElectedTopic(name="b", partitions=(fine, refused)))
+    assert error_of(ElectLeadersResponse(topics=topics)) is ErrorCode.ELECTION_NOT_NEEDED
+    assert error_of(ElectLeadersResponse(topics=topics[:1])) is ErrorCode.NONE
