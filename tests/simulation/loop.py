@@ -10,11 +10,14 @@ import asyncio
 import contextvars
 import gc
 import heapq
+import itertools
 import warnings
 from collections import deque
 from collections.abc import Callable, Coroutine
 from random import Random
 from typing import TYPE_CHECKING, Any
+
+from raftkafka.broker.turns import FIRST_SLICE_S, OF_PROCESS, Turns
 
 if TYPE_CHECKING:
     from tests.simulation.network import SimNetwork
@@ -40,6 +43,8 @@ class Incarnation:
         self.open_files = 0
         self.context = contextvars.copy_context()
         self.context.run(OWNER.set, self)
+        # Each look at this clock costs a third of a slice, so small work pauses here as large work does in a real node.
+        self.context.run(OF_PROCESS.set, Turns(now=itertools.count(step=FIRST_SLICE_S / 3).__next__))
 
     def keep(self, task: asyncio.Task[Any]) -> None:
         """Keep a reference to the task, so that a killed process does not run its finally blocks."""

@@ -1,0 +1,35 @@
+"""Marks the places where long work may pause, so that the event loop serves others in between (ADR 37). Layer 0.
+
+A mark has an effect only in work that `broker.turns` runs. Everywhere else, such as in clients and in other threads, the
+code runs straight through. Invariant: code between two marks is atomic. Anything may change during a pause, so iterate
+over values, such as a request or an image, or over a copy.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from contextvars import ContextVar
+from typing import Final, TypeVar
+
+_T = TypeVar("_T")
+
+PAUSE: Final[ContextVar[Callable[[], None] | None]] = ContextVar("pause", default=None)
+"""Set by the scheduler. The function returns at once while the slice has time left."""
+
+
+def pause() -> None:
+    """Let others run if this slice is used up."""
+    if (if_due := PAUSE.get()) is not None:
+        if_due()
+
+
+def sliced(items: Iterable[_T]) -> Iterable[_T]:
+    """The same items. The loop over them may pause between two of them."""
+    if_due = PAUSE.get()
+    return items if if_due is None else _with_pauses(items, if_due)
+
+
+def _with_pauses(items: Iterable[_T], if_due: Callable[[], None]) -> Iterator[_T]:
+    for item in items:
+        yield item
+        if_due()

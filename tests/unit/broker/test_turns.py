@@ -1,0 +1,124 @@
+"""Long work pauses at its marks, and shares each loop iteration fairly."""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import weakref
+
+import pytest
+
+from raftkafka.broker.turns import OF_LOOPS, TURN_S, Turns, in_slices
+from raftkafka.model.slices import pause, sliced
+
+ITEM_S = TURN_S / 40
+
+
+class Clock:
+    """Advances only by work."""
+
+    def __init__(self):
+        self.now = 0.0
+
+    def work(self, items):
+        for _ in sliced(range(items)):
+            self.now += ITEM_S
+        return items
+
+
+@pytest.fixture
+async def clock():
+    clock = Clock()
+    OF_LOOPS[asyncio.get_running_loop()] = Turns(now=lambda: clock.now)
+    return clock
+
+
+async def longest_turn(clock, *work):
+    longest = 0.0
+    while not all(each.done() for each in work):
+        before = clock.now
+        await asyncio.sleep(0)
+        longest = max(longest, clock.now - before)
+    return longest
+
+
+def test_marks_do_nothing_outside_a_slice():
+    rows = [1, 2]
+    pause()
+    assert sliced(rows) is rows
+
+
+async def test_short_work_is_done_at_once(clock):
+    assert in_slices(clock.work, 2).result() == 2
+
+
+async def test_all_work_shares_one_budget(clock):
+    work = [in_slices(clock.work, 200) for _ in range(50)]
+    assert clock.now <= TURN_S * 1.25
+    assert await longest_turn(clock, *work) <= TURN_S * 1.25
+    assert [each.result() for each in work] == [200] * 50
+
+
+async def test_small_work_overtakes_large_work(clock):
+    large = [in_slices(clock.work, 400) for _ in range(20)]
+    while clock.now < 10 * TURN_S:
+        await asyncio.sleep(0)
+    asked = clock.now
+    await in_slices(clock.work, 1)
+    assert clock.now - asked <= 2.5 * TURN_S
+    await asyncio.gather(*large)
+
+
+async def test_a_stream_of_new_work_does_not_starve_begun_work(clock):
+    large = in_slices(clock.work, 400)
+    small = []
+    while not large.done():
+        small += [in_slices(clock.work, 2) for _ in range(50)]
+        await asyncio.sleep(0)
+    assert clock.now <= 3 * 400 * ITEM_S
+    await asyncio.gather(*small)
+
+
+async def test_cancelled_work_ends_at_its_mark(clock):
+    ended = []
+
+    def endless():
+        try:
+            clock.work(10**9)
+        finally:
+            ended.append(True)
+
+    in_slices(endless).cancel()
+    await asyncio.sleep(0)
+    assert ended
+
+
+async def test_an_error_reaches_the_caller(clock):
+    with pytest.raises(ZeroDivisionError):
+        await in_slices(lambda: clock.work(100) / 0)
+
+
+async def test_a_task_that_work_starts_does_not_pause_in_its_place(clock):
+    async def other():
+        return clock.work(100)
+
+    def starts():
+        task = asyncio.ensure_future(other())
+        clock.work(200)
+        return task
+
+    assert await (await in_slices(starts)) == 100
+
+
+async def test_work_may_start_work(clock):
+    assert await (await in_slices(in_slices, clock.work, 100)) == 100
+
+
+async def test_finished_work_keeps_nothing_alive_without_a_collection(clock):
+    gc.disable()
+    try:
+        result = weakref.ref(await in_slices(lambda: clock.work(100) and Clock()))
+        await asyncio.sleep(0)
+        assert result() is None
+    finally:
+        gc.enable()
