@@ -93,7 +93,7 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], P
                 and records[_ATTRIBUTES_AT] & 7 == _ZSTD
             ):
                 refused[index] = ErrorCode.UNSUPPORTED_COMPRESSION_TYPE
-            if index in refused:
+            if index in refused or not exists:  # the log of a deleted topic stays open for a moment
                 # The broker needs the flags to check the rights, which come first. It cannot append this stub.
                 records = records[: _ATTRIBUTES_AT + 1]
             partitions.append(
@@ -122,10 +122,9 @@ def write(topics: list[Asked], response: ProduceResponse, version: int, addresse
         out += (topic.key, _count(len(topic.partitions), flexible))
         for index in topic.partitions:
             one = found.get((topic.topic_id, PartitionIndex(index)))
-            if one is not None and (topic.missing or index in topic.refused):
-                is_unknown = topic.missing and one.error_code is ErrorCode.UNKNOWN_TOPIC_ID
-                if is_unknown or (index in topic.refused and one.error_code and one.error_code not in _NO_RIGHT):
-                    one = None
+            is_stub = topic.missing or index in topic.refused
+            if one is not None and is_stub and one.error_code and one.error_code not in _NO_RIGHT:
+                one = None
             missing = _NONE if one is not None else topic.refused.get(index) or topic.missing or _UNKNOWN
             out.append(_partition(index, one, missing, version))
         if flexible:

@@ -95,3 +95,10 @@ def test_transactional_requests_are_not_merged():
 def test_merging_is_bounded_by_count_and_bytes():
     assert sizes(produce(9) * 6, merge_max=2) == [1, 2, 2, 1]
     assert sizes(produce(9, records=bytes(MERGED_BYTES_MAX // 3)) * 6) == [1, 2, 2, 1]
+
+
+def test_no_batch_for_an_unknown_topic_id_reaches_the_broker_whole():
+    """The log of a deleted topic may still be open, and must not acknowledge a write."""
+    stream = b"".join(produce(13, n, records=bytes(100)) for n in range(3)).replace(ORDERS, bytes(range(100, 116)))
+    rows = [row for each in decoded(stream, 100) for row in each.request.partitions]
+    assert [len(row.records) for row in rows] == [23, 23, 23]
