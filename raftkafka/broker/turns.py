@@ -13,7 +13,7 @@ import contextvars
 import time
 from collections import deque
 from collections.abc import Callable
-from functools import partial
+from functools import cached_property, partial
 from typing import Any, Final, Generic, ParamSpec, TypeVar
 from weakref import WeakKeyDictionary
 
@@ -85,6 +85,11 @@ class Turns:
         self._is_scheduled = False
         self._is_running = False
 
+    @cached_property
+    def reserved(self) -> Turns:
+        """A second scheduler with a budget of its own."""
+        return Turns(now=self._now)
+
     def start(self, function: Callable[[], _T]) -> asyncio.Future[_T]:
         """Run `function`, beginning at once if the turn has time left. The future of short work is then already done."""
         work = _Work(function, self._now)
@@ -144,3 +149,8 @@ def turns() -> Turns:
 def in_slices(function: Callable[_P, _T], /, *arguments: _P.args, **named: _P.kwargs) -> asyncio.Future[_T]:
     """`await in_slices(function, ...)` calls the function, and lets others run at its marks."""
     return turns().start(partial(function, *arguments, **named))
+
+
+def in_reserved_slices(function: Callable[_P, _T], /, *arguments: _P.args, **named: _P.kwargs) -> asyncio.Future[_T]:
+    """As `in_slices`, for deciding and applying metadata: a failover must not queue behind the requests of clients."""
+    return turns().reserved.start(partial(function, *arguments, **named))

@@ -84,6 +84,10 @@ class Writer:
         self._parts.append(_INT32.pack(len(value)))
         self._parts.append(value)
 
+    def raw(self, encoded: bytes) -> None:
+        """Append the result of another writer."""
+        self._parts.append(encoded)
+
     def int32s(self, values: tuple[int, ...]) -> None:
         self.count(len(values))
         self._parts.append(pack(f">{len(values)}i", *values))
