@@ -78,6 +78,10 @@ class Inode:
                 # A page reverts to its last written state, so the hole is never just the page's last few bytes.
                 start = min(start, max(len(self.durable), end - LOST_BYTES_MIN))
                 content[start:end] = bytes(end - start)
+            if mode == "holes" and len(content) > len(self.durable):
+                start = random.randrange(len(self.durable), len(content))
+                end = min(len(content), start + random.randint(1, 64))
+                content[start:end] = bytes(end - start)
         self.content = content
         self.durable = bytearray(content)
         self.pending.clear()
@@ -153,7 +157,8 @@ class SimDisk:
         self.failed_syncs = 0
 
     def lose_power(self, mode: str) -> None:
-        """`mode` selects the unsynced writes that survive: "none", "all", "some" (a torn tail) or "reordered" pages."""
+        """`mode` selects the unsynced writes that survive: "none", "all", "some" (a torn tail), "reordered" pages, or
+        "holes" at any byte."""
         self.locks.clear()
         self.root.lose_power(self.random, mode)
         self.used_bytes = _used(self.root)
@@ -219,7 +224,7 @@ class SimDisk:
 
 
 class SimFile:
-    __slots__ = ("_path", "closed", "disk", "inode", "is_new")
+    __slots__ = ("_path", "closed", "disk", "inode", "is_new", "process")
 
     def __init__(self, disk: ProcessDisk, path: str, inode: Inode, *, is_new: bool) -> None:
         self.disk = disk
@@ -227,7 +232,8 @@ class SimFile:
         self.closed = False
         self.is_new = is_new
         self._path = path
-        disk.process.open_files += 1
+        self.process = disk.process
+        self.process.open_files += 1
 
     @property
     def path(self) -> str:
@@ -237,13 +243,13 @@ class SimFile:
     def size(self) -> int:
         return len(self.inode.content)
 
-    def check(self) -> None:
-        self.disk.check()
-        if self.closed:
+    def check(self, step: str = "") -> None:
+        self.disk.check(step, self._path)
+        if self.closed or not self.process.alive:
             raise StorageError(f"{self._path} is closed")
 
     def append(self, buffers: Sequence[Bytes]) -> None:
-        self.check()
+        self.check("append")
         written = b"".join(buffers)
         self.disk.host.reserve(len(written), self._path)
         self.inode.modified_ms = self.disk.host.now_ms()
@@ -261,7 +267,7 @@ class SimFile:
         return self.read(position, count)
 
     def truncate(self, size: int) -> None:
-        self.check()
+        self.check("truncate")
         self.disk.host.used_bytes -= max(0, self.size - size)
         if size > self.size:
             self.append([bytes(size - self.size)])
@@ -273,7 +279,7 @@ class SimFile:
 
     def close(self) -> None:
         if not self.closed:
-            self.disk.process.open_files -= 1
+            self.process.open_files -= 1
         self.closed = True
 
 
@@ -306,15 +312,15 @@ class ProcessDisk(SyncsThen):
         self.process = process
         self._unsynced_directories: dict[str, None] = {}
 
-    def check(self) -> None:
-        """Called before every change to the disk."""
+    def check(self, step: str = "", path: str = "") -> None:
+        """Called before every operation. `step` names those that change the disk."""
         if self.process.alive:
             self.host.step()
         if not self.process.alive:
             raise DeadProcessError(self.process.host)
 
     def open(self, path: str, *, create: bool = False) -> SimFile:
-        self.check()
+        self.check("create" if create and not self.exists(path) else "", path)
         parent = self.host.directory(posixpath.dirname(path))
         name = posixpath.basename(path)
         node, is_new = parent.entries.get(name), False
@@ -349,7 +355,7 @@ class ProcessDisk(SyncsThen):
                 raise StorageError(f"cannot make the directory {path}: something else has that name")
 
     def remove(self, path: str) -> None:
-        self.check()
+        self.check("remove" if self.exists(path) else "", path)
         parent = self.host.directory(posixpath.dirname(path))
         node = parent.entries.get(posixpath.basename(path))
         if isinstance(node, Directory):
@@ -369,7 +375,7 @@ class ProcessDisk(SyncsThen):
             self.remove(path)
 
     def rename(self, source: str, target: str) -> None:
-        self.check()
+        self.check("rename", target)
         parent = self.host.directory(posixpath.dirname(source))
         assert posixpath.dirname(source) == posixpath.dirname(target), "renames stay within a directory"
         node = parent.entries.get(posixpath.basename(source))
@@ -401,7 +407,7 @@ class ProcessDisk(SyncsThen):
         return bytes(self.host.inode(path).content)
 
     def write_atomic(self, path: str, data: Bytes) -> None:
-        self.check()
+        self.check("write_atomic", path)
         self.host.reserve(len(data), path)
         parent, name = self.host.directory(posixpath.dirname(path)), posixpath.basename(path)
         old = parent.entries.get(name)
@@ -420,7 +426,7 @@ class ProcessDisk(SyncsThen):
         self.write_atomic(path, data)
 
     def sync_dir(self, path: str) -> None:
-        self.check()
+        self.check("sync_dir", path)
         self._fail_perhaps(path)
         self.host.directory(path).sync()
 
@@ -453,7 +459,7 @@ class ProcessDisk(SyncsThen):
         except asyncio.CancelledError as error:
             cancelled = error
         for file, upto in held:
-            self.check()
+            self.check("sync", file.path)
             self._fail_perhaps(file.path, file.inode)
             file.inode.sync(upto)
         for directory in directories:

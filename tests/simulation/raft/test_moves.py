@@ -190,6 +190,7 @@ def test_a_voter_that_has_lost_its_promises_votes_for_nobody():
         other = next(each for each in others(world, leader) if each.is_up)
         world.kill(other.node_id)
         world.replace_disk(other.node_id)
+        other.disk.make_dir(f"/raft{other.node_id}")
         other.disk.write_atomic(f"/raft{other.node_id}/{WITHOUT_VOTE_FILE}", b"")
         world.kill(leader.node_id)
         await world.boot(other.node_id)

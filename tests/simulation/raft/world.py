@@ -17,8 +17,8 @@ from raftkafka.adapters.raft.pysyncobj_fixes import Fixes
 from raftkafka.model.ids import NodeId, RaftIndex, Term
 from raftkafka.model.settings.values import ControllerSettings, Listener, Voter
 from raftkafka.ports.probe import NullProbe
+from tests.memory_disk import MemoryDisk
 from tests.simulation.raft.clock import OWNER, Incarnation, SimLoop
-from tests.simulation.raft.disk import SimDisk
 from tests.simulation.raft.network import SimNetwork
 
 SECRET = b"a secret of the simulated cluster"
@@ -59,7 +59,7 @@ class Machine:
 @dataclass
 class Node:
     node_id: int
-    disk: SimDisk
+    disk: MemoryDisk
     incarnation: Incarnation | None = None
     context: contextvars.Context | None = None
     consensus: RaftConsensus | None = None
@@ -93,7 +93,7 @@ class World:
         self.batch_bytes = self.random.choice([600, 5_000, 4 << 20])
         self.chunk_bytes = self.random.choice([500, 10_000])
         self.voters = tuple(Voter(node_id=NodeId(i), host=f"node{i}", port=9093) for i in range(1, nodes + 1))
-        self.nodes = {i: Node(i, SimDisk(Random(self.random.random()))) for i in range(1, nodes + observers + 1)}
+        self.nodes = {i: Node(i, MemoryDisk(Random(self.random.random()))) for i in range(1, nodes + observers + 1)}
         self.files = dict.fromkeys(self.nodes, self.voters)
         """The voters listed in each node's settings."""
         self.addresses = {i: (f"node{i}", 9093) for i in self.nodes}
@@ -156,7 +156,7 @@ class World:
         assert node.incarnation is not None
         node.incarnation.alive = False
         self.network.died(node_id, silently=silently)
-        node.disk.locked.clear()
+        node.disk.host.locks.clear()
         if power_loss:
             node.disk.power_loss()
 
@@ -172,7 +172,7 @@ class World:
 
     def replace_disk(self, node_id: int) -> None:
         """A node that is down gets an empty disk."""
-        self.nodes[node_id].disk = SimDisk(Random(self.random.random()))
+        self.nodes[node_id].disk = MemoryDisk(Random(self.random.random()))
         self.replaced.add(node_id)
 
     # Invariants

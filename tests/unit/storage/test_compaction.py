@@ -378,37 +378,17 @@ class PowerLossError(BaseException):
 
 
 def stepwise(logs):
-    """A disk that can lose power before any change."""
-    kind = type(logs.disk())
+    """A disk that loses power before a change once `left` changes are done."""
+    disk = logs.disk()
+    disk.left = -1
 
-    class StepDisk(kind):
-        left = -1
-        steps = 0
-
-        def step(self):
-            self.steps += 1
-            if self.left == 0:
+    def step(name, path):
+        if name in ("rename", "remove", "write_atomic", "sync_dir", "sync"):
+            if disk.left == 0:
                 raise PowerLossError
-            self.left -= 1
+            disk.left -= 1
 
-    def counted(name):
-        plain = getattr(kind, name)
-
-        def method(self, *args, **kwargs):
-            self.step()
-            return plain(self, *args, **kwargs)
-
-        async def coroutine(self, *args, **kwargs):
-            self.step()
-            return await plain(self, *args, **kwargs)
-
-        return coroutine if asyncio.iscoroutinefunction(plain) else method
-
-    for name in ("rename", "remove", "write_atomic", "sync_dir", "sync_names", "sync"):
-        setattr(StepDisk, name, counted(name))
-    disk = StepDisk()
-    disk.make_dir("/data")
-    disk.sync_dir("/")
+    disk.on_step = step
     return disk
 
 

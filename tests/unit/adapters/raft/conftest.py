@@ -21,7 +21,7 @@ from raftkafka.adapters.raft.voters import Quorum, VoterBook
 from raftkafka.model.ids import NodeId, RaftIndex
 from raftkafka.ports.consensus import RaftVoter
 from raftkafka.ports.probe import NullProbe
-from tests.simulation.raft.disk import SimDisk
+from tests.memory_disk import MemoryDisk
 
 
 @dataclass
@@ -61,10 +61,10 @@ class ListMachine:
 class LoneVoter:
     """Node 1 of a cluster; `open` it in a test's loop, then give it messages and ticks."""
 
-    def __init__(self, *, others: tuple[int, ...] = (2, 3), fixes: Fixes | None = None, disk: SimDisk | None = None):
+    def __init__(self, *, others: tuple[int, ...] = (2, 3), fixes: Fixes | None = None, disk: MemoryDisk | None = None):
         self.others = tuple(NodeId(other) for other in others)
         self.fixes = fixes or Fixes()
-        self.disk = disk or SimDisk(Random(1))
+        self.disk = disk or MemoryDisk(Random(1), "/raft")
         self.disk.sync_s = (0, 0)
         self.network = FakeNetwork()
         self.machine = ListMachine()
@@ -174,9 +174,9 @@ class LoneVoter:
 
 
 @pytest.fixture
-def disk() -> SimDisk:
+def disk() -> MemoryDisk:
     """A disk that loses unsynced data at `power_loss`; syncs take no time."""
-    disk = SimDisk(Random(3))
+    disk = MemoryDisk(Random(3), "/raft")
     disk.sync_s = (0, 0)
     return disk
 

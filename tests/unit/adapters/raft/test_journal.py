@@ -13,7 +13,7 @@ from raftkafka.adapters.raft.journal import RESERVE_BYTES, Journal
 from raftkafka.adapters.raft.journal_load import load, segment_name
 from raftkafka.model.errors import DiskFullError, StartupError, StorageError
 from raftkafka.ports.probe import NullProbe
-from tests.simulation.raft.disk import Inode, SimDisk
+from tests.memory_disk import MemoryDisk
 
 DIRECTORY = "/raft"
 
@@ -159,13 +159,13 @@ async def filled(disk):
 
 async def test_a_tail_torn_at_any_byte_leaves_a_prefix_and_goes_on(disk):
     await filled(disk)
-    (path,) = [name for name in disk.names if name.endswith(".seg")]
-    whole = bytes(disk.names[path].data)
+    (path,) = [name for name in disk.paths() if name.endswith(".seg")]
+    whole = bytes(disk.content(path))
     prefixes = set()
     for cut in range(len(whole)):
-        disk = SimDisk(Random(3))
+        disk = MemoryDisk(Random(3), "/raft")
         disk.sync_s = (0, 0)
-        disk.names[path] = Inode(bytearray(whole[:cut]))
+        disk.write_atomic(path, whole[:cut])
         journal = await opened(disk)
         assert journal.entries == [entry(index) for index in range(1, len(journal.entries) + 1)]
         prefixes.add(len(journal.entries))
@@ -178,11 +178,11 @@ async def test_a_tail_torn_at_any_byte_leaves_a_prefix_and_goes_on(disk):
 
 async def test_a_flipped_bit_in_the_middle_refuses_to_start(disk):
     await filled(disk)
-    (path,) = [name for name in disk.names if name.endswith(".seg")]
-    whole = bytes(disk.names[path].data)
+    (path,) = [name for name in disk.paths() if name.endswith(".seg")]
+    whole = bytes(disk.content(path))
     for position in range(0, len(whole) - 60, 7):
-        disk.names[path].data[:] = whole
-        disk.names[path].data[position] ^= 0x10
+        disk.content(path)[:] = whole
+        disk.content(path)[position] ^= 0x10
         with pytest.raises(StartupError, match=r"cannot be trusted.*damaged at byte"):
             await opened(disk)
 
@@ -222,7 +222,7 @@ async def compact_and_crash(disk, step_number):
 async def test_a_crash_at_any_step_of_a_compaction_loses_nothing(seed):
     step = 0
     while True:
-        disk = SimDisk(Random(seed))
+        disk = MemoryDisk(Random(seed), "/raft")
         disk.sync_s = (0, 0)
         crashed = await compact_and_crash(disk, step)
         disk.power_loss()
@@ -231,7 +231,7 @@ async def test_a_crash_at_any_step_of_a_compaction_loses_nothing(seed):
         assert journal.entries[0][1] in (1, 12)
         assert journal.entries[-1][1] in ((20, 21) if crashed else (21,))
         assert [each[1] for each in journal.entries] == list(range(journal.entries[0][1], journal.entries[-1][1] + 1))
-        names = [name for name in disk.names if name.endswith(".seg")]
+        names = [name for name in disk.paths() if name.endswith(".seg")]
         assert len(names) == 1, "leftovers are removed at start"
         if not crashed:
             break
@@ -244,7 +244,7 @@ async def test_a_directory_without_a_complete_segment_refuses_to_start(disk):
     journal.cut_to(5)
     await settle(journal)
     path = f"{DIRECTORY}/{segment_name(2)}"
-    disk.names[path].data[:] = disk.names[path].data[:30]
+    disk.content(path)[:] = disk.content(path)[:30]
     with pytest.raises(StartupError, match="no journal segment"):
         load(disk, DIRECTORY)
 
@@ -252,7 +252,7 @@ async def test_a_directory_without_a_complete_segment_refuses_to_start(disk):
 async def test_a_crash_at_the_very_first_start_starts_afresh(disk):
     await opened(disk)
     path = f"{DIRECTORY}/{segment_name(1)}"
-    disk.names[path].data[:] = disk.names[path].data[:30]
+    disk.content(path)[:] = disk.content(path)[:30]
     journal = await opened(disk)
     assert journal.entries == []
 
@@ -261,7 +261,7 @@ async def test_large_bursts_are_written_before_the_end_of_the_turn(disk):
     journal = await opened(disk)
     for index in range(1, 4):
         journal.append(entry(index, size=600_000))
-    assert len(disk.names[f"{DIRECTORY}/{segment_name(1)}"].data) > 1_000_000
+    assert len(disk.content(f"{DIRECTORY}/{segment_name(1)}")) > 1_000_000
     await settle(journal)
     await journal.close()
 
@@ -320,13 +320,13 @@ async def test_on_a_full_disk_the_old_segment_goes_on(disk, impatient):
     journal.append(entry(8))
     await settle(journal)
     assert [each[1] for each in journal.entries] == [5, 6, 7, 8]
-    assert [name for name in disk.names if name.endswith(".seg")] == [f"{DIRECTORY}/{segment_name(1)}"]
+    assert [name for name in disk.paths() if name.endswith(".seg")] == [f"{DIRECTORY}/{segment_name(1)}"]
     await journal.close()
     again = await opened(disk, failures=failures)
     assert (again.term, again.vote, again.entries[-1]) == (2, 3, entry(8))
     again.cut_to(6)
     await settle(again)
-    assert [name for name in disk.names if name.endswith(".seg")] == [f"{DIRECTORY}/{segment_name(2)}"]
+    assert [name for name in disk.paths() if name.endswith(".seg")] == [f"{DIRECTORY}/{segment_name(2)}"]
 
 
 async def test_a_journal_that_closes_on_a_full_disk_does_not_wait_for_space(disk):

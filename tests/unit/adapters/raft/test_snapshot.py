@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from raftkafka.adapters.raft.snapshot import Snapshot, SnapshotStore, decode, encode
 from raftkafka.model.errors import CorruptionError, StartupError
-from tests.simulation.raft.disk import SimDisk
+from tests.memory_disk import MemoryDisk
 
 DIRECTORY = "/raft"
 
@@ -50,7 +50,7 @@ async def test_a_snapshot_survives_a_power_loss(disk):
 async def test_a_damaged_one_is_neither_loaded_nor_served(disk):
     store = SnapshotStore(disk, DIRECTORY)
     await store.write(make(9))
-    disk.names[f"{DIRECTORY}/snapshot"].data[-1] ^= 1
+    disk.content(f"{DIRECTORY}/snapshot")[-1] ^= 1
     with pytest.raises(CorruptionError):
         store.read()
     with pytest.raises(StartupError, match="/raft/snapshot cannot be used"):
@@ -66,7 +66,7 @@ async def test_a_crash_at_any_step_leaves_the_old_or_the_new_one(seed):
     step = 0
     crashed = True
     while crashed:
-        disk = SimDisk(Random(seed))
+        disk = MemoryDisk(Random(seed), "/raft")
         disk.sync_s = (0, 0)
         store = SnapshotStore(disk, DIRECTORY)
         await store.write(make(9))
