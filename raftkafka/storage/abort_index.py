@@ -24,11 +24,25 @@ _ROW: Final = Struct(">hqqqq")
 
 def save(disk: Disk, directory: str, aborted: AbortedTransactions, *, base_offset: int, next_offset: int) -> None:
     """Write the index of the segment with these offsets. If it has no aborted transactions, remove any old file."""
-    rows = [_ROW.pack(0, *each) for each in aborted if base_offset <= each.last_offset < next_offset]
-    if rows:
-        disk.write_atomic(_path(directory, base_offset), b"".join(rows))
+    if content := _encode(aborted, base_offset, next_offset):
+        disk.write_atomic(_path(directory, base_offset), content)
     else:
         disk.remove(_path(directory, base_offset))
+
+
+def correct(disk: Disk, directory: str, aborted: AbortedTransactions, *, base_offset: int, next_offset: int) -> None:
+    """Like `save`, for a closed segment that recovery has rescanned.
+
+    A power loss can undo a truncation and keep the index of the records that replaced the truncated ones.
+    """
+    path = _path(directory, base_offset)
+    if (disk.read_file(path) if disk.exists(path) else b"") != _encode(aborted, base_offset, next_offset):
+        save(disk, directory, aborted, base_offset=base_offset, next_offset=next_offset)
+        disk.sync_dir(directory)
+
+
+def _encode(aborted: AbortedTransactions, base_offset: int, next_offset: int) -> bytes:
+    return b"".join([_ROW.pack(0, *each) for each in aborted if base_offset <= each.last_offset < next_offset])
 
 
 def load(disk: Disk, directory: str, names: Iterable[str], base_offset: int, into: AbortedTransactions) -> None:

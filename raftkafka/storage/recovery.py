@@ -15,6 +15,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import dataclass, field
+from itertools import pairwise
 from typing import Final
 
 from raftkafka.model.errors import CorruptionError, DiskFullError
@@ -179,6 +180,10 @@ async def _recover(
         except CorruptionError as error:
             found.corruption, found.corrupt_from = error, segment.base_offset
     await _walk_from(disk, found, first, began, recovery_point=trusted_from)
+    if not clean and found.corruption is None:
+        for segment, following in pairwise(segments[first:]):
+            bounds = {"base_offset": segment.base_offset, "next_offset": following.base_offset}
+            abort_index.correct(disk, directory, found.aborted, **bounds)
     active = segments[-1]
     end = active.next_offset
     if clean:
