@@ -8,22 +8,24 @@ import secrets
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
+from raftkafka.cli.up.processes import RK, launch, readiness_at, stop
+
 START_TIMEOUT_S: Final = 30
 STOP_TIMEOUT_S: Final = 20
 _ROOT: Final = Path(__file__).parent.parent
-_RK: Final = "from raftkafka.cli.main import run; run()"
 
 
 class NodeProcess:
     """One `rk broker`; its log goes to `node.log` beside its files."""
+
+    program: Sequence[str] = RK
 
     def __init__(self, number: int, properties: Path, port: int, http_port: int) -> None:
         self.number = number
@@ -38,14 +40,7 @@ class NodeProcess:
         return self._process.pid
 
     def start(self) -> None:
-        with open(self.properties.parent / "node.log", "ab") as log:
-            self._process = subprocess.Popen(
-                # However the benchmark ends, its nodes do not outlive it.
-                [sys.executable, "-c", _RK, "broker", str(self.properties), "--with-parent", str(os.getpid())],
-                cwd=_ROOT,
-                stdout=log,
-                stderr=log,
-            )
+        self._process = launch(self.properties, self.properties.parent / "node.log", program=self.program, cwd=_ROOT)
 
     async def ready(self, timeout_s: float = START_TIMEOUT_S) -> None:
         """Wait until `/health/ready` reports that the node is ready."""
@@ -54,7 +49,7 @@ class NodeProcess:
         while time.monotonic() < deadline:
             if self._process.poll() is not None:
                 break
-            if await _http_status(self.http_port, "/health/ready") == 200:
+            if await asyncio.to_thread(readiness_at, "127.0.0.1", self.http_port) == "ready":
                 return
             await asyncio.sleep(0.05)
         log = (self.properties.parent / "node.log").read_text(errors="replace")
@@ -67,13 +62,8 @@ class NodeProcess:
         self._process.wait()
 
     def stop(self, timeout_s: float = STOP_TIMEOUT_S) -> None:
-        if self._process is None or self._process.poll() is not None:
-            return
-        self._process.terminate()
-        try:
-            self._process.wait(timeout_s)
-        except subprocess.TimeoutExpired:
-            self.kill()
+        if self._process is not None:
+            stop([self._process], timeout_s)
 
     def resident_mb(self) -> float:
         """Resident memory, private and shared (VmRSS), in megabytes of 10^6 bytes."""
@@ -138,22 +128,6 @@ def free_ports(count: int) -> list[int]:
     for each in held:
         each.close()
     return ports
-
-
-async def _http_status(port: int, path: str) -> int | None:
-    try:
-        reader, writer = await asyncio.open_connection("127.0.0.1", port)
-    except OSError:
-        return None
-    try:
-        writer.write(f"GET {path} HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n".encode())
-        line = await asyncio.wait_for(reader.readline(), 5)
-        words = line.split()
-        return int(words[1]) if len(words) > 1 else None
-    except (OSError, TimeoutError):
-        return None
-    finally:
-        writer.close()
 
 
 def _status_kb(pid: int, name: str) -> int:

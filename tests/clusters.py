@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from raftkafka.cli.up.layout import HOST, NodePlace, Ports, plan, prepare
+from raftkafka.cli.up.processes import launch as launch_program
 from raftkafka.cli.up.processes import readiness
 from raftkafka.client import Admin, ApiError, Consumer, Producer, RecordMetadata, TopicPartition
 from raftkafka.model.api.cluster import TopicMetadata
@@ -373,14 +374,7 @@ def merged(text: str, properties: Mapping[str, str]) -> str:
 def launch(
     properties: Path, log: Path, *, prefix: Sequence[str] = (), program: Sequence[str] = PROGRAM
 ) -> subprocess.Popen[bytes]:
-    with log.open("ab") as output:
-        return subprocess.Popen(
-            [*prefix, sys.executable, *program, "broker", str(properties)],
-            stdin=subprocess.DEVNULL,
-            stdout=output,
-            stderr=subprocess.STDOUT,
-            cwd=ROOT,
-        )
+    return launch_program(properties, log, program=[*prefix, sys.executable, *program], with_parent=False, cwd=ROOT)
 
 
 async def ended(process: subprocess.Popen[bytes]) -> int:

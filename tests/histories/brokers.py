@@ -13,6 +13,7 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Final
 
+from raftkafka.cli.up.processes import launch
 from tests.clusters import PATIENCE_S, PROGRAM, Cluster, eventually
 from tests.conformance.apache_kafka import ApacheKafka
 from tests.histories.link import Broker, NoResponseError
@@ -80,8 +81,7 @@ class Node:
             secret.touch(0o600)
             secret.write_text(secrets.token_hex(24), encoding="ascii")
             cluster.configure(1, _BOTH_WITH_RIGHTS | own | {"cluster.secret.file": str(secret)})
-        with self._place.log.open("wb") as log:
-            self._process = subprocess.Popen([*program, "broker", str(self._place.properties)], stdout=log, stderr=log)
+        self._process = launch(self._place.properties, self._place.log, program=program, with_parent=False)
         if with_rights:
             self._add_operator(program)
 

@@ -13,12 +13,14 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterable, Sequence
+from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
 
 from raftkafka.cli.up.layout import HOST, NodePlace
 from raftkafka.model.errors import StartupError
 
+RK: Final = (sys.executable, "-m", "raftkafka.cli.main")
 STOP_TIMEOUT_S: Final = 15.0
 _POLL_S: Final = 0.05
 
@@ -40,15 +42,7 @@ class Children:
 
     def start(self, place: NodePlace) -> None:
         """Start `rk broker` with the node's settings; its output goes to the node's log file."""
-        command = [sys.executable, "-m", "raftkafka.cli.main", "broker", str(place.properties)]
-        with open(place.log, "ab") as log:
-            process = subprocess.Popen(
-                [*command, "--with-parent", str(os.getpid())],
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=subprocess.STDOUT,
-            )
-        self._running[place.node_id] = (place, process)
+        self._running[place.node_id] = (place, launch(place.properties, place.log))
         self._started[place.node_id] = place
 
     @property
@@ -68,7 +62,7 @@ class Children:
     def stop(self, place: NodePlace) -> None:
         """Stop one node as `stop_all` does."""
         _, process = self._running.pop(place.node_id)
-        _stop([process])
+        stop([process])
 
     def dead(self) -> NodePlace | None:
         """A node that has exited unexpectedly, if any."""
@@ -120,16 +114,25 @@ class Children:
                 time.sleep(_POLL_S)
 
     def stop_all(self) -> None:
-        """Send SIGTERM to all nodes, then SIGKILL to those still running after STOP_TIMEOUT_S."""
         processes = [process for _, process in self._running.values()]
         self._running.clear()
-        _stop(processes)
+        stop(processes)
 
 
-def _stop(processes: Sequence[subprocess.Popen[bytes]]) -> None:
+def launch(
+    properties: Path, log: Path, *, program: Sequence[str] = RK, with_parent: bool = True, cwd: Path | None = None
+) -> subprocess.Popen[bytes]:
+    """Start a node, which appends its output to `log`. `with_parent` ends it with the thread that calls this."""
+    command = [*program, "broker", str(properties), *(("--with-parent", str(os.getpid())) if with_parent else ())]
+    with open(log, "ab") as output:
+        return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT, cwd=cwd)
+
+
+def stop(processes: Sequence[subprocess.Popen[bytes]], timeout_s: float = STOP_TIMEOUT_S) -> None:
+    """Send SIGTERM, then SIGKILL to those still running after the timeout."""
     for process in processes:
         process.send_signal(signal.SIGTERM)
-    deadline = time.monotonic() + STOP_TIMEOUT_S
+    deadline = time.monotonic() + timeout_s
     for process in processes:
         try:
             process.wait(max(0.0, deadline - time.monotonic()))
