@@ -6,7 +6,7 @@ Per-record types are tuples: building a frozen dataclass costs four times as muc
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Final, NamedTuple
 
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
@@ -14,6 +14,8 @@ from raftkafka.model.frozen import frozen_tuple
 from raftkafka.model.ids import ProducerId, TimestampMs
 
 Headers = Sequence[tuple[str, bytes | None]]
+TokenProvider = Callable[[], str | Awaitable[str]]
+"""Returns a valid token. Called for each connection, and again before a login expires."""
 
 UNKNOWN_OFFSET: Final = -1
 """The offset reported with acks=0, where the broker sends no response."""

@@ -5,17 +5,14 @@ from __future__ import annotations
 import inspect
 import secrets
 from collections.abc import Generator
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-from raftkafka.client.types import AuthenticationFailedError
+from raftkafka.client.types import AuthenticationFailedError, TokenProvider
 from raftkafka.model.api.sasl import SaslAuthenticateResponse, SaslHandshakeResponse
 from raftkafka.model.errors import ConfigurationError, ErrorCode, LoginRefusedError, ProtocolError
 from raftkafka.model.rights import SCRAM_MECHANISMS
 from raftkafka.model.settings.sasl import MECHANISMS, OAUTHBEARER, PLAIN
 from raftkafka.security.scram import ScramClient
-
-if TYPE_CHECKING:
-    from raftkafka.client.connection.security import TokenProvider
 
 DEFAULT_MECHANISM: Final = "SCRAM-SHA-512"
 RENEWED_AT: Final = 0.85

@@ -2,20 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 from ssl import SSLContext
 from typing import TYPE_CHECKING, Any, Final, TypedDict, cast
 
+from raftkafka.client.types import TokenProvider
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.tls import SecurityProtocol, StoreSettings, TlsSettings
 
 if TYPE_CHECKING:
     from raftkafka.client.connection.login import Login
-
-TokenProvider = Callable[[], str | Awaitable[str]]
-"""Returns a valid token. Called for each connection, and again before a login expires."""
 
 
 class SecurityOptions(TypedDict, total=False):

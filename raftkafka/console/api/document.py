@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from functools import cache
 from http import HTTPStatus
 from typing import Any, Final
 
-from starlette.responses import JSONResponse, Response
-
 from raftkafka import __version__
-from raftkafka.console.api.routes import PATH_PARAMETERS, Call, EventStream, NoQuery, Route
+from raftkafka.console.api.routes import PATH_PARAMETERS, EventStream, Route
 from raftkafka.console.api.schema import members, schema
 
 _ALWAYS: Final = {
@@ -123,25 +120,3 @@ def _answer(route: Route, components: dict[str, Any]) -> dict[str, Any]:
     if route.answer is dict:
         return {"description": "found", "content": {"application/json": {"schema": {"type": "object"}}}}
     return {"description": "found", "content": {"application/json": {"schema": schema(route.answer, components)}}}
-
-
-@cache
-def _rendered() -> dict[str, Any]:
-    from raftkafka.console.api.table import ROUTES as ALL
-
-    return document(ALL)
-
-
-async def get_document(call: Call[NoQuery, None]) -> Response:
-    return JSONResponse(_rendered(), headers={"cache-control": "no-cache"})
-
-
-ROUTES: Final = (
-    Route(
-        method="GET",
-        path="/openapi.json",
-        summary="This document",
-        handler=get_document,
-        answer=dict,
-    ),
-)

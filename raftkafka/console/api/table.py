@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from typing import Final
+from functools import cache
+from typing import Any, Final
+
+from starlette.responses import JSONResponse, Response
 
 from raftkafka.console.api import (
     brokers,
@@ -22,7 +25,17 @@ from raftkafka.console.api import (
     topics,
     transactions,
 )
-from raftkafka.console.api.routes import Route
+from raftkafka.console.api.routes import Call, NoQuery, Route
+
+
+@cache
+def _rendered() -> dict[str, Any]:
+    return document.document(ROUTES)
+
+
+async def get_document(call: Call[NoQuery, None]) -> Response:
+    return JSONResponse(_rendered(), headers={"cache-control": "no-cache"})
+
 
 ROUTES: Final[tuple[Route, ...]] = (
     *session.ROUTES,
@@ -40,5 +53,5 @@ ROUTES: Final[tuple[Route, ...]] = (
     *timeline.ROUTES,
     *rights.ROUTES,
     *events.ROUTES,
-    *document.ROUTES,
+    Route(method="GET", path="/openapi.json", summary="This document", handler=get_document, answer=dict),
 )
