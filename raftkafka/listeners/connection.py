@@ -8,16 +8,16 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections import deque
-from collections.abc import Awaitable
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast
 
+from raftkafka.broker.requests.pending import Pending
 from raftkafka.listeners.authentication import SASL_APIS, ConnectionAuthentication
 from raftkafka.listeners.held_bytes import LIGHT_BYTES
 from raftkafka.listeners.hold import Hold
 from raftkafka.listeners.receive_ring import ReceiveRing
 from raftkafka.listeners.request_order import WRITES, is_same_api
+from raftkafka.listeners.responses import ResponseQueue, Slot
 from raftkafka.listeners.surroundings import ConnectionSurroundings
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import ApiVersions
@@ -48,19 +48,6 @@ more memory than on the wire.
 _ANSWERED_HERE: Final = SASL_APIS | {ApiVersions.api_key}
 
 
-class _Slot:
-    """One position in the queue of responses. `frame` is None until the response is ready."""
-
-    __slots__ = ("bytes", "frame", "incoming", "parts", "waiting")
-
-    def __init__(self, incoming: Incoming, waiting: asyncio.Future[Any] | None) -> None:
-        self.incoming = incoming
-        self.parts = incoming.parts
-        self.waiting = waiting
-        self.frame: list[Buffer] | None = None
-        self.bytes = 0
-
-
 class ServerConnection(asyncio.BufferedProtocol):
     def __init__(self, surroundings: ConnectionSurroundings) -> None:
         self._around = surroundings
@@ -82,13 +69,8 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._transport: asyncio.Transport | None = None
         self._address = ""
         self._complaint = ""
-        self._slots: deque[_Slot] = deque()
-        self._held_bytes = 0  # ready responses queued behind a pending one
-        self._parts_waiting = 0
-        self._unanswered = 0
+        self._responses = ResponseQueue()
         self._merging: KafkaSession | None = None
-        self._out: list[Buffer] = []
-        self._out_bytes = 0
         self._admitted = False
         self._speaks_kafka = False
         self._stalled = False  # reading is paused and unread requests may wait in the ring
@@ -145,9 +127,7 @@ class ServerConnection(asyncio.BufferedProtocol):
             if timer is not None:
                 timer.cancel()
         self._hold.cancel()
-        # Running handlers finish: their effects must not depend on whether the client is still connected.
-        self._slots.clear()
-        self._out.clear()
+        self._responses.drop()
         self._around.held.forget(self)
         if self._around.on_closed is not None:
             self._around.on_closed(self._context, self._complaint)
@@ -168,7 +148,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._ring.written(nbytes)
         if not self._stalled:
             self._take()
-        if busy_poll is not None and not self._slots:
+        if busy_poll is not None and not self._responses.slots:
             busy_poll.rest()
         if self._ring.unread_bytes >= LIGHT_BYTES:
             self._report_held()
@@ -200,13 +180,12 @@ class ServerConnection(asyncio.BufferedProtocol):
     @property
     def held_bytes(self) -> int:
         unsent = 0 if self._transport is None else self._transport.get_write_buffer_size()
-        return self._ring.unread_bytes + self._appending_bytes + self._held_bytes + self._out_bytes + unsent
+        return self._ring.unread_bytes + self._appending_bytes + self._responses.bytes + unsent
 
     def cut(self, reason: str) -> None:
         self._complain(logging.WARNING, reason)
-        self._slots.clear()
-        self._out = []
-        self._held_bytes = self._out_bytes = 0
+        self._closing = True
+        self._responses.drop()
         self.abort()
 
     def _report_held(self) -> None:
@@ -231,13 +210,13 @@ class ServerConnection(asyncio.BufferedProtocol):
             or self._logging_in
             or self._appending is not None
             or self._hold.waiting is not None
-            or self._unanswered >= self._settings.in_flight_max
-            or self._parts_waiting >= PARTS_WAITING_MAX
-            or self._held_bytes + self._out_bytes >= self._settings.unsent_max_bytes
+            or self._responses.requests >= self._settings.in_flight_max
+            or self._responses.parts >= PARTS_WAITING_MAX
+            or self._responses.bytes >= self._settings.unsent_max_bytes
             or (
                 self._speaks_kafka
-                and len(self._slots) > 0
-                and (pending := self._slots[-1].incoming.api_key) in WRITES
+                and len(self._responses.slots) > 0
+                and (pending := self._responses.slots[-1].incoming.api_key) in WRITES
                 and not is_same_api(self._ring.unread(), pending)
             )
         )
@@ -253,7 +232,7 @@ class ServerConnection(asyncio.BufferedProtocol):
                 stalled = True
                 break
             if self._merging is not None:
-                self._merging.merge_max = self._settings.in_flight_max - self._unanswered
+                self._merging.merge_max = self._settings.in_flight_max - self._responses.requests
             try:
                 received = self._session.receive(ring.unread(), limit=1)
             except ProtocolError as error:
@@ -386,8 +365,10 @@ class ServerConnection(asyncio.BufferedProtocol):
         except Exception:  # noqa: BLE001 - a bug in a handler is logged and closes only this connection
             self._on_bug(incoming)
         else:
-            if response is not None:
-                self._on_response(incoming, response)
+            if type(response) is Pending:
+                self._await(incoming, response)
+            elif response is not None:
+                self._ready(incoming, cast("Response", response))
             elif self._session.must_close(incoming, self._context.unanswered):
                 self.close()
             self._context.unanswered = ErrorCode.NONE
@@ -427,11 +408,11 @@ class ServerConnection(asyncio.BufferedProtocol):
             self._ready(incoming, API_VERSIONS_RESPONSE)
             return
         self._logging_in = True  # no other request is read meanwhile
-        answer = self._loop.create_task(self._authentication.answer(incoming, self._session))
-        self._on_response(incoming, answer)
-        answer.add_done_callback(self._on_login_step)
+        answer = Pending.of(self._authentication.answer(incoming, self._session))
+        self._await(incoming, answer)
+        answer.listen(self._on_login_step)
 
-    def _on_login_step(self, done: asyncio.Future[Response]) -> None:
+    def _on_login_step(self, done: Pending[Response]) -> None:
         self._logging_in = False
         if self._authentication.must_close:
             self.close()
@@ -440,35 +421,12 @@ class ServerConnection(asyncio.BufferedProtocol):
 
     # Responses
 
-    def _on_response(self, incoming: Incoming, response: Response | Awaitable[Response]) -> None:
-        # isinstance(response, Awaitable) would take ten times as long.
-        if not hasattr(response, "__await__"):
-            self._ready(incoming, response)
-            return
-        hear = getattr(response, "hear", None)
-        if hear is not None:
-            slot = _Slot(incoming, None)
-            self._append(slot)
-            hear(partial(self._on_heard, slot))
-            return
-        future = asyncio.ensure_future(cast(Awaitable[Response], response), loop=self._loop)
-        slot = _Slot(incoming, future)
-        self._append(slot)
-        future.add_done_callback(partial(self._on_done, slot))
-
-    def _append(self, slot: _Slot) -> None:
-        self._slots.append(slot)
-        self._parts_waiting += slot.parts
-        self._unanswered += slot.incoming.requests
+    def _await(self, incoming: Incoming, pending: Pending[Any]) -> None:
+        pending.listen(partial(self._on_answer, self._responses.reserve(incoming, pending)))
 
     def _ready(self, incoming: Incoming, response: Response | ApiError) -> None:
-        if self._slots:
-            slot = _Slot(incoming, None)
-            self._append(slot)
-            self._fill(slot, response)
-        elif (frame := self._encode(incoming, response)) is not None:
-            self._out_bytes += _size(frame)
-            self._out.extend(frame)
+        if (frame := self._encode(incoming, response)) is not None:
+            self._responses.add(incoming, frame)
 
     def _encode(self, incoming: Incoming, response: Response | ApiError) -> list[Buffer] | None:
         try:
@@ -477,56 +435,35 @@ class ServerConnection(asyncio.BufferedProtocol):
             self._on_bug(incoming, error)
             return None
 
-    def _fill(self, slot: _Slot, response: Response | ApiError) -> None:
-        frame = self._encode(slot.incoming, response)
-        if frame is None:
+    def _on_answer(self, slot: Slot, pending: Pending[Response]) -> None:
+        """It never raises, because its caller also serves other connections."""
+        if pending.cancelled():
+            self.close()  # if the node is stopping, this notifies the client
             return
-        slot.waiting = None
-        slot.frame = frame
-        slot.bytes = _size(frame)
-        self._held_bytes += slot.bytes
-        if self._held_bytes >= LIGHT_BYTES:
-            self._report_held()
-
-    def _on_done(self, slot: _Slot, done: asyncio.Future[Response]) -> None:
-        if self._context.throttled_s and not self._closing:
-            self._mute()
-        if self._closing:
-            if not done.cancelled() and (error := done.exception()) is not None and not isinstance(error, ApiError):
-                _LOG.error("a request of %s failed", self._context.client_address, exc_info=error)
-            return
-        if done.cancelled():
-            # The node is stopping, and so is the handler; closing the connection notifies the client.
-            self.close()
-            return
-        error = done.exception()
-        if error is None:
-            self._fill(slot, done.result())
-        elif isinstance(error, ApiError):
-            self._fill(slot, error)
-        else:
-            self._on_bug(slot.incoming, error)
-            return
-        self._filled(slot)
-
-    def _on_heard(self, slot: _Slot, response: Response) -> None:
-        """The callback of `hear`. It never raises, because its caller also serves other connections."""
         try:
-            if self._context.throttled_s and not self._closing:
+            response: Response | ApiError
+            try:
+                response = pending.result()
+            except ApiError as error:
+                response = error
+            if self._closing:
+                return
+            if self._context.throttled_s:
                 self._mute()
-            if not self._closing:
-                self._fill(slot, response)
-                self._filled(slot)
+            frame = self._session.encode_response(slot.incoming, response)
+            responses = self._responses
+            is_alone = len(responses.slots) == 1
+            is_sendable = responses.fill(slot, frame)
+            if is_alone and not self._stalled:
+                self._flush()  # no other response could share the send
+                if self._busy_poll is not None:
+                    self._busy_poll.rest()
+            elif is_sendable:
+                self._schedule_turn()
+            if responses.bytes >= LIGHT_BYTES:
+                self._report_held()
         except Exception as error:  # noqa: BLE001 - logged, and closes only this connection
             self._on_bug(slot.incoming, error)
-
-    def _filled(self, slot: _Slot) -> None:
-        if len(self._slots) == 1 and not self._stalled:
-            self._flush()  # no other response could share the send
-            if self._busy_poll is not None:
-                self._busy_poll.rest()
-        elif self._slots and self._slots[0] is slot:
-            self._schedule_turn()
 
     def _on_bug(self, incoming: Incoming, error: BaseException | None = None) -> None:
         _LOG.error(
@@ -538,20 +475,13 @@ class ServerConnection(asyncio.BufferedProtocol):
         self.close()
 
     def _flush(self) -> None:
-        slots, out = self._slots, self._out
-        while slots and (frame := slots[0].frame) is not None:
-            slot = slots.popleft()
-            self._held_bytes -= slot.bytes
-            self._out_bytes += slot.bytes
-            self._parts_waiting -= slot.parts
-            self._unanswered -= slot.incoming.requests
-            out.extend(frame)
-        if not out or self._transport is None:
+        out_bytes = self._responses.bytes
+        if not out_bytes or self._transport is None:
             return
-        out_bytes, self._out, self._out_bytes = self._out_bytes, [], 0
+        out = self._responses.take(out_bytes)
         if len(out) == 1:
             self._transport.write(out[0])
-        else:
+        elif out:
             self._transport.writelines(out)
         if out_bytes >= LIGHT_BYTES:
             self._report_held()
@@ -565,18 +495,11 @@ class ServerConnection(asyncio.BufferedProtocol):
             self._complain(logging.INFO, "no request within the time for a handshake")
             self.abort()
             return
-        left_s = idle_s if self._slots or self._muted is not None else self._active_at + idle_s - self._loop.time()
+        left_s = (
+            idle_s if self._responses.slots or self._muted is not None else self._active_at + idle_s - self._loop.time()
+        )
         if left_s <= 0:
             _LOG.info("closing %s: idle for %g s", self._context.client_address, idle_s)
             self.abort()
             return
         self._timer = self._loop.call_later(left_s, self._on_timer)
-
-
-def _size(frame: list[Buffer]) -> int:
-    if len(frame) == 1:
-        return len(frame[0])
-    size = 0
-    for buffer in frame:
-        size += len(buffer)
-    return size

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING, Protocol
+from collections.abc import Callable
+from typing import Any, Protocol
 
 from raftkafka.broker.access.audit import Refusals
+from raftkafka.broker.requests.pending import Outcome
 from raftkafka.listeners.arrivals import Arrivals
 from raftkafka.listeners.held_bytes import HeldBytes
 from raftkafka.listeners.hold import Gate
 from raftkafka.listeners.log_limit import LimitedLog
-from raftkafka.model.api import Request, Response
+from raftkafka.model.api import Request
 from raftkafka.model.context import RequestContext
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId
@@ -21,19 +22,14 @@ from raftkafka.ports.probe import Probe
 from raftkafka.wire.busy_poll import BusyPoll
 from raftkafka.wire.kafka.api import TopicNames
 
-if TYPE_CHECKING:
-    from raftkafka.listeners.connection import ServerConnection
-
 
 class Dispatch(Protocol):
     """The broker as the listeners see it. It must not keep views of a Produce request after it returns.
 
-    It returns a response, an awaitable of one, or None for acks=0. An `ApiError` becomes an error response. An
-    awaitable with a method `hear` delivers its response by callback, which saves a loop iteration; such an awaitable
-    never fails.
+    An `ApiError`, raised or pending, becomes an error response.
     """
 
-    def __call__(self, context: RequestContext, request: Request) -> Response | Awaitable[Response] | None: ...
+    def __call__(self, context: RequestContext, request: Request) -> Outcome: ...
 
 
 @frozen
@@ -48,8 +44,8 @@ class ConnectionSurroundings:
     cluster_id: Callable[[], str]
     probe: Probe
     authentication_required: bool
-    admit: Callable[[ServerConnection, str], bool]
-    gone: Callable[[ServerConnection, str], None]
+    admit: Callable[[Any, str], bool]
+    gone: Callable[[Any, str], None]
     names: TopicNames | None
     """For Kafka's protocol, which names topics; None where only the native protocol is spoken."""
     held: HeldBytes

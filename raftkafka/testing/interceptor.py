@@ -7,10 +7,10 @@ own clients pass unchanged and unrecorded.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable
 from typing import Any
 
-from raftkafka.broker.requests.services import Outcome, Services
+from raftkafka.broker.requests.pending import Outcome, Pending
+from raftkafka.broker.requests.services import Services
 from raftkafka.listeners.surroundings import Dispatch
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata
@@ -62,18 +62,23 @@ class NodeInterceptor:
         except ApiError as error:
             self.narrator.answered(context, request, error)
             raise
-        if isinstance(outcome, Awaitable):
-            outcome = self._watched(outcome)
+        if isinstance(outcome, Pending):
+            self._watch(outcome)
         elif outcome is None or not (isinstance(request, Fetch) or self._injection.is_delayed(context, request)):
             self.narrator.answered(context, request, outcome)
             return outcome
-        return self._watched(self._finish(context, request, outcome))
+        finishing = asyncio.ensure_future(self._finish(context, request, outcome))
+        self._watch(finishing)
+        answer = Pending.of(finishing)
+        if isinstance(request, Fetch) and isinstance(outcome, Pending):
+            answer.listen(lambda _: outcome.cancel())
+        return answer
 
     async def _finish(
-        self, context: RequestContext, request: Request, outcome: Response | Awaitable[Response]
+        self, context: RequestContext, request: Request, outcome: Response | Pending[Response]
     ) -> Response:
         try:
-            response: Response = await outcome if isinstance(outcome, Awaitable) else outcome
+            response: Response = await outcome if isinstance(outcome, Pending) else outcome
         except ApiError as error:
             self.narrator.answered(context, request, error)
             raise
@@ -83,8 +88,6 @@ class NodeInterceptor:
         self.narrator.answered(context, request, response)
         return response
 
-    def _watched(self, work: Awaitable[Response]) -> asyncio.Future[Response]:
-        future = asyncio.ensure_future(work)
+    def _watch(self, future: asyncio.Future[Any]) -> None:
         self._waiting.add(future)
         future.add_done_callback(self._waiting.discard)
-        return future

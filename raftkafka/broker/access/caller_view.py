@@ -8,7 +8,7 @@ Invariant: a view returns nothing of the image without a verdict of the authoriz
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
 from typing import Final, Protocol
@@ -17,7 +17,9 @@ from raftkafka.broker.authorization.authorizer import Authorizer, Latched
 from raftkafka.broker.authorization.dispatch import NOT_READY, AuthorizedDispatch
 from raftkafka.broker.authorization.rules import Access
 from raftkafka.broker.handlers import acls, configs, groups, metadata, producers, transaction_reports
-from raftkafka.broker.requests.services import Outcome, Services
+from raftkafka.broker.requests.dispatch import routing_table
+from raftkafka.broker.requests.pending import Outcome, Pending
+from raftkafka.broker.requests.services import Services
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.election import Rules
 from raftkafka.metadata.image import ALL_BROKERS, Image
@@ -72,7 +74,9 @@ class CallerViews:
         # A client is sent to another node until this one has joined. The operator of this node needs its answer.
         joined = replace(services, has_started=lambda: True)
         modules = (acls, configs, groups, metadata, producers, transaction_reports)
-        routes = {kind: each for module in modules for kind, each in module.routes(joined).items() if kind in READS}
+        routes = routing_table(
+            {kind: each for module in modules for kind, each in module.routes(joined).items() if kind in READS}
+        )
         self.dispatch: Callable[[RequestContext, Request], Outcome] = lambda context, request: routes[type(request)](
             context, request
         )
@@ -106,7 +110,7 @@ class View:
     async def ask(self, request: Request) -> Response:
         outcome = self._views.dispatch(self._context, request)
         assert outcome is not None, "only Produce has no answer"
-        return await outcome if isinstance(outcome, Awaitable) else outcome
+        return await outcome if isinstance(outcome, Pending) else outcome
 
     def offers(self, operation: int, resource_type: int, name: str = CLUSTER_NAME) -> bool:
         authorizer = self._views.authorizer

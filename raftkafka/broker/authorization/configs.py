@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from raftkafka.broker.authorization.rules import SENTENCES, Access
 from raftkafka.broker.requests.partial_refusals import Proceed, refuse_rows
-from raftkafka.broker.requests.services import Outcome
+from raftkafka.broker.requests.pending import Outcome
 from raftkafka.model.api.configs import (
     AlterConfigs,
     AlterConfigsResource,

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import asyncio
 from asyncio.tasks import sleep
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from functools import partial
-from typing import Final, cast
+from typing import Final
 
 from raftkafka.broker.authorization.authorizer import Authorizer
 from raftkafka.broker.authorization.rules import Access, unrestricted
 from raftkafka.broker.authorization.table import RULES
 from raftkafka.broker.membership.metadata_store import MetadataStore
-from raftkafka.broker.requests.services import Outcome, Routes
+from raftkafka.broker.requests.pending import Outcome, Pending
+from raftkafka.broker.requests.services import Routes
 from raftkafka.model.api import Request, Response, name_of
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.context import RequestContext
@@ -67,11 +68,11 @@ class AuthorizedDispatch:
         )
         return rule(access, request, partial(self._dispatch, context))
 
-    def _later(self, context: RequestContext, request: Request) -> Awaitable[Response]:
+    def _later(self, context: RequestContext, request: Request) -> Pending[Response]:
         if isinstance(request, Produce):
             # The node leads nothing yet, and the records are valid only until this returns.
             raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, NOT_READY)
-        return self._once_current(context, request, context.kafka_version)
+        return Pending.of(self._once_current(context, request, context.kafka_version))
 
     async def _once_current(self, context: RequestContext, request: Request, kafka_version: int) -> Response:
         until = asyncio.get_running_loop().time() + METADATA_WAIT_S
@@ -82,4 +83,4 @@ class AuthorizedDispatch:
         context.kafka_version = kafka_version  # later requests have overwritten it
         outcome = self(context, request)
         assert outcome is not None, "only Produce has no answer"
-        return await cast(Awaitable[Response], outcome) if hasattr(outcome, "__await__") else outcome
+        return await outcome if isinstance(outcome, Pending) else outcome

@@ -8,7 +8,7 @@ from typing import Final
 from raftkafka.broker.authorization.rules import SENTENCES, Access, on_each, on_group
 from raftkafka.broker.handlers.group_members import lacks_protocol
 from raftkafka.broker.requests.partial_refusals import Proceed, after
-from raftkafka.broker.requests.services import Outcome
+from raftkafka.broker.requests.pending import Outcome
 from raftkafka.model.api import Response
 from raftkafka.model.api.committed_offsets import (
     OffsetCommit,

@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from raftkafka.broker.authorization.authorizer import Authorizer
 from raftkafka.broker.requests.partial_refusals import Proceed, refuse_rows
-from raftkafka.broker.requests.services import Outcome
+from raftkafka.broker.requests.pending import Outcome
 from raftkafka.metadata.image import Image
 from raftkafka.model.api import Response, response_of
 from raftkafka.model.context import RequestContext

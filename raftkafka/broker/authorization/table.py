@@ -22,7 +22,7 @@ from raftkafka.broker.authorization.rules import (
     unrestricted,
 )
 from raftkafka.broker.requests.partial_refusals import Proceed
-from raftkafka.broker.requests.services import Outcome
+from raftkafka.broker.requests.pending import Outcome
 from raftkafka.model.api import Request
 from raftkafka.model.api.acls import CreateAcls, DeleteAcls, DescribeAcls
 from raftkafka.model.api.broker_lifecycle import AlterPartition, BrokerHeartbeat, BrokerRegistration

@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from raftkafka.broker.authorization.rules import SENTENCES, Access
 from raftkafka.broker.requests.partial_refusals import Proceed, after, refuse_rows
-from raftkafka.broker.requests.services import Outcome
+from raftkafka.broker.requests.pending import Outcome
 from raftkafka.model.api import Response
 from raftkafka.model.api.partitions import CreatePartitions, GrownTopic
 from raftkafka.model.api.topics import (

@@ -10,7 +10,7 @@ from raftkafka.broker.authorization.authorizer import Authorizer
 from raftkafka.broker.authorization.rules import ERRORS, Access, topic_rows
 from raftkafka.broker.authorization.topic_changes import why_not_create
 from raftkafka.broker.requests.partial_refusals import Proceed, after
-from raftkafka.broker.requests.services import Outcome
+from raftkafka.broker.requests.pending import Outcome
 from raftkafka.model.api import Response
 from raftkafka.model.api.cluster import Metadata, MetadataResponse, TopicMetadata
 from raftkafka.model.api.fetch import Fetch

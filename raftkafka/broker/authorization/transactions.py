@@ -7,7 +7,7 @@ from typing import Final
 
 from raftkafka.broker.authorization.rules import Access, on_each
 from raftkafka.broker.requests.partial_refusals import Proceed, after
-from raftkafka.broker.requests.services import Outcome
+from raftkafka.broker.requests.pending import Outcome
 from raftkafka.model.api.transactions import (
     AddOffsetsToTxn,
     AddOffsetsToTxnResponse,

@@ -16,6 +16,7 @@ from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.purgatory import WAIT_MAX_S, CommitWait
 from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.requests.pending import Pending
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.transactions.producing import TransactionalProduce
 from raftkafka.model.api.produce import Produce, ProducePartition, ProducePartitionResponse, ProduceResponse
@@ -42,9 +43,7 @@ class ProduceHandler:
         self._clock = clock
         self._has_lease = has_lease
 
-    def __call__(
-        self, context: RequestContext, request: Produce
-    ) -> ProduceResponse | asyncio.Future[ProduceResponse] | None:
+    def __call__(self, context: RequestContext, request: Produce) -> ProduceResponse | Pending[ProduceResponse] | None:
         """Appends before it returns: the views in `request` are not touched afterwards."""
         acks = request.acks
         if acks not in (ALL, 0, 1):
@@ -128,38 +127,16 @@ class ProduceHandler:
         )
 
 
-class ProduceAnswer(asyncio.Future[ProduceResponse]):
-    """The response to a delayed produce. A callback registered with `hear` runs in the loop iteration that commits the
-    last batch. A future's callbacks run one iteration later, which is noticeable next to a 0.2 ms sync.
-    """
-
-    def __init__(self, *, loop: asyncio.AbstractEventLoop) -> None:
-        super().__init__(loop=loop)
-        self._on_answer: Callable[[ProduceResponse], None] | None = None
-
-    def hear(self, on_answer: Callable[[ProduceResponse], None]) -> None:
-        """Register the single callback. It is not called if the future is cancelled."""
-        self._on_answer = on_answer
-
-    def end(self, response: ProduceResponse) -> None:
-        if self.done():
-            return
-        self.set_result(response)
-        on_answer, self._on_answer = self._on_answer, None
-        if on_answer is not None:
-            on_answer(response)
-
-
 class PendingProduce:
     """The answer to one request while some of its batches wait for their commit."""
 
-    __slots__ = ("_future", "_has_lease", "_open", "_responses", "_timer")
+    __slots__ = ("_answer", "_has_lease", "_open", "_responses", "_timer")
 
     def __init__(self, responses: list[ProducePartitionResponse], has_lease: Callable[[], bool]) -> None:
         self._responses = responses
         self._has_lease = has_lease
         self._open: dict[int, tuple[Partition, CommitWait]] = {}
-        self._future: ProduceAnswer | None = None
+        self._answer: Pending[ProduceResponse] | None = None
         self._timer: asyncio.TimerHandle | None = None
 
     def await_commit(self, partition: Partition, position: int, end: Offset) -> None:
@@ -168,11 +145,11 @@ class PendingProduce:
         self._open[position] = (partition, wait)
         partition.waiting_commits.add(wait)
 
-    def start(self, timeout_s: float) -> asyncio.Future[ProduceResponse]:
+    def start(self, timeout_s: float) -> Pending[ProduceResponse]:
         loop = asyncio.get_running_loop()
-        self._future = ProduceAnswer(loop=loop)
+        self._answer = Pending()
         self._timer = loop.call_later(min(timeout_s, WAIT_MAX_S), self._expire)
-        return self._future
+        return self._answer
 
     def _done(self, position: int, code: ErrorCode) -> None:
         del self._open[position]
@@ -181,10 +158,10 @@ class PendingProduce:
             code = ErrorCode.NOT_LEADER_OR_FOLLOWER
         if code is not ErrorCode.NONE:
             self._fail(position, code)
-        if not self._open and self._future is not None:
+        if not self._open and self._answer is not None:
             assert self._timer is not None
             self._timer.cancel()
-            self._future.end(ProduceResponse(partitions=tuple(self._responses)))
+            self._answer.set_result(ProduceResponse(partitions=tuple(self._responses)))
 
     def _fail(self, position: int, code: ErrorCode) -> None:
         response = self._responses[position]
@@ -200,8 +177,8 @@ class PendingProduce:
             partition.waiting_commits.discard(wait)
             self._fail(position, ErrorCode.REQUEST_TIMED_OUT)
         self._open.clear()
-        if self._future is not None:
-            self._future.end(ProduceResponse(partitions=tuple(self._responses)))
+        if self._answer is not None:
+            self._answer.set_result(ProduceResponse(partitions=tuple(self._responses)))
 
 
 def routes(services: Services) -> Routes:

@@ -18,7 +18,7 @@ from dataclasses import replace
 from typing import Any, Final, NamedTuple
 
 from raftkafka.broker.partitions.replicas import ReplicaTable
-from raftkafka.broker.requests.services import Outcome
+from raftkafka.broker.requests.pending import Outcome, Pending
 from raftkafka.model.api.produce import Produce, ProducePartition, ProduceResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -154,7 +154,7 @@ class CheckingProduce:
         checks += [_Check(_copied(row), self._rules(row), *given) for row in left]
         appending = asyncio.ensure_future(self._append_in_slices(context, _with_rows(request, ()), checks))
         context.appending = appending
-        return asyncio.ensure_future(_answer(appending)) if request.acks else None
+        return Pending.of(_answer(appending)) if request.acks else None
 
     async def _append_in_slices(self, context: RequestContext, request: Produce, checks: deque[_Check]) -> list[Any]:
         """Return the outcome of each slice."""
@@ -163,8 +163,7 @@ class CheckingProduce:
         while checks:
             outcome = self._append(context, _with_rows(request, await self._next_slice(checks)))
             unanswered = unanswered or context.unanswered
-            # A coroutine starts now, so that it takes its place in the order of its transactional id.
-            outcomes.append(asyncio.ensure_future(outcome) if asyncio.iscoroutine(outcome) else outcome)
+            outcomes.append(outcome)
         context.unanswered = unanswered
         return outcomes
 

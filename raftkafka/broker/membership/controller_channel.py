@@ -6,11 +6,11 @@ without a check of the client's rights.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable
 from functools import partial
 from typing import Final
 
 from raftkafka.broker.controller.controller import Controller
+from raftkafka.broker.requests.pending import Pending
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.envelope import EnvelopeResponse
 from raftkafka.model.context import RequestContext
@@ -62,7 +62,9 @@ class ControllerChannel:
             if error.code not in _CANNOT_CHECK:
                 raise
             # This node's image may lag. A rule passes on no row for being unknown, so a newer topic is safe.
-            outcome: Response | Awaitable[Response] = self._controller.check_here(caller, request, send)
+            outcome: Response | Pending[Response] = self._controller.check_here(
+                caller, request, lambda left: Pending.of(send(left), is_pure=True)
+            )
             return outcome if isinstance(outcome, Response) else await outcome
         assert isinstance(envelope, EnvelopeResponse)
         return self.envelopes.enclosed_response(request, envelope)

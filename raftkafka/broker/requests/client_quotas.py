@@ -14,6 +14,7 @@ from dataclasses import replace
 from typing import Any, Final, NamedTuple
 
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.requests.pending import Outcome, mapped
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image, QuotaEntity
 from raftkafka.metadata.quotas import CONSUMER_BYTE_RATE, PRODUCER_BYTE_RATE, REQUEST_PERCENTAGE, QuotaOf, quota_of
@@ -137,7 +138,7 @@ class ClientQuotas:
         outcome = work()
         share = QuotaOf(quota.rate / 100, quota.shares)
         throttle_ms = self._count(context, REQUEST_PERCENTAGE, share, self._spent_s() - began)
-        return with_throttle(outcome, throttle_ms) if throttle_ms and outcome is not None else outcome
+        return with_throttle(outcome, throttle_ms) if throttle_ms else outcome
 
     # Fetch
 
@@ -180,15 +181,9 @@ class ClientQuotas:
         return rate
 
 
-def with_throttle(outcome: Any, throttle_ms: int) -> Any:
+def with_throttle(outcome: Outcome, throttle_ms: int) -> Outcome:
     """Add the throttle time to a response, which may still be pending."""
-    if not hasattr(outcome, "__await__"):
-        return _told(outcome, throttle_ms)
-
-    async def later() -> Any:
-        return _told(await outcome, throttle_ms)
-
-    return later()
+    return mapped(outcome, lambda response: _told(response, throttle_ms))
 
 
 def _told(response: Any, throttle_ms: int) -> Any:

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import asyncio
-import inspect
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
 
 from raftkafka.broker.requests.client_quotas import ClientQuotas, with_throttle
-from raftkafka.broker.requests.services import Outcome, Routes
-from raftkafka.model.api import Request, Response, name_of
-from raftkafka.model.api.fetch import Fetch, FetchResponse
+from raftkafka.broker.requests.pending import Outcome, Pending, adapted, mapped
+from raftkafka.broker.requests.services import Routes
+from raftkafka.model.api import Request, name_of
+from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -19,6 +18,16 @@ from raftkafka.ports.probe import Probe
 
 _NONE: Final = ErrorCode.NONE
 """Looking up an enum member costs ten times as much as reading a global."""
+
+READS: Final = frozenset(
+    {"Fetch", "ListOffsets", "OffsetFetch", "ListGroups", "DescribeGroups", "ListTransactions", "DescribeTransactions"}
+    | {"DescribeAcls", "DescribeCluster", "DescribeConfigs", "DescribeLogDirs", "DescribeProducers", "DescribeQuorum"}
+)
+"""The handlers of these APIs have no effects, so they are cancelled when their connection closes. All others finish."""
+
+
+def routing_table(routes: Routes) -> dict[type[Request], Callable[[RequestContext, Any], Outcome]]:
+    return {kind: adapted(handler, is_pure=kind.__name__ in READS) for kind, handler in routes.items()}
 
 
 class Dispatch:
@@ -28,10 +37,10 @@ class Dispatch:
         self._probe = probe
         self._now = now
         self._quotas = client_quotas
-        self._handlers = {request: (name_of(request), handler) for request, handler in routes.items()}
+        self._handlers = {request: (name_of(request), handler) for request, handler in routing_table(routes).items()}
 
     def __call__(self, context: RequestContext, request: Request) -> Outcome:
-        """The response, an awaitable of it, or None for acks=0.
+        """The response, a pending response, or None for acks=0.
 
         Raises:
             ApiError: UNSUPPORTED_VERSION if the API has no handler.
@@ -49,29 +58,20 @@ class Dispatch:
             outcome: Outcome = self._quotas.timed(context, partial(self._metered, context, request, handler))
         else:
             outcome = handler(context, request)
-        if requests > 1:
-            if inspect.iscoroutine(outcome):  # a throttled response
-                outcome = asyncio.ensure_future(outcome)
-            self._count_merged(api, began, requests, outcome)
-        elif not hasattr(outcome, "__await__"):
-            self._probe.request(api, error_of(outcome), self._now() - began)
-        elif isinstance(outcome, asyncio.Future):
-            outcome.add_done_callback(partial(self._answered_later, api, began))
-        elif inspect.iscoroutine(outcome):
-            return self._awaited(api, began, outcome)
+        if type(outcome) is Pending:
+            return outcome.map(partial(self._counted, api, began, requests))
+        self._counted(api, began, requests, outcome)
         return outcome
 
-    def _count_merged(self, api: str, began: float, requests: int, outcome: Any) -> None:
-        """Count each row of a merged Produce as the request that it was."""
-        if isinstance(outcome, asyncio.Future):
-            if not outcome.done():
-                outcome.add_done_callback(partial(self._count_merged, api, began, requests))
-            elif not outcome.cancelled() and outcome.exception() is None:
-                self._count_merged(api, began, requests, outcome.result())
-            return
+    def _counted(self, api: str, began: float, requests: int, response: Any) -> Any:
+        """Each row of a merged Produce counts as the request that it was."""
         seconds = self._now() - began
-        for code in [_NONE] * requests if outcome is None else [row.error_code for row in outcome.partitions]:
-            self._probe.request(api, code, seconds)
+        if requests == 1:
+            self._probe.request(api, error_of(response), seconds)
+        else:
+            for code in [_NONE] * requests if response is None else [row.error_code for row in response.partitions]:
+                self._probe.request(api, code, seconds)
+        return response
 
     def _metered(
         self, context: RequestContext, request: Request, handler: Callable[[RequestContext, Any], Outcome]
@@ -80,27 +80,11 @@ class Dispatch:
         quotas = self._quotas
         if isinstance(request, Produce):
             throttle_ms = quotas.on_produce(context, request)
-            produced: Any = handler(context, request)
-            told: Outcome = with_throttle(produced, throttle_ms) if produced is not None and throttle_ms else produced
-            return told
+            produced = handler(context, request)
+            return with_throttle(produced, throttle_ms) if throttle_ms else produced
         if isinstance(request, Fetch):
-            fetched: Any = handler(context, quotas.bounded(context, request))
-            if isinstance(fetched, FetchResponse):
-                return quotas.on_fetched(context, fetched)
-            return self._metered_fetch(context, fetched)
+            return mapped(handler(context, quotas.bounded(context, request)), partial(quotas.on_fetched, context))
         return handler(context, request)
-
-    async def _metered_fetch(self, context: RequestContext, fetched: Awaitable[FetchResponse]) -> FetchResponse:
-        return self._quotas.on_fetched(context, await fetched)
-
-    async def _awaited(self, api: str, began: float, outcome: Awaitable[Response]) -> Response:
-        response = await outcome
-        self._probe.request(api, error_of(response), self._now() - began)
-        return response
-
-    def _answered_later(self, api: str, began: float, done: asyncio.Future[Response]) -> None:
-        if not done.cancelled() and done.exception() is None:
-            self._probe.request(api, error_of(done.result()), self._now() - began)
 
 
 def _parts(response: object) -> tuple[Any, ...]:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, Final, cast
 
-from raftkafka.broker.requests.services import Outcome
+from raftkafka.broker.requests.pending import Outcome, mapped
 from raftkafka.metadata.decide import Decision
 from raftkafka.model.api import Response, response_of
 from raftkafka.model.errors import ErrorCode
@@ -17,20 +17,12 @@ Proceed = Callable[[Any], Outcome]
 """Passes a request, or its remaining rows, to the handler."""
 
 
-def after(outcome: Outcome, change: Callable[[Any], Response]) -> Outcome:
+def after(outcome: Outcome | Decision, change: Callable[[Any], Response]) -> Outcome:
     """Apply `change` to the response, now or when it is ready. On the controller, `outcome` can be a `Decision`."""
-    if outcome is None:
-        return None
     if isinstance(outcome, Decision):
         respond = outcome.respond
         return cast(Outcome, replace(outcome, respond=lambda image: change(respond(image))))
-    if not hasattr(outcome, "__await__"):
-        return change(outcome)
-
-    async def later(response: Awaitable[Any]) -> Response:
-        return change(await response)
-
-    return later(cast(Awaitable[Any], outcome))
+    return mapped(outcome, change)
 
 
 def refuse_rows(

@@ -14,6 +14,7 @@ from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.throttle import ReplicaThrottles
+from raftkafka.broker.requests.pending import Outcome
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.broker.transactions.producer_ids import ProducerIds
 from raftkafka.broker.transactions.verifying import Verifier
@@ -26,11 +27,10 @@ from raftkafka.ports.clock import Clock
 from raftkafka.ports.consensus import Consensus
 from raftkafka.ports.tls import Tls
 
-Outcome = Response | Awaitable[Response] | None
-"""A ready response is returned directly and needs no task. None means no response (acks=0)."""
+Routes = Mapping[type[Request], Callable[[RequestContext, Any], Outcome | Awaitable[Response]]]
+"""Handlers by the class of their request. The routing table turns a coroutine or a future into a `Pending` response."""
 
-Routes = Mapping[type[Request], Callable[[RequestContext, Any], Outcome]]
-"""Handlers by the class of their request."""
+__all__ = ["Outcome", "Routes", "Services"]
 
 
 @frozen

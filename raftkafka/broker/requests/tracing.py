@@ -8,15 +8,14 @@ consumers, and each request starts its own trace.
 from __future__ import annotations
 
 import asyncio
-import inspect
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
 
 from raftkafka.broker.controller.queue import ControllerQueue, Decide
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.dispatch import error_of
-from raftkafka.broker.requests.services import Outcome
+from raftkafka.broker.requests.pending import Outcome, Pending
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.produce import Produce
@@ -31,7 +30,7 @@ _WAITS: Final[dict[type[Any], str]] = {Produce: "wait for replicas", Fetch: "wai
 
 
 class TracedDispatch:
-    """Implements `listeners.connection.Dispatch`. `topic_name` gives the name of a topic, None for an unknown one."""
+    """Implements `listeners.surroundings.Dispatch`. `topic_name` gives the name of a topic, None for an unknown one."""
 
     def __init__(
         self,
@@ -59,29 +58,17 @@ class TracedDispatch:
                 finally:
                     if append is not None:
                         append.end()
-                if isinstance(outcome, asyncio.Future):
-                    waiting = tracer.begin(_WAITS.get(kind, "wait"), SpanKind.INTERNAL)
+                if type(outcome) is Pending and kind in _WAITS:
+                    waiting = tracer.begin(_WAITS[kind], SpanKind.INTERNAL)
         except BaseException as error:
             _failed(span, error)
             raise
-        if waiting is not None:
-            assert isinstance(outcome, asyncio.Future)
-            outcome.add_done_callback(partial(_answered_later, span, waiting))
-        elif inspect.iscoroutine(outcome):
-            return self._awaited(span, outcome)
+        if type(outcome) is Pending:
+            outcome.listen(partial(_waited, span, waiting))
+            outcome.map(partial(_answered, span))
         else:
             _answered(span, outcome)
         return outcome
-
-    async def _awaited(self, span: Span, outcome: Awaitable[Response]) -> Response:
-        try:
-            with self._tracer.active(span):
-                response = await outcome
-        except BaseException as error:
-            _failed(span, error)
-            raise
-        _answered(span, response)
-        return response
 
     def _describe(self, span: Span, context: RequestContext, request: Any) -> None:
         span.set("rpc.system", "kafka")
@@ -135,25 +122,25 @@ class TracedControllerQueue(ControllerQueue):
         return response
 
 
-def _answered(span: Span, response: object) -> None:
+def _answered(span: Span, response: Any) -> Any:
     if span.is_recording and response is not None:
         code = error_of(response)
         span.set("raftkafka.error_code", code.name)
         if code is not ErrorCode.NONE:
             span.fail(code.name)
     span.end()
+    return response
 
 
-def _answered_later(span: Span, waiting: Span, done: asyncio.Future[Response]) -> None:
-    waiting.end()
+def _waited(span: Span, waiting: Span | None, done: Pending[Response]) -> None:
+    if waiting is not None:
+        waiting.end()
     if done.cancelled():
         # The client disconnected, so no response is sent.
         span.fail("cancelled")
         span.end()
     elif (error := done.exception()) is not None:
         _failed(span, error)
-    else:
-        _answered(span, done.result())
 
 
 def _failed(span: Span, error: BaseException) -> None:

@@ -9,14 +9,13 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import replace
-from typing import Final, cast
+from typing import Final
 
 from raftkafka.broker import background
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
-from raftkafka.broker.requests.services import Outcome
+from raftkafka.broker.requests.pending import Outcome, Pending
 from raftkafka.broker.transactions.verifying import Verifier
-from raftkafka.model.api import Response
 from raftkafka.model.api.produce import Produce, ProducePartitionResponse, ProduceResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import CorruptionError, ErrorCode
@@ -54,7 +53,7 @@ class TransactionalProduce:
         if request.acks == 0:
             self._tasks.start(self._in_turn(name, lambda: self._appended(context, request, name)))
             return None
-        return self._verified(context, request, name)
+        return Pending.of(self._verified(context, request, name))
 
     def _transactional(self, request: Produce) -> Iterator[tuple[int, Partition, BatchHeader]]:
         """The transactional batches for partitions that this broker leads, with their indexes in the request."""
@@ -91,7 +90,7 @@ class TransactionalProduce:
 
     async def _verified(self, context: RequestContext, request: Produce, name: str) -> ProduceResponse:
         refused, outcome = await self._in_turn(name, lambda: self._appended(context, request, name))
-        answer = await cast(Awaitable[Response], outcome) if hasattr(outcome, "__await__") else outcome
+        answer = await outcome if isinstance(outcome, Pending) else outcome
         passed = iter(answer.partitions if isinstance(answer, ProduceResponse) else ())
         return ProduceResponse(
             partitions=tuple(

@@ -7,6 +7,7 @@ import asyncio
 import pytest
 
 from raftkafka.adapters.peers import NodePeers
+from raftkafka.broker.requests.pending import adapted
 from raftkafka.listeners.server import BrokerServer
 from raftkafka.model.api.cluster import DescribeCluster, DescribeClusterResponse, DescribeQuorum, DescribeQuorumResponse
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -49,7 +50,7 @@ class Node:
         probe.connection_opened = self.connection_opened
         self.server = BrokerServer(
             listener=Listener(name="PLAINTEXT", host="127.0.0.1", port=self.port),
-            dispatch=self.dispatch,
+            dispatch=adapted(self.dispatch),
             settings=NetworkSettings(),
             node_id=OTHER,
             cluster_secret=SECRET,

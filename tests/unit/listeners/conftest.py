@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 import pytest
 import uvloop
 
+from raftkafka.broker.requests.pending import adapted
 from raftkafka.listeners.server import BrokerServer
 from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import Listener, NetworkSettings
@@ -75,7 +76,7 @@ async def serve(probe) -> AsyncIterator[Callable[..., Awaitable[BrokerServer]]]:
     ):
         server = BrokerServer(
             listener=Listener(name="PLAINTEXT", host="127.0.0.1", port=0),
-            dispatch=dispatch,
+            dispatch=adapted(dispatch),
             settings=NetworkSettings(**settings),
             node_id=NodeId(2),
             cluster_secret=secret,

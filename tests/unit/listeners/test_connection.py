@@ -11,6 +11,7 @@ import struct
 import pytest
 
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.requests.pending import Pending
 from raftkafka.client.connection.connection import Connection, ConnectionClosedError
 from raftkafka.listeners.connection import PARTS_WAITING_MAX
 from raftkafka.model.api.cluster import ApiVersions, DescribeCluster, Metadata, MetadataResponse
@@ -379,22 +380,11 @@ async def test_an_answer_for_who_has_gone_is_dropped(serve, until, caplog):
     assert not [record for record in caplog.records if record.levelno >= logging.WARNING]
 
 
-class Heard:
-    """A response that is delivered by a callback as soon as it is ready."""
-
-    def __await__(self):
-        raise AssertionError("whoever can hear does not await")
-        yield
-
-    def hear(self, on_answer):
-        self.end = on_answer
-
-
 async def test_answers_that_call_back_leave_at_once_and_in_order(serve, until):
     waiting = []
 
     def dispatch(context, request):
-        waiting.append(Heard())
+        waiting.append(Pending())
         return waiting[-1]
 
     server = await serve(dispatch)
@@ -402,13 +392,14 @@ async def test_answers_that_call_back_leave_at_once_and_in_order(serve, until):
     futures = [connection.request(Metadata(topics=(name,))) for name in "abc"]
     await until(lambda: len(waiting) == 3)
     for place in (2, 0, 1):
-        waiting[place].end(metadata("abc"[place]))
+        waiting[place].set_result(metadata("abc"[place]))
     assert [(await future).cluster_id for future in futures] == ["a", "b", "c"]
     last = connection.request(Metadata())
     await until(lambda: len(waiting) == 4)
     connection.abort()
     await until(lambda: server.connections == 0)
-    waiting[3].end(metadata())  # the connection is gone; the callback must not raise
+    assert waiting[3].cancelled()
+    waiting[3].set_result(metadata())  # the connection is gone; the callback must not raise
     with pytest.raises(ConnectionClosedError):
         await last
 
@@ -417,7 +408,7 @@ async def test_who_calls_back_does_not_hear_of_faults_of_the_connection(serve, u
     waiting = []
 
     def dispatch(context, request):
-        waiting.append(Heard())
+        waiting.append(Pending())
         return waiting[-1]
 
     server = await serve(dispatch)
@@ -425,7 +416,7 @@ async def test_who_calls_back_does_not_hear_of_faults_of_the_connection(serve, u
     failing, other = connection.request(Metadata()), neighbour.request(Metadata())
     await until(lambda: len(waiting) == 2)
     for answer in waiting:
-        answer.end(metadata(name=object()) if answer is waiting[0] else metadata("well"))
+        answer.set_result(metadata(name=object()) if answer is waiting[0] else metadata("well"))
     results = await asyncio.gather(failing, other, return_exceptions=True)
     assert sorted(type(each).__name__ for each in results) == ["ConnectionClosedError", "MetadataResponse"]
     assert ["fault of this node" in record.message for record in caplog.records] == [True]

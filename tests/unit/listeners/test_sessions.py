@@ -13,6 +13,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 
 from raftkafka.broker.access.logins import ClientLogins
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.requests.pending import adapted
 from raftkafka.listeners.connection import ServerConnection
 from raftkafka.listeners.server import BrokerServer
 from raftkafka.model.api.cluster import DescribeCluster
@@ -75,7 +76,7 @@ class Wire:
         sasl = SaslSettings(mechanisms=("OAUTHBEARER", "PLAIN"), plain_users=(("alice", "right"),), **(sasl or {}))
         server = BrokerServer(
             listener=Listener(name="USERS", host="127.0.0.1", port=0),
-            dispatch=self.dispatch,
+            dispatch=adapted(self.dispatch),
             settings=NetworkSettings(**{"failed_authentication_delay_ms": 0, **network}),
             node_id=NodeId(1),
             cluster_secret=b"secret",

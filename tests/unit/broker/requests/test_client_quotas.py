@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import asyncio
-
 import pytest
 
 from raftkafka.broker.requests.client_quotas import CLIENTS_MAX, THROTTLE_MAX_S, ByteRate, ClientQuotas, with_throttle
 from raftkafka.broker.requests.dispatch import Dispatch
+from raftkafka.broker.requests.pending import Pending
 from raftkafka.metadata.commands import AlterClientQuotas
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.api.produce import Produce, ProducePartition, ProduceResponse
@@ -157,7 +156,7 @@ async def test_what_is_remembered_of_clients_is_bounded(office):
 
 async def test_the_answer_carries_the_throttle_time_whenever_it_comes():
     assert with_throttle(ProduceResponse(partitions=()), 7).throttle_time_ms == 7
-    later = asyncio.get_running_loop().create_future()
+    later = Pending()
     answer = with_throttle(later, 9)
     later.set_result(ProduceResponse(partitions=()))
     assert (await answer).throttle_time_ms == 9

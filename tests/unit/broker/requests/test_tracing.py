@@ -8,6 +8,7 @@ import pytest
 from opentelemetry.sdk.trace.sampling import ALWAYS_OFF
 from opentelemetry.trace import SpanKind, StatusCode
 
+from raftkafka.broker.requests.pending import adapted
 from raftkafka.broker.requests.tracing import TracedControllerQueue, TracedDispatch
 from raftkafka.metadata.decide import Decision
 from raftkafka.model.api.cluster import DescribeCluster
@@ -30,7 +31,7 @@ def traced(world, spans, dispatch=None):
         topic = world.store.image.topics.get(topic_id)
         return None if topic is None else topic.name
 
-    return TracedDispatch(dispatch or route, tracer=spans.tracer, topic_name=topic_name)
+    return TracedDispatch(adapted(dispatch or route), tracer=spans.tracer, topic_name=topic_name)
 
 
 def produce(partition, *, acks=-1):

@@ -1,0 +1,129 @@
+"""The result of a request: a response, nothing, or a `Pending` response. Layer 3.
+
+Invariant: cancelling a pending response ends a pure wait, but it never interrupts a handler that has effects.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Awaitable, Callable, Generator
+from functools import partial
+from typing import Any, Final, Self, TypeVar
+
+from raftkafka.model.api import Response
+from raftkafka.model.errors import ApiError
+
+_LOG: Final = logging.getLogger("raftkafka.broker")
+_R = TypeVar("_R")
+
+
+class Pending(asyncio.Future[_R]):
+    """A response that is not ready yet. It belongs to one request.
+
+    Its listeners run in the call that completes it. The callbacks of a plain future run one loop iteration later, which
+    is noticeable next to a 0.2 ms sync. `on_cancel` ends the wait when the response is no longer needed. Completing a
+    cancelled response does nothing.
+    """
+
+    __slots__ = ("_changed", "_changes", "_listeners", "_on_cancel")
+
+    def __init__(self, *, on_cancel: Callable[[], object] | None = None) -> None:
+        super().__init__()
+        self._on_cancel = on_cancel
+        self._listeners: list[Callable[[Pending[_R]], object]] = []
+        self._changes: list[Callable[[_R], _R]] = []
+        self._changed: _R | None = None
+
+    @staticmethod
+    def of(work: Awaitable[_R], *, is_pure: bool = False) -> Pending[_R]:
+        """The result of a coroutine or future. Cancelling stops `work` only if it `is_pure`, that is, without effects."""
+        future = asyncio.ensure_future(work)
+        pending: Pending[_R] = Pending(on_cancel=future.cancel if is_pure else None)
+        future.add_done_callback(pending._follow)
+        return pending
+
+    def map(self, change: Callable[[_R], _R]) -> Self:
+        """Replace the response by `change(response)`. This runs once, in the slices of the caller that takes the result."""
+        self._changes.append(change)
+        return self
+
+    def listen(self, listener: Callable[[Pending[_R]], object]) -> None:
+        """Call `listener` when this is answered, fails or is cancelled. It must neither raise nor pause."""
+        if self.done():
+            listener(self)
+        else:
+            self._listeners.append(listener)
+
+    def result(self) -> _R:
+        response = super().result() if self._changed is None else self._changed
+        changes = self._changes
+        while changes:
+            response = self._changed = changes[0](response)
+            del changes[0]
+        return response
+
+    def set_result(self, response: _R, /) -> None:
+        if not self.cancelled():
+            super().set_result(response)
+            self._notify()
+
+    def set_exception(self, error: type | BaseException, /) -> None:
+        if not self.cancelled():
+            super().set_exception(error)
+            self._notify()
+
+    def cancel(self, msg: Any | None = None) -> bool:
+        if not super().cancel(msg):
+            return False
+        self._changes.clear()
+        if self._on_cancel is not None:
+            self._on_cancel()
+        self._notify()
+        return True
+
+    def __await__(self) -> Generator[Any, None, _R]:
+        yield from super().__await__()
+        return self.result()
+
+    def _notify(self) -> None:
+        self._on_cancel = None
+        listeners = self._listeners
+        while listeners:
+            listeners.pop(0)(self)
+
+    def _follow(self, done: asyncio.Future[_R]) -> None:
+        if done.cancelled():
+            self.cancel()
+        elif (error := done.exception()) is None:
+            self.set_result(done.result())
+        elif not self.cancelled():
+            self.set_exception(error)
+        elif not isinstance(error, ApiError):
+            _LOG.error("a request failed after its connection had closed", exc_info=error)
+
+
+Outcome = Response | Pending[Any] | None
+"""None means that the request has no response (acks=0)."""
+
+
+def mapped(outcome: Outcome, change: Callable[[Any], Any]) -> Outcome:
+    """Apply `change` to the response, now or when it is ready."""
+    if type(outcome) is Pending:
+        return outcome.map(change)
+    return None if outcome is None else change(outcome)
+
+
+def adapted(handler: Callable[[Any, Any], Any], *, is_pure: bool = False) -> Callable[[Any, Any], Outcome]:
+    """A handler that may return a coroutine or a future, as one that returns an `Outcome`."""
+    return partial(_call, handler, is_pure)
+
+
+def _call(handler: Callable[[Any, Any], Any], is_pure: bool, context: Any, request: Any) -> Outcome:
+    outcome = handler(context, request)
+    # isinstance(outcome, Awaitable) would take ten times as long.
+    if type(outcome) is Pending or not hasattr(outcome, "__await__"):
+        return outcome  # type: ignore[no-any-return]
+    if isinstance(outcome, asyncio.Future) and outcome.done() and not outcome.cancelled():
+        return outcome.result()  # type: ignore[no-any-return]
+    return Pending.of(outcome, is_pure=is_pure)

@@ -1,0 +1,110 @@
+"""The responses of one connection, in the order of its requests. It does no I/O. Layer 4.
+
+Invariant: a frame becomes sendable only after the frames of all earlier requests.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import Any
+
+from raftkafka.broker.requests.pending import Pending
+from raftkafka.wire.native.codec import Buffer
+from raftkafka.wire.session import Incoming
+
+
+class Slot:
+    """The place of one response. `frame` is None until the response is encoded."""
+
+    __slots__ = ("bytes", "frame", "incoming", "parts", "pending")
+
+    def __init__(self, incoming: Incoming, pending: Pending[Any] | None) -> None:
+        self.incoming = incoming
+        self.parts = incoming.parts
+        self.pending = pending
+        self.frame: list[Buffer] | None = None
+        self.bytes = 0
+
+
+class ResponseQueue:
+    """The attributes are read-only. They are plain attributes because every request reads them."""
+
+    __slots__ = ("_sendable", "_sendable_bytes", "bytes", "parts", "requests", "slots")
+
+    def __init__(self) -> None:
+        self.slots: deque[Slot] = deque()
+        """The first response that is not ready, and all responses behind it."""
+        self.requests = 0
+        """The requests in `slots`. A merged Produce counts as the requests that the client has sent."""
+        self.parts = 0
+        """The partitions and topics of these requests."""
+        self.bytes = 0
+        """The size of all frames that have not been taken."""
+        self._sendable: list[Buffer] = []
+        self._sendable_bytes = 0
+
+    def add(self, incoming: Incoming, frame: list[Buffer]) -> None:
+        """Queue a response that is ready."""
+        if self.slots:
+            self.fill(self.reserve(incoming, None), frame)
+        else:
+            size = _size(frame)
+            self.bytes += size
+            self._sendable_bytes += size
+            self._sendable += frame
+
+    def reserve(self, incoming: Incoming, pending: Pending[Any] | None) -> Slot:
+        """Keep the next place for a response that `fill` brings later."""
+        slot = Slot(incoming, pending)
+        self.slots.append(slot)
+        self.parts += slot.parts
+        self.requests += incoming.requests
+        return slot
+
+    def fill(self, slot: Slot, frame: list[Buffer]) -> bool:
+        """True if this makes frames sendable. The slot must not have been dropped."""
+        slot.pending, slot.frame, slot.bytes = None, frame, _size(frame)
+        self.bytes += slot.bytes
+        slots = self.slots
+        is_first = slots[0] is slot
+        while slots and (ready := slots[0].frame) is not None:
+            first = slots.popleft()
+            self.parts -= first.parts
+            self.requests -= first.incoming.requests
+            self._sendable_bytes += first.bytes
+            self._sendable += ready
+        return is_first
+
+    def take(self, max_bytes: int) -> list[Buffer]:
+        """Remove and return the next sendable bytes, at most `max_bytes` of them."""
+        taken, size = self._sendable, self._sendable_bytes
+        if size <= max_bytes:
+            if taken:
+                self._sendable = []
+        else:
+            count, size, left = 0, max_bytes, max_bytes
+            while len(taken[count]) <= left:
+                left -= len(taken[count])
+                count += 1
+            split = memoryview(taken[count])
+            self._sendable = [split[left:], *taken[count + 1 :]]
+            taken = [*taken[:count], split[:left]] if left else taken[:count]
+        self._sendable_bytes -= size
+        self.bytes -= size
+        return taken if size else []
+
+    @property
+    def has_sendable(self) -> bool:
+        return self._sendable_bytes > 0
+
+    def drop(self) -> None:
+        """Forget all responses, and cancel those that are pending."""
+        slots, self.slots, self._sendable = self.slots, deque(), []
+        self.requests = self.parts = self.bytes = self._sendable_bytes = 0
+        for slot in slots:
+            if slot.pending is not None:
+                slot.pending.cancel()
+
+
+def _size(frame: list[Buffer]) -> int:
+    return len(frame[0]) if len(frame) == 1 else sum(map(len, frame))

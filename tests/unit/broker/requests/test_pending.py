@@ -1,0 +1,66 @@
+import asyncio
+
+import pytest
+
+from raftkafka.broker.requests.dispatch import routing_table
+from raftkafka.broker.requests.pending import Pending, mapped
+from raftkafka.model.api.fetch import Fetch
+from raftkafka.model.api.topics import CreateTopics
+from raftkafka.model.errors import ApiError, ErrorCode
+
+
+async def test_listeners_run_in_the_call_that_completes_the_response():
+    pending, seen = Pending(), []
+    pending.listen(lambda done: seen.append(done.result()))
+    pending.set_result("a")
+    pending.listen(lambda done: seen.append(done.result()))
+    assert seen == ["a", "a"]
+
+
+async def test_changes_apply_once_and_in_order():
+    pending = mapped(mapped(Pending(), lambda text: text + "b"), lambda text: text + "c")
+    asyncio.get_running_loop().call_soon(pending.set_result, "a")
+    assert (await pending, pending.result()) == ("abc", "abc")
+    assert (mapped("a", str.upper), mapped(None, str.upper)) == ("A", None)
+
+
+async def test_cancelling_ends_the_wait_once_and_a_late_response_is_ignored():
+    ended = []
+    pending = Pending(on_cancel=lambda: ended.append(True))
+    pending.cancel()
+    pending.cancel()
+    pending.set_result("late")
+    assert ended == [True]
+    assert pending.cancelled()
+
+
+@pytest.mark.parametrize(("api", "finishes"), [(Fetch, False), (CreateTopics, True)])
+async def test_only_a_handler_with_effects_outlives_its_response(api, finishes):
+    proceed, tasks = asyncio.Event(), asyncio.Queue()
+
+    async def handler(context, request):
+        tasks.put_nowait(asyncio.current_task())
+        await proceed.wait()
+
+    pending = routing_table({api: handler})[api](None, None)
+    task = await tasks.get()
+    pending.cancel()
+    proceed.set()
+    await asyncio.wait([task])
+    assert task.cancelled() is not finishes
+
+
+async def test_the_error_of_a_handler_reaches_the_caller():
+    async def refuse():
+        raise ApiError(ErrorCode.NOT_CONTROLLER, "elsewhere")
+
+    with pytest.raises(ApiError, match="elsewhere"):
+        await Pending.of(refuse()).map(str.upper)
+
+
+async def test_a_bug_after_the_cancellation_is_logged(caplog):
+    work = asyncio.get_running_loop().create_future()
+    Pending.of(work).cancel()
+    work.set_exception(KeyError("bug"))
+    await asyncio.sleep(0)
+    assert "KeyError" in caplog.text
