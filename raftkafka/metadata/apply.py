@@ -65,6 +65,7 @@ from raftkafka.model.ids import (
     RaftIndex,
     TopicIdPartition,
 )
+from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper.errors import ZkError
 from raftkafka.model.zookeeper.ops import Multi
 
@@ -91,11 +92,11 @@ def apply(image: Image, index: RaftIndex, command: Command) -> Applied:
 
 
 def apply_all(image: Image, index: RaftIndex, commands: Iterable[Command]) -> Applied:
-    """Apply the commands of the entry at `index` in order; a rejected one does not affect the others."""
+    """Apply the commands of the entry at `index` in order; a rejected one does not affect the others. May pause."""
     draft = Draft(image, index)
-    errors = tuple([_applied(draft, index, command) for command in commands])
+    errors = tuple([_applied(draft, index, command) for command in sliced(commands)])
     after, changes = draft.freeze()
-    outcomes = tuple([znodes.told(after, outcome) for outcome in draft.outcomes])
+    outcomes = tuple([znodes.told(after, outcome) for outcome in sliced(draft.outcomes)])
     error = next((error for error in errors if error is not ErrorCode.NONE), ErrorCode.NONE)
     return Applied(image=after, error=error, errors=errors, changes=changes, outcomes=outcomes)
 
@@ -171,7 +172,7 @@ def _what_is_left(known: Broker | None, command: RegisterBroker) -> Callable[[To
     there = Log.INTACT if kept else Log.DOUBTFUL
     if set(known.directories) <= set(command.directories):
         return lambda _: there
-    held = {TopicIdPartition(logs.topic_id, each) for logs in command.held or () for each in logs.partitions}
+    held = {TopicIdPartition(logs.topic_id, each) for logs in command.held or () for each in sliced(logs.partitions)}
     return lambda key: there if key in held else Log.GONE
 
 
@@ -192,9 +193,9 @@ def _unfence(draft: Draft, _: RaftIndex, command: UnfenceBroker) -> ErrorCode:
         # A broker that is shutting down cannot return in the same incarnation.
         return ErrorCode.INVALID_REQUEST
     draft.set_broker(replace(broker, fenced=False, unfenced=draft.stamp))
-    for topic_id, topic in draft.topics.items():
+    for topic_id, topic in sliced(draft.topics.items()):
         rules = Rules.of(topic.configs, draft.defaults)
-        for partition in draft.partitions(topic_id):
+        for partition in sliced(draft.partitions(topic_id)):
             if partition.leader == NO_NODE and command.node_id in partition.replicas:
                 _set(draft, topic, partition, election.elected(partition, rules, draft.active))
     return ErrorCode.NONE
@@ -218,7 +219,7 @@ def _create_topic(draft: Draft, _: RaftIndex, command: CreateTopic) -> ErrorCode
         return ErrorCode.INVALID_REQUEST
     if not command.partitions:
         return ErrorCode.INVALID_PARTITIONS
-    for replicas in command.partitions:
+    for replicas in sliced(command.partitions):
         error = assignments.why_not_assigned(draft, replicas)
         if error is not ErrorCode.NONE:
             return error
@@ -232,7 +233,7 @@ def _create_topic(draft: Draft, _: RaftIndex, command: CreateTopic) -> ErrorCode
             partitions=tuple(
                 [
                     assignments.new_partition(draft, rules, PartitionIndex(at), replicas)
-                    for at, replicas in enumerate(command.partitions)
+                    for at, replicas in sliced(enumerate(command.partitions))
                 ]
             ),
             growth=(Growth(0, stamp),),
@@ -352,10 +353,11 @@ def _broker(draft: Draft, node_id: NodeId, epoch: BrokerEpoch) -> tuple[Broker |
 
 def _withdraw(draft: Draft, node_id: NodeId, log_of: Callable[[TopicIdPartition], Log] | None = None) -> None:
     """Remove an inactive broker from every ISR and leadership: a scan, O(partitions)."""
-    for topic_id, topic in draft.topics.items():
+    leavings: dict[Rules, election.Leaving] = {}
+    for topic_id, topic in sliced(draft.topics.items()):
         rules = Rules.of(topic.configs, draft.defaults)
-        leaving = election.Leaving(node_id, rules, draft.active)
-        for partition in draft.partitions(topic_id):
+        leaving = leavings.get(rules) or leavings.setdefault(rules, election.Leaving(node_id, rules, draft.active))
+        for partition in sliced(draft.partitions(topic_id)):
             if log_of is None:
                 if node_id in partition.isr:
                     _set(draft, topic, partition, leaving.without(partition))

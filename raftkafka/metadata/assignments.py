@@ -16,6 +16,7 @@ from raftkafka.metadata.history import event_of, is_worth_remembering, remembere
 from raftkafka.metadata.image import Event, PartitionState
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId, PartitionIndex, RaftIndex, TopicId
+from raftkafka.model.slices import sliced
 
 
 def put(draft: Draft, topic_id: TopicId, before: PartitionState, after: PartitionState) -> None:
@@ -64,7 +65,8 @@ def new_partition(draft: Draft, rules: Rules, index: PartitionIndex, replicas: t
         elr=tuple([each for each in replicas if each not in active]) if few else (),
         last_known_leader=leader,
     )
-    return replace(made, history=_history(draft, None, made))
+    object.__setattr__(made, "history", _history(draft, None, made))  # as in `put`
+    return made
 
 
 def reassign(draft: Draft, _: RaftIndex, command: ReassignPartition) -> ErrorCode:
@@ -98,7 +100,7 @@ def add_partitions(draft: Draft, _: RaftIndex, command: AddPartitions) -> ErrorC
         return ErrorCode.INVALID_UPDATE_VERSION
     if not command.partitions:
         return ErrorCode.INVALID_PARTITIONS
-    for replicas in command.partitions:
+    for replicas in sliced(command.partitions):
         error = why_not_assigned(draft, replicas)
         if error is not ErrorCode.NONE:
             return error
@@ -107,7 +109,7 @@ def add_partitions(draft: Draft, _: RaftIndex, command: AddPartitions) -> ErrorC
         command.topic_id,
         [
             new_partition(draft, rules, PartitionIndex(index), replicas)
-            for index, replicas in enumerate(command.partitions, start=there)
+            for index, replicas in sliced(enumerate(command.partitions, start=there))
         ],
     )
     return ErrorCode.NONE

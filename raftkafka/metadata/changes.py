@@ -6,13 +6,16 @@ reach the right state even if they merge or miss steps.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from collections.abc import Set as AbstractSet
+from typing import Any
 
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.metadata.znodes.difference import events_between, sessions_between
 from raftkafka.metadata.znodes.draft import WatchEvent
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId, PartitionIndex, TopicId, TopicIdPartition
+from raftkafka.model.slices import sliced
 
 
 @frozen
@@ -80,9 +83,9 @@ class Changes:
 
     @staticmethod
     def between(old: Image, new: Image) -> Changes:
-        """Compare any two images: O(topics), plus the partitions of the topics that differ."""
+        """Compare any two images: O(topics), plus the partitions of the topics that differ. May pause."""
         partitions: set[TopicIdPartition] = set()
-        for topic_id in old.topics.keys() | new.topics.keys():
+        for topic_id in sliced(old.topics.keys() | new.topics.keys()):
             partitions |= _partitions_between(old.topics.get(topic_id), new.topics.get(topic_id))
         return Changes(
             topics_created=new.topics.keys() - old.topics.keys(),
@@ -95,21 +98,27 @@ class Changes:
             },
             configs={
                 topic_id
-                for topic_id, topic in new.topics.items()
+                for topic_id, topic in sliced(new.topics.items())
                 if topic_id in old.topics and old.topics[topic_id].configs != topic.configs
             },
             broker_configs=old.broker_configs != new.broker_configs,
-            client_quotas=old.client_quotas != new.client_quotas,
-            acls=old.acls != new.acls,
-            credentials=old.credentials != new.credentials,
+            client_quotas=_differ(old.client_quotas, new.client_quotas),
+            acls=_differ(old.acls, new.acls),
+            credentials=_differ(old.credentials, new.credentials),
             ip_rates=old.ip_rates != new.ip_rates,
             cluster=(old.cluster_id, old.feature_level, old.defaults, old.configured_defaults)
             != (new.cluster_id, new.feature_level, new.defaults, new.configured_defaults),
             controller=old.controller_epoch != new.controller_epoch,
-            znodes=old.znodes is not new.znodes and old.znodes != new.znodes,
-            znode_events=tuple(events_between(old.znodes, new.znodes)),
+            znodes=_differ(old.znodes.nodes, new.znodes.nodes) or _differ(old.znodes.sessions, new.znodes.sessions),
+            znode_events=tuple(sliced(events_between(old.znodes, new.znodes))),
             zk_sessions=sessions_between(old.znodes, new.znodes),
         )
+
+
+def _differ(old: Mapping[Any, object], new: Mapping[Any, object]) -> bool:
+    if old is new:
+        return False
+    return len(old) != len(new) or any(key not in new or new[key] != value for key, value in sliced(old.items()))
 
 
 def _partitions_between(old: Topic | None, new: Topic | None) -> set[TopicIdPartition]:
@@ -120,6 +129,6 @@ def _partitions_between(old: Topic | None, new: Topic | None) -> set[TopicIdPart
     assert topic is not None
     before = old.partitions if old is not None else ()
     after = new.partitions if new is not None else ()
-    differ = {index for index in range(min(len(before), len(after))) if before[index] != after[index]}
+    differ = {index for index in sliced(range(min(len(before), len(after)))) if before[index] != after[index]}
     differ |= set(range(min(len(before), len(after)), max(len(before), len(after))))
-    return {TopicIdPartition(topic.topic_id, PartitionIndex(index)) for index in differ}
+    return {TopicIdPartition(topic.topic_id, PartitionIndex(index)) for index in sliced(differ)}

@@ -53,12 +53,13 @@ from raftkafka.model.errors import CorruptionError, ProtocolError, RaftKafkaErro
 from raftkafka.model.fields import SessionId
 from raftkafka.model.ids import TimestampMs
 from raftkafka.model.shape import BOOL, BYTES, INT64, Field, Shape, array, field_of, nullable
+from raftkafka.model.slices import sliced
 
 ENTRY_BYTES_MAX: Final = 1 << 20
 """The maximum size of a Raft entry, see `ports.consensus.Consensus.propose`."""
 
-ENTRY_COMMANDS_MAX: Final = 2_000
-"""Maximum commands per Raft entry, which keeps each apply step short."""
+ENTRY_COMMANDS_MAX: Final = 500
+"""Maximum commands per new Raft entry. The listeners of the image take all its changes in one turn."""
 
 _DECODED_BYTES_MAX: Final = 16 << 20
 
@@ -82,7 +83,7 @@ def encode_entries(commands: Iterable[Command], *, time_ms: TimestampMs | None =
     front = [] if time_ms is None else [cbor.encode(_packed(NoteTime(time_ms=time_ms)))]
     empty = sum(map(len, front))
     entry, size = [*front], empty
-    for command in commands:
+    for command in sliced(commands):
         item = cbor.encode(_packed(command))
         full = size + len(item) + _ARRAY_HEADER_BYTES > ENTRY_BYTES_MAX or len(entry) >= ENTRY_COMMANDS_MAX
         if full and len(entry) > len(front):
@@ -116,7 +117,7 @@ def decode(entry: bytes | memoryview) -> tuple[Command, ...]:
     """
     try:
         items = cbor.decode(entry, size_max=_DECODED_BYTES_MAX)
-        return tuple([_unpacked(item) for item in items])
+        return tuple([_unpacked(item) for item in sliced(items)])
     except (ProtocolError, ValueError, TypeError, IndexError, KeyError, AttributeError) as error:
         raise CorruptionError(f"a metadata entry of {len(entry)} bytes is malformed: {error}") from error
 

@@ -19,6 +19,7 @@ from raftkafka.metadata.znodes import kafka_znodes
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NodeId, RaftIndex
 from raftkafka.model.settings import dynamic
+from raftkafka.model.slices import sliced
 
 _NONE: Final[Mapping[str, str]] = {}
 
@@ -107,12 +108,12 @@ def _review_all(draft: Draft) -> None:
     before = draft.defaults
     draft.defaults = in_force(draft.configured_defaults, draft.broker_configs.get(ALL_BROKERS, _NONE))
     if draft.defaults != before:
-        for topic in draft.topics.values():
+        for topic in sliced(draft.topics.values()):
             _review(draft, topic)
 
 
 def _review(draft: Draft, topic: Topic) -> None:
     """Reevaluate the partitions of a topic whose rules may have changed."""
     rules = Rules.of(topic.configs, draft.defaults)
-    for partition in draft.partitions(topic.topic_id):
+    for partition in sliced(draft.partitions(topic.topic_id)):
         assignments.put(draft, topic.topic_id, partition, election.reviewed(partition, rules, draft.active))

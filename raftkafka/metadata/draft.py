@@ -1,7 +1,7 @@
 """The mutable image that `apply` writes to while it processes one entry.
 
-Layer 1, pure. The base image is never modified. Brokers, topics and a topic's partitions are copied on first write,
-once per entry, so the cost depends on the changes and not on the size of the image.
+Layer 1, pure. The base image is never modified. Each of its maps, and a topic's partitions, are copied on first write,
+once per entry. Such a copy is flat and takes microseconds per thousand items.
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from types import MappingProxyType
+from typing import TypeVar
 
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.commands import Command
@@ -16,8 +17,13 @@ from raftkafka.metadata.history import room_for
 from raftkafka.metadata.image import Broker, Event, Growth, Image, PartitionState, QuotaEntity, Stamp, Topic
 from raftkafka.metadata.znodes.draft import Noted, TreeDraft
 from raftkafka.metadata.znodes.tree import Znodes
+from raftkafka.model.acl_table import AclTable
 from raftkafka.model.ids import LeaderEpoch, NodeId, PartitionIndex, RaftIndex, TopicId, TopicIdPartition
 from raftkafka.model.rights import AclBinding, CredentialKey, ScramCredential
+from raftkafka.model.slices import sliced
+
+_K = TypeVar("_K")
+_V = TypeVar("_V")
 
 
 class Draft:
@@ -33,7 +39,10 @@ class Draft:
         self.broker_configs = base.broker_configs
         self.client_quotas = base.client_quotas
         self.acls = base.acls
-        self._acls: dict[AclBinding, None] | None = None
+        self._acls: AclTable | None = None
+        self._client_quotas: dict[QuotaEntity, Mapping[str, float]] | None = None
+        self._credentials: dict[CredentialKey, ScramCredential] | None = None
+        self._ip_rates: dict[str, float] | None = None
         self.credentials = base.credentials
         self.ip_rates = base.ip_rates
         self.time_ms = base.time_ms
@@ -41,7 +50,6 @@ class Draft:
         self.command: Command | None = None
         """The command being applied."""
         self.events: dict[tuple[NodeId, LeaderEpoch, tuple[NodeId, ...]], Event] = {}
-        self._room: int | None = None
         self._znodes: TreeDraft | None = None
         self.brokers = base.brokers
         self.topics = base.topics
@@ -58,6 +66,10 @@ class Draft:
         self._touched_brokers: set[NodeId] = set()
         self._configured: set[TopicId] = set()
         self._reassigned: set[TopicId] = set()
+        self._resized: dict[TopicId, None] = {}
+        self._topic_index = base.topic_index()
+        self.events_max = room_for(self._topic_index.partition_count)
+        """The history length per partition, by the size of the base image."""
 
     def partitions(self, topic_id: TopicId) -> Sequence[PartitionState]:
         """The partitions of an existing topic as they are now."""
@@ -91,13 +103,6 @@ class Draft:
         return Stamp(self.index, self.time_ms)
 
     @property
-    def events_max(self) -> int:
-        """The history length per partition, computed once from the base image."""
-        if self._room is None:
-            self._room = room_for(sum(len(topic.partitions) for topic in self._base.topics.values()))
-        return self._room
-
-    @property
     def znodes(self) -> TreeDraft:
         """The ZooKeeper tree. Created on first use, because few entries touch it."""
         if self._znodes is None:
@@ -119,20 +124,21 @@ class Draft:
 
     def add_partitions(self, topic_id: TopicId, added: Sequence[PartitionState]) -> None:
         """Append one or more partitions to an existing topic, continuing its indexes."""
-        topics, _ = self._own_topics()
+        topics = self._own_topics()
         topic = topics[topic_id]
         stamp = self.stamp
         growth = (*topic.growth, Growth(added[0].index, stamp))
         topics[topic_id] = replace(topic, growth=growth, assigned=stamp)
+        self._resized[topic_id] = None
         self._partitions[topic_id] = [*self.partitions(topic_id), *added]
-        self._touched.update(TopicIdPartition(topic_id, partition.index) for partition in added)
+        self._touched.update(TopicIdPartition(topic_id, partition.index) for partition in sliced(added))
 
     def reassigned(self, topic_id: TopicId) -> None:
         """Note that the current or target replicas of one of the topic's partitions changed."""
         self._reassigned.add(topic_id)
 
     def add_topic(self, topic: Topic) -> None:
-        topics, topic_ids = self._own_topics()
+        topics, topic_ids = self._own_topics(), self._own_topic_ids()
         topics[topic.topic_id] = topic
         topic_ids[topic.name] = topic.topic_id
         self._created.add(topic.topic_id)
@@ -140,7 +146,7 @@ class Draft:
 
     def remove_topic(self, topic_id: TopicId) -> None:
         """Remove an existing topic."""
-        topics, topic_ids = self._own_topics()
+        topics, topic_ids = self._own_topics(), self._own_topic_ids()
         topic = topics.pop(topic_id)
         del topic_ids[topic.name]
         self._partitions.pop(topic_id, None)
@@ -149,7 +155,7 @@ class Draft:
 
     def configure_topic(self, topic_id: TopicId, configs: Mapping[str, str]) -> Topic:
         """Replace the configs of an existing topic, and return the updated topic."""
-        topics, _ = self._own_topics()
+        topics = self._own_topics()
         topic = topics[topic_id] = replace(
             topics[topic_id], configs=MappingProxyType(dict(configs)), configured=self.stamp
         )
@@ -165,39 +171,39 @@ class Draft:
 
     def set_client_quotas(self, entity: QuotaEntity, quotas: Mapping[str, float]) -> None:
         """Replace the quotas of an entity; an empty mapping removes the entry."""
-        every = {each: known for each, known in self.client_quotas.items() if each != entity}
-        if quotas:
-            every[entity] = MappingProxyType(dict(quotas))
-        self.client_quotas = MappingProxyType(every)
+        if self._client_quotas is None:
+            self._client_quotas = _copy(self.client_quotas)
+            self.client_quotas = MappingProxyType(self._client_quotas)
+        _put_last(self._client_quotas, entity, MappingProxyType(dict(quotas)) if quotas else None)
 
     def change_acl(self, acl: AclBinding, *, there: bool) -> None:
         """Add an ACL, or remove an existing one."""
         if self._acls is None:
-            self.acls = self._acls = dict(self.acls)
+            self.acls = self._acls = AclTable.of(self.acls).copy()
         if there:
-            self._acls[acl] = None
+            self._acls.add(acl)
         else:
-            del self._acls[acl]
+            self._acls.remove(acl)
 
     def set_credential(self, key: CredentialKey, credential: ScramCredential | None) -> None:
         """Set the credential, or remove it with None."""
-        every = {each: known for each, known in self.credentials.items() if each != key}
-        if credential is not None:
-            every[key] = credential
-        self.credentials = MappingProxyType(every)
+        if self._credentials is None:
+            self._credentials = _copy(self.credentials)
+            self.credentials = MappingProxyType(self._credentials)
+        _put_last(self._credentials, key, credential)
 
     def set_ip_rate(self, address: str, rate: float | None) -> None:
         """Set the rate, or remove it with None."""
-        every = {each: known for each, known in self.ip_rates.items() if each != address}
-        if rate is not None:
-            every[address] = rate
-        self.ip_rates = MappingProxyType(every)
+        if self._ip_rates is None:
+            self._ip_rates = _copy(self.ip_rates)
+            self.ip_rates = MappingProxyType(self._ip_rates)
+        _put_last(self._ip_rates, address, rate)
 
     def freeze(self) -> tuple[Image, Changes]:
         """The new image, and what differs from the base."""
         if self._partitions:
-            topics, _ = self._own_topics()
-            for topic_id in self._partitions:
+            topics = self._own_topics()
+            for topic_id in sliced(self._partitions):
                 topics[topic_id] = self._as_changed(topic_id)
         self._count_children()
         tree = self._znodes
@@ -208,7 +214,7 @@ class Draft:
             zk_sessions=frozenset() if tree is None else frozenset(tree.touched_sessions),
             topics_created=frozenset(self._created),
             topics_deleted=frozenset(self._deleted),
-            partitions=frozenset(self._touched),
+            partitions=self._touched,
             brokers=frozenset(self._touched_brokers),
             configs=frozenset(self._configured - self._deleted - self._created),
             broker_configs=self.broker_configs is not self._base.broker_configs,
@@ -222,13 +228,14 @@ class Draft:
         )
         if not changes:
             return self._base, changes
-        return self._image(self.topics if self._topics is None else MappingProxyType(self._topics), znodes), changes
+        image = self._image(self.topics if self._topics is None else MappingProxyType(self._topics), znodes)
+        return replace(image, known_index=self._topic_index.after(image.topics, self._resized)), changes
 
     def look(self) -> Image:
         """The current state in the middle of an entry, except for the counts of rendered children."""
         topics: Mapping[TopicId, Topic] = self.topics
         if self._partitions:
-            topics = {**topics, **{topic_id: self._as_changed(topic_id) for topic_id in self._partitions}}
+            topics = _copy(topics) | {topic_id: self._as_changed(topic_id) for topic_id in sliced(self._partitions)}
         return self._image(topics, self.znodes.freeze())
 
     def _as_changed(self, topic_id: TopicId) -> Topic:
@@ -252,7 +259,7 @@ class Draft:
             next_producer_id=self.next_producer_id,
             controller_epoch=self.controller_epoch,
             znodes=znodes,
-            acls=self.acls if self._acls is None else MappingProxyType(self._acls),
+            acls=self.acls,
             credentials=self.credentials,
             ip_rates=self.ip_rates,
         )
@@ -274,12 +281,29 @@ class Draft:
             if came or went:
                 self.znodes.count_children("/brokers/ids", self.index, created=came)
 
-    def _own_topics(self) -> tuple[dict[TopicId, Topic], dict[str, TopicId]]:
-        if self._topics is None or self._topic_ids is None:
-            self.topics = self._topics = dict(self.topics)
-            self.topic_ids = self._topic_ids = dict(self.topic_ids)
-        return self._topics, self._topic_ids
+    def _own_topics(self) -> dict[TopicId, Topic]:
+        if self._topics is None:
+            self.topics = self._topics = _copy(self.topics)
+        return self._topics
+
+    def _own_topic_ids(self) -> dict[str, TopicId]:
+        if self._topic_ids is None:
+            self.topic_ids = self._topic_ids = _copy(self.topic_ids)
+        return self._topic_ids
 
     def _touch_all(self, topic: Topic) -> None:
-        for index in range(len(topic.partitions)):
+        self._resized[topic.topic_id] = None
+        for index in sliced(range(len(topic.partitions))):
             self._touched.add(TopicIdPartition(topic.topic_id, PartitionIndex(index)))
+
+
+def _copy(mapping: Mapping[_K, _V]) -> dict[_K, _V]:
+    """`dict` would look up every key of a proxy again, which takes twenty times as long."""
+    return mapping.copy() if isinstance(mapping, MappingProxyType) else dict(mapping)
+
+
+def _put_last(mapping: dict[_K, _V], key: _K, value: _V | None) -> None:
+    """None removes the key. The order shows in snapshots, so it is the same in every release."""
+    mapping.pop(key, None)
+    if value is not None:
+        mapping[key] = value

@@ -65,15 +65,6 @@ class Log(Enum):
     """It has lost everything: never eligible."""
 
 
-def choose_leader(partition: PartitionState, active: AbstractSet[NodeId]) -> NodeId:
-    """The clean choice: the first active ISR member in replica order, else the first active ELR member, else NO_NODE."""
-    for eligible in (partition.isr, partition.elr):
-        for each in partition.replicas:
-            if each in eligible and each in active:
-                return each
-    return NO_NODE
-
-
 def changed(partition: PartitionState, rules: Rules, *, isr: tuple[NodeId, ...], leader: NodeId) -> PartitionState:
     """The partition with this ISR and leader, and the ELR that follows; the same object where nothing differs."""
     return _made(partition, isr=isr, elr=_eligible(partition, rules, isr), leader=leader)
@@ -115,7 +106,7 @@ def without(
 
 
 class Leaving:
-    """`without` for every partition of one topic, for a node with intact logs.
+    """`without` for all partitions with the same rules, for a node with intact logs.
 
     The result depends on only a few fields. Round-robin placement gives thousands of partitions the same values, so the
     result is cached.

@@ -19,7 +19,9 @@ from dataclasses import field
 from types import MappingProxyType
 from typing import Final, NamedTuple
 
+from raftkafka.metadata.topic_index import NO_TOPICS, TopicIndex
 from raftkafka.metadata.znodes.tree import INITIAL, Znodes
+from raftkafka.model.acl_table import AclTable
 from raftkafka.model.api.broker_lifecycle import ListenerEndpoint
 from raftkafka.model.features import SUPPORTED, FeatureRange
 from raftkafka.model.frozen import frozen
@@ -60,7 +62,7 @@ class QuotaEntity(NamedTuple):
 
 
 _NO_QUOTAS: Final[Mapping[QuotaEntity, Mapping[str, float]]] = MappingProxyType({})
-_NO_ACLS: Final[Mapping[AclBinding, None]] = MappingProxyType({})
+_NO_ACLS: Final = AclTable()
 _NO_RATES: Final[Mapping[str, float]] = MappingProxyType({})
 _NO_CREDENTIALS: Final[Mapping[CredentialKey, ScramCredential]] = MappingProxyType({})
 
@@ -219,11 +221,19 @@ class Image:
     credentials: Mapping[CredentialKey, ScramCredential] = field(default_factory=lambda: _NO_CREDENTIALS)
     ip_rates: Mapping[str, float] = field(default_factory=lambda: _NO_RATES)
     """Connections per second by address; the empty address holds the default."""
+    known_index: TopicIndex = field(default=NO_TOPICS, compare=False, repr=False)
+    """The cache of `topic_index`."""
 
     @staticmethod
     def empty() -> Image:
         """The image of a node that has applied nothing yet."""
         return _EMPTY
+
+    def topic_index(self) -> TopicIndex:
+        """Computed by a scan, which may pause, unless `apply` has passed it on."""
+        if self.known_index.topics is not self.topics:
+            object.__setattr__(self, "known_index", NO_TOPICS.after(self.topics, self.topics))
+        return self.known_index
 
     def topic_by_name(self, name: str) -> Topic | None:
         topic_id = self.topic_ids.get(name)

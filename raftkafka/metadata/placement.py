@@ -12,6 +12,7 @@ from typing import Protocol
 
 from raftkafka.metadata.image import Broker
 from raftkafka.model.ids import NodeId
+from raftkafka.model.slices import sliced
 
 
 class RandomSource(Protocol):
@@ -73,7 +74,7 @@ def _round(
     replication_factor: int,
 ) -> tuple[tuple[NodeId, ...], ...]:
     placed: list[tuple[NodeId, ...]] = []
-    for index in indexes:
+    for index in sliced(indexes):
         if index and index % len(active) == 0:
             shift += 1
         replicas = _spread(active, (start + index) % len(active), shift, min(replication_factor, len(active)))

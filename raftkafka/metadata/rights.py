@@ -23,15 +23,17 @@ ACLS_MAX: Final = 50_000
 CREDENTIALS_MAX: Final = 10_000
 NAME_CHARS_MAX: Final = 1_000
 """Maximum length of a name in an ACL. Distinguished names in certificates are long."""
+_RESOURCE_TYPES: Final = tuple(AclResourceType)[2:]
+_OPERATIONS: Final = tuple(AclOperation)[2:]
 
 
 def why_not_acl(acl: AclBinding) -> str | None:
     """Why the ACL is invalid, or None."""
-    if acl.resource_type not in tuple(AclResourceType)[2:]:
+    if acl.resource_type not in _RESOURCE_TYPES:
         return f"Invalid resourceType {acl.resource_type}"
     if acl.pattern_type not in (PatternType.LITERAL, PatternType.PREFIXED):
         return f"Invalid patternType {acl.pattern_type}"
-    if acl.operation not in tuple(AclOperation)[2:]:
+    if acl.operation not in _OPERATIONS:
         return f"Invalid operation {acl.operation}"
     if acl.permission_type not in (AclPermission.ALLOW, AclPermission.DENY):
         return f"Invalid permissionType {acl.permission_type}"

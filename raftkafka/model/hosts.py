@@ -12,7 +12,7 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Final, NamedTuple
 
 PARSED_MAX: Final = 65_536
-"""The number of cached results. It exceeds the number of ACLs, which are indexed again after each change."""
+"""The number of cached results."""
 
 _IPV4_NETWORK: Final = re.compile(r"(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})/(\d{1,2})", re.ASCII)
 _IPV6_NETWORK: Final = re.compile(r"(\[)?(?P<address>[^\[\]/]*:[^\[\]/]*)(?(1)\])/\+?(?P<length>\d{1,9})", re.ASCII)

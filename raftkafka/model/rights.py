@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import hmac
-from collections.abc import Iterable
 from enum import IntEnum
 from typing import Final, NamedTuple
 
@@ -171,7 +170,3 @@ class ScramCredential:
 class CredentialKey(NamedTuple):
     user: str
     mechanism: int
-
-
-def matching(acls: Iterable[AclBinding], wanted: AclFilter) -> tuple[AclBinding, ...]:
-    return tuple([each for each in acls if wanted.matches(each)])

@@ -48,6 +48,16 @@ class StateMachine(Protocol):
     node.
     """
 
+    def prepare(self, index: RaftIndex, command: bytes, when_ready: Callable[[], None]) -> bool:
+        """Whether the next command can be applied in one short step. If not, its result is computed in slices, without
+        any visible effect, and `when_ready` is called when the caller should ask again.
+        """
+        ...
+
+    def prepare_restore(self, snapshot: bytes, when_ready: Callable[[], None]) -> bool:
+        """As `prepare`, for `restore`."""
+        ...
+
     def apply(self, index: RaftIndex, command: bytes) -> object:
         """Apply one committed command; `index` strictly increases. A local proposer receives the result."""
         ...

@@ -7,15 +7,19 @@ caller's principal and host, or a wildcard for them.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator
 from itertools import product
 from typing import Final
 
+from raftkafka.model.acl_table import AclTable, ByCaller, Host
 from raftkafka.model.frozen import frozen
-from raftkafka.model.hosts import Network, address_of, network_of
+from raftkafka.model.hosts import Network, address_of
 from raftkafka.model.rights import ANY_NAME, ANYWHERE, EVERYBODY, AclBinding, AclOperation, AclPermission, PatternType
+from raftkafka.model.slices import sliced
 
 _ALL: Final = AclOperation.ALL
+_LITERAL: Final = PatternType.LITERAL
+_PREFIXED: Final = PatternType.PREFIXED
 _INCLUDED_IN: Final[dict[int, frozenset[int]]] = {
     AclOperation.DESCRIBE: frozenset({AclOperation.READ, AclOperation.WRITE, AclOperation.DELETE, AclOperation.ALTER}),
     AclOperation.DESCRIBE_CONFIGS: frozenset({AclOperation.ALTER_CONFIGS}),
@@ -25,10 +29,6 @@ _INCLUDED_IN: Final[dict[int, frozenset[int]]] = {
 
 _UNHEARD_OF: Final = "\0"
 """A name that no resource has."""
-
-_Host = Network | str
-_ByCaller = dict[tuple[str, _Host], list[AclBinding]]
-"""ACLs by principal and host."""
 
 
 @frozen
@@ -40,27 +40,25 @@ class Caller:
     aliases: tuple[str, ...] = ()
 
 
+@frozen
+class Grants:
+    """Pairs of pattern type and name. Under the same ACLs, callers with equal grants may use the same resources."""
+
+    resource_type: int
+    allowed: frozenset[tuple[int, str]]
+    denied: frozenset[tuple[int, str]]
+
+
 class Rights:
-    """All ACLs of a cluster, indexed for per-request checks."""
+    """The rights that follow from `acls`. Creating them from an `AclTable` takes constant time."""
 
     def __init__(
         self, acls: Iterable[AclBinding] = (), *, super_users: Collection[str] = (), allow_without_acls: bool = False
     ) -> None:
         self._super_users = frozenset(super_users)
         self._allow_without_acls = allow_without_acls
-        self._literal: dict[tuple[int, str], _ByCaller] = {}
-        self._prefixed: dict[tuple[int, str], _ByCaller] = {}
-        self._of_type: dict[int, _ByCaller] = {}
-        self._host_bits: set[tuple[int, int]] = set()
-        for acl in acls:
-            host = _indexed(acl.host)
-            if isinstance(host, Network):
-                self._host_bits.add((host.version, host.host_bits))
-            key = (acl.principal, host)
-            places = self._literal if acl.pattern_type == PatternType.LITERAL else self._prefixed
-            places.setdefault((acl.resource_type, acl.resource_name), {}).setdefault(key, []).append(acl)
-            self._of_type.setdefault(acl.resource_type, {}).setdefault(key, []).append(acl)
-        self._prefix_lengths = sorted({len(name) for _, name in self._prefixed})
+        self._acls = AclTable.of(acls)
+        self._prefix_lengths = sorted(self._acls.prefix_lengths)
 
     def is_super_user(self, caller: Caller) -> bool:
         return caller.principal in self._super_users or not self._super_users.isdisjoint(caller.aliases)
@@ -71,21 +69,23 @@ class Rights:
         patterns = [each for each in self._of(resource_type, name) if each is not None]
         if not patterns:
             return self._allow_without_acls
-        mine = list(self._concerning(caller, patterns))
+        keys = self._keys(caller)
+        mine = _in_zone(caller, [acl for acls in patterns for key in keys for acl in acls.get(key, ())])
         if any(acl.permission_type == AclPermission.DENY and acl.operation in (operation, _ALL) for acl in mine):
             return False
         enough = {operation, _ALL, *_INCLUDED_IN.get(operation, ())}
         return any(acl.permission_type == AclPermission.ALLOW and acl.operation in enough for acl in mine)
 
-    def _of(self, resource_type: int, name: str) -> Iterator[_ByCaller | None]:
+    def _of(self, resource_type: int, name: str) -> Iterator[ByCaller | None]:
         """For each pattern that matches the resource, its ACLs or None."""
-        yield self._literal.get((resource_type, name))
+        find = self._acls.by_pattern.get
+        yield find((resource_type, _LITERAL, name))
         if name != ANY_NAME:
-            yield self._literal.get((resource_type, ANY_NAME))
+            yield find((resource_type, _LITERAL, ANY_NAME))
         for length in self._prefix_lengths:
             if length > len(name):
                 break
-            yield self._prefixed.get((resource_type, name[:length]))
+            yield find((resource_type, _PREFIXED, name[:length]))
 
     def allows_on_any(self, caller: Caller, operation: int, resource_type: int) -> bool:
         """Whether there can be a resource of this type on which the caller may do this (KIP-679): one that no ACL names
@@ -95,7 +95,7 @@ class Rights:
             return True
         denied: set[tuple[int, str]] = set()
         allowed: set[tuple[int, str]] = set()
-        for acl in self._concerning(caller, [self._of_type.get(resource_type, {})]):
+        for acl in self._concerning(caller, resource_type):
             if acl.operation in (operation, _ALL):
                 patterns = denied if acl.permission_type == AclPermission.DENY else allowed
                 patterns.add((acl.pattern_type, acl.resource_name))
@@ -106,24 +106,61 @@ class Rights:
             for _, name in allowed - denied
         )
 
-    def _concerning(self, caller: Caller, patterns: Sequence[_ByCaller]) -> Iterator[AclBinding]:
-        """The ACLs of these patterns that name the caller's principal and host."""
+    def grants(self, caller: Caller, operation: int, resource_type: int) -> Grants | None:
+        """The patterns that decide this operation for the caller; None for a super user. May pause."""
+        if self.is_super_user(caller):
+            return None
+        enough = {operation, _ALL, *_INCLUDED_IN.get(operation, ())}
+        allowed, denied = set(), set()
+        for acl in sliced(self._concerning(caller, resource_type)):
+            if acl.permission_type == AclPermission.ALLOW and acl.operation in enough:
+                allowed.add((acl.pattern_type, acl.resource_name))
+            elif acl.permission_type == AclPermission.DENY and acl.operation in (operation, _ALL):
+                denied.add((acl.pattern_type, acl.resource_name))
+        return Grants(resource_type=resource_type, allowed=frozenset(allowed), denied=frozenset(denied))
+
+    def test_of(self, grants: Grants) -> Callable[[str], bool]:
+        """`allows` for many names, at a fraction of its cost."""
+        is_allowed, is_denied = _matcher(grants.allowed), _matcher(grants.denied)
+
+        def allows(name: str) -> bool:
+            if is_allowed(name):
+                return not is_denied(name)
+            return self._allow_without_acls and not any(self._of(grants.resource_type, name))
+
+        return allows
+
+    def _concerning(self, caller: Caller, resource_type: int) -> list[AclBinding]:
+        """The ACLs on this type of resource that name the caller's principal and host."""
+        found: list[AclBinding] = []
+        for principal, host in self._keys(caller):
+            found += self._acls.by_principal.get(principal, {}).get((resource_type, host), ())
+        return _in_zone(caller, found)
+
+    def _keys(self, caller: Caller) -> list[tuple[str, Host]]:
+        """The principals and hosts with which an ACL can name the caller."""
         address = address_of(caller.host)
-        hosts: list[_Host] = [ANYWHERE, caller.host]
-        if address is not None and self._host_bits:
+        hosts: list[Host] = [ANYWHERE, caller.host]
+        if address is not None and (sizes := self._acls.host_bits):
             version, number = address.ip.version, int(address.ip)
-            hosts += [Network(version, number >> bits, bits) for each, bits in self._host_bits if each == version]
-        for acls in patterns:
-            for key in product((caller.principal, *caller.aliases, EVERYBODY), hosts):
-                for acl in acls.get(key, ()):
-                    if "%" not in acl.host or address is None or _is_in_zone(address.zone, acl):
-                        yield acl
+            hosts += [Network(version, number >> bits, bits) for each, bits in sizes if each == version]
+        return list(product((caller.principal, *caller.aliases, EVERYBODY), hosts))
 
 
-def _indexed(host: str) -> _Host:
-    """An address is a network without host bits. Other text can only match as it is."""
-    address = address_of(host)
-    return network_of(host) or host if address is None else Network(address.ip.version, int(address.ip), 0)
+def _matcher(patterns: Collection[tuple[int, str]]) -> Callable[[str], bool]:
+    if (_LITERAL, ANY_NAME) in patterns:
+        return lambda _: True
+    names = {name for kind, name in patterns if kind == _LITERAL}
+    prefixes = {name for kind, name in patterns if kind != _LITERAL}
+    if not prefixes:
+        return names.__contains__
+    lengths = set(map(len, prefixes))
+    return lambda name: name in names or not prefixes.isdisjoint([name[:length] for length in lengths])
+
+
+def _in_zone(caller: Caller, acls: list[AclBinding]) -> list[AclBinding]:
+    address = address_of(caller.host)
+    return acls if address is None else [acl for acl in acls if "%" not in acl.host or _is_in_zone(address.zone, acl)]
 
 
 def _is_in_zone(zone: str, acl: AclBinding) -> bool:

@@ -62,13 +62,27 @@ _OWN_PROFILE: Final = _Profile(_OWN_SHAPE, _OWN_SHAPE, has_one_salt=False, stron
 
 
 class Decoys:
-    """The decoys for one set of `credentials`. `cover` is a secret of the cluster."""
+    """The decoys for `credentials`. `cover` is a secret of the cluster."""
 
     def __init__(self, credentials: Mapping[CredentialKey, ScramCredential], cover: bytes) -> None:
-        self.credentials = credentials
+        self.credentials: Mapping[CredentialKey, ScramCredential] = {}
         self.cover = cover
-        self._profiles = {user: _profile_of(credentials, user) for user in {key.user for key in credentials}}
-        counts = Counter(self._profiles.values()) or {_OWN_PROFILE: 1}
+        self._profiles: dict[str, _Profile] = {}
+        self._counts: Counter[_Profile] = Counter()
+        self.follow(credentials)
+
+    def follow(self, credentials: Mapping[CredentialKey, ScramCredential]) -> None:
+        """Switch to other credentials. Only the users that differ are profiled again."""
+        before, self.credentials = self.credentials, credentials
+        differ = [key for key, _ in before.items() ^ credentials.items()] if before else credentials
+        for user in {key.user for key in differ}:
+            if user in self._profiles:
+                self._counts[self._profiles.pop(user)] -= 1
+            if (profile := _profile_of(credentials, user)) is not None:
+                self._profiles[user] = profile
+                self._counts[profile] += 1
+        self._counts = +self._counts
+        counts = self._counts or {_OWN_PROFILE: 1}
         # Weights are powers of two, so that most new users change no decoy. A salt that changes gives itself away.
         self._weights = [(each, _label(each), 1 << count.bit_length()) for each, count in counts.items()]
 
@@ -97,10 +111,12 @@ class Decoys:
         return hmac.digest(self.cover, f"{purpose}\0{user}".encode("utf-8", "surrogatepass"), "sha256")
 
 
-def _profile_of(credentials: Mapping[CredentialKey, ScramCredential], user: str) -> _Profile:
+def _profile_of(credentials: Mapping[CredentialKey, ScramCredential], user: str) -> _Profile | None:
     short = credentials.get(CredentialKey(user, ScramMechanism.SHA_256))
     long = credentials.get(CredentialKey(user, ScramMechanism.SHA_512))
     shapes = [_shape_of(each) for each in (short, long) if each is not None]
+    if not shapes:
+        return None
     return _Profile(
         shapes[0],
         shapes[-1],

@@ -15,6 +15,8 @@ from types import MappingProxyType
 from typing import Final
 
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.metadata.changes import Changes
+from raftkafka.metadata.image import Image
 from raftkafka.model.rights import CredentialKey, ScramCredential, ScramMechanism
 from raftkafka.security.decoys import Decoys
 from raftkafka.security.scram import salted_password
@@ -38,9 +40,10 @@ class Passwords:
         self._key = secrets.token_bytes(32)
         self._fixed = {user: self._digest(password) for user, password in fixed.items()}
         self._cover = cover or (lambda: self._key)
-        self._decoys: Decoys | None = None
+        self._decoys = Decoys(store.image.credentials, self._key)
         self._right: dict[tuple[str, bytes], bytes] = {}
         self._checking = asyncio.Semaphore(CHECKS_MAX)
+        store.subscribe(self._on_change)
 
     def credential(self, user: str, mechanism: ScramMechanism) -> ScramCredential:
         """The user's credential, or a decoy that no password fits."""
@@ -70,8 +73,14 @@ class Passwords:
     def _digest(self, password: str) -> bytes:
         return hmac.digest(self._key, password.encode("utf-8", "surrogatepass"), "sha256")
 
+    def _on_change(self, image: Image, changes: Changes) -> None:
+        """Keep up entry by entry, or the next login would have to profile thousands of users at once."""
+        if changes.credentials:
+            self._decoys.follow(image.credentials)
+
     def _current_decoys(self) -> Decoys:
-        decoys, credentials, cover = self._decoys, self._store.image.credentials, self._cover()
-        if decoys is None or decoys.credentials is not credentials or decoys.cover != cover:
-            decoys = self._decoys = Decoys(credentials, cover)
+        decoys, credentials = self._decoys, self._store.image.credentials
+        if decoys.credentials is not credentials:
+            decoys.follow(credentials)
+        decoys.cover = self._cover()
         return decoys

@@ -10,16 +10,17 @@ import asyncio
 import logging
 from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
-from itertools import islice
 from typing import Final
 
 from raftkafka.broker import background
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide import Decision, elections
 from raftkafka.metadata.image import Image
 from raftkafka.model.api import Response
 from raftkafka.model.api.elections import ElectLeadersResponse
 from raftkafka.model.errors import ApiError
+from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.settings.values import ControllerSettings
 from raftkafka.ports.probe import Probe
 
@@ -65,27 +66,27 @@ class LeaderBalance:
                 _log.info("leaders are not balanced: %s", error)
 
     async def restore(self) -> None:
-        """Move leaderships to preferred replicas until they are balanced.
+        """Return their preferred leaderships to the brokers that lack too many.
 
         Raises:
             ApiError: as `ControllerQueue.submit`.
         """
-        moved = CHANGES_PER_ENTRY
-        while moved == CHANGES_PER_ENTRY:
-            moved = await self._restore_some()
-            if moved:
+        percentage = self._settings.leader_imbalance_per_broker_percentage
+        planned = await in_slices(list, elections.balance(self._store.image, percentage=percentage))
+        for first in range(0, len(planned), CHANGES_PER_ENTRY):
+            some = [
+                TopicIdPartition(each.topic_id, each.partition) for each in planned[first : first + CHANGES_PER_ENTRY]
+            ]
+            if moved := await self._restore_some(some):
                 _log.info("moved %d leaderships to their preferred replicas", moved)
 
-    async def _restore_some(self) -> int:
+    async def _restore_some(self, keys: list[TopicIdPartition]) -> int:
         """How many leaderships were moved."""
-        percentage = self._settings.leader_imbalance_per_broker_percentage
-        if next(elections.balance(self._store.image, percentage=percentage), None) is None:
-            return 0
         moved = 0
 
         def decide(image: Image) -> Decision:
             nonlocal moved
-            changes = tuple(islice(elections.balance(image, percentage=percentage), CHANGES_PER_ENTRY))
+            changes = tuple([change for key in keys for change in elections.returned(image, key)])
             moved = len(changes)
             return Decision(commands=changes, respond=lambda _: ElectLeadersResponse())
 

@@ -2,7 +2,7 @@
 
 Layer 3. Queued requests are decided in turn on a working image, their commands go through Raft together, and all are
 answered once the commands have been applied here. Nothing else proposes metadata. A stale decision is harmless:
-commands carry guards that `apply` checks.
+commands carry guards that `apply` checks. Deciding, encoding and responding run in slices.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from typing import Final
 
 from raftkafka.broker import background
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.turns import in_reserved_slices
 from raftkafka.metadata.apply import apply_all
 from raftkafka.metadata.command_codec import encode_entries
 from raftkafka.metadata.commands import Command, level_of
@@ -23,6 +24,7 @@ from raftkafka.metadata.image import Image
 from raftkafka.model.api import Response
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.model.ids import RaftIndex, TimestampMs
+from raftkafka.model.slices import sliced
 from raftkafka.ports.consensus import Consensus, NotLeaderError, OutcomeUnknownError
 from raftkafka.ports.probe import Probe
 
@@ -40,11 +42,11 @@ class _Waiting:
 
 @dataclass(slots=True)
 class _Decided:
-    """`after` is the image with this decision and without the later ones of its batch, if there are any."""
+    """`response` is from the image with this decision and without the later ones of its batch, if there are any."""
 
     waiting: _Waiting
     decision: Decision
-    after: Image | None = None
+    response: Response | None = None
 
 
 class ControllerQueue:
@@ -105,9 +107,13 @@ class ControllerQueue:
 
     async def _decide_and_commit(self, batch: list[_Waiting]) -> None:
         expected_index = RaftIndex(self._store.applied_index + 1)
-        commands, decided = self._decide(batch, expected_index)
+        term = self._consensus.term
+        entries, decided = await in_reserved_slices(self._decide, batch, self._store.image, expected_index)
         try:
-            await self._commit(commands)
+            if self._consensus.term != term:
+                # Another controller may have changed what no command guards, such as the rights of the callers.
+                raise NotLeaderError("the Raft term changed while the request was decided")
+            await self._commit(entries)
         except NotLeaderError as error:
             failure = ApiError(ErrorCode.NOT_CONTROLLER, str(error))
         except OutcomeUnknownError as error:
@@ -115,31 +121,28 @@ class ControllerQueue:
         else:
             # A later request of the batch may have undone an earlier one, which has succeeded all the same.
             as_expected = self._store.applied_index == expected_index
-            for each in decided:
-                after = each.after if as_expected and each.after is not None else self._store.image
-                _answer(each.waiting, each.decision.respond(after))
+            await in_reserved_slices(_respond, decided, self._store.image, as_expected=as_expected)
             return
         for each in decided:
             _answer(each.waiting, failure)
 
-    def _decide(self, batch: list[_Waiting], index: RaftIndex) -> tuple[list[Command], list[_Decided]]:
+    def _decide(self, batch: list[_Waiting], working: Image, index: RaftIndex) -> tuple[list[bytes], list[_Decided]]:
         """Only the broker epoch of a registration depends on `index`. If that turns out wrong, the epoch is read back."""
-        working = self._store.image
         undone: tuple[Command, ...] = ()
         commands: list[Command] = []
         decided: list[_Decided] = []
-        for waiting in batch:
+        for waiting in sliced(batch):
             if undone:
                 # Apply only if another request follows: fencing changes thousands of partitions and is usually alone in
                 # its batch.
                 working, undone = apply_all(working, index, undone).image, ()
-                decided[-1].after = working
+                decided[-1].response = decided[-1].decision.respond(working)
             try:
                 decision = waiting.decide(working)
             except ApiError as refused:
                 _answer(waiting, refused)
                 continue
-            needed = max(map(level_of, decision.commands), default=0)
+            needed = max(map(level_of, sliced(decision.commands)), default=0)
             if needed > working.feature_level and working.cluster_id:
                 text = f"this needs feature level {needed}, the cluster's metadata has {working.feature_level}"
                 _answer(waiting, ApiError(ErrorCode.UNSUPPORTED_VERSION, text))
@@ -148,10 +151,11 @@ class ControllerQueue:
                 undone = tuple(decision.commands)
                 commands.extend(decision.commands)
             decided.append(_Decided(waiting, decision))
-        return commands, decided
+        time_ms = None if self._now_ms is None else self._now_ms()
+        return list(encode_entries(commands, time_ms=time_ms)), decided
 
-    async def _commit(self, commands: list[Command]) -> None:
-        """Propose the commands in as many entries as their size requires.
+    async def _commit(self, entries: list[bytes]) -> None:
+        """Propose the entries in order.
 
         Raises:
             NotLeaderError: nothing was proposed.
@@ -159,8 +163,7 @@ class ControllerQueue:
         """
         loop = asyncio.get_running_loop()
         proposed = False
-        time_ms = None if self._now_ms is None else self._now_ms()
-        for entry in encode_entries(commands, time_ms=time_ms):
+        for entry in entries:
             began = loop.time()
             try:
                 await self._consensus.propose(entry, timeout_s=self._timeout_s)
@@ -170,6 +173,12 @@ class ControllerQueue:
                 raise OutcomeUnknownError(f"only a part of it was proposed: {error}") from error
             proposed = True
             self._probe.raft_commit(loop.time() - began)
+
+
+def _respond(decided: list[_Decided], image: Image, *, as_expected: bool) -> None:
+    for each in sliced(decided):
+        early = each.response if as_expected else None
+        _answer(each.waiting, each.decision.respond(image) if early is None else early)
 
 
 def _answer(waiting: _Waiting, outcome: Response | RaftKafkaError) -> None:

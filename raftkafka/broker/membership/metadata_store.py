@@ -1,16 +1,20 @@
 """The replicated image on this node: applies what Raft commits, and tells the node what changed.
 
-Layer 3. Invariant I16: the image moves only in `apply` and `restore`, in the order of the Raft log.
+Layer 3. Invariant I16: the image moves only in `apply` and `restore`, in the order of the Raft log. The next
+image is a pure function of the current one, so it is computed in slices beforehand, and readers never see a part of an entry.
 """
 
 from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from functools import partial
+from typing import Any, Generic, TypeVar
 
+from raftkafka.broker.turns import in_reserved_slices, in_slices
 from raftkafka.metadata import snapshot
-from raftkafka.metadata.apply import apply_all
+from raftkafka.metadata.apply import Applied, apply_all
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.command_codec import UnknownCommandError, decode
 from raftkafka.metadata.image import Image
@@ -19,11 +23,57 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.features import SUPPORTED, FeatureRange
 from raftkafka.model.ids import NodeId, RaftIndex, TopicId
 from raftkafka.model.rights import CLUSTER_NAME, OPERATIONS_OF, AclResourceType
+from raftkafka.model.slices import sliced
 
 _log = logging.getLogger("raftkafka.metadata")
 
 Listener = Callable[[Image, Changes], None]
 OutcomeListener = Callable[[RaftIndex, tuple[Outcome, ...]], None]
+_T = TypeVar("_T")
+
+
+class _Ahead(Generic[_T]):
+    """One call of a pure function of an image, made in slices before its result is needed."""
+
+    def __init__(self, function: Callable[..., _T]) -> None:
+        self._function = function
+        self._call: tuple[Image, tuple[Any, ...], asyncio.Future[_T]] | None = None
+
+    def is_ready(self, when_ready: Callable[[], None], image: Image, *arguments: object) -> bool:
+        result = self._begun(image, arguments)
+        if result is None:
+            self._drop()
+            result = in_reserved_slices(self._function, image, *arguments)
+            self._call = image, arguments, result
+            if not result.done():
+                result.add_done_callback(lambda _: when_ready())
+        return result.done()
+
+    def take(self, image: Image, *arguments: object) -> _T:
+        """The result, which is computed now unless it is ready."""
+        result = self._begun(image, arguments)
+        ready = result if result is not None and result.done() else None
+        self._drop()
+        return self._function(image, *arguments) if ready is None else ready.result()
+
+    def _begun(self, image: Image, arguments: tuple[object, ...]) -> asyncio.Future[_T] | None:
+        call = self._call
+        return call[2] if call is not None and call[0] is image and call[1] == arguments else None
+
+    def _drop(self) -> None:
+        if self._call is not None:
+            self._call[2].cancel()
+            self._call = None
+
+
+def _applied(image: Image, index: RaftIndex, entry: bytes) -> Applied:
+    return apply_all(image, index, decode(entry))
+
+
+def _restored(image: Image, state: bytes) -> tuple[Image, Changes]:
+    restored = snapshot.decode(state)
+    restored.topic_index()
+    return restored, Changes.between(image, restored)
 
 
 class MetadataStore:
@@ -35,7 +85,9 @@ class MetadataStore:
         self.applied_index = RaftIndex(0)
         self._listeners: list[Listener] = []
         self._outcome_listeners: list[OutcomeListener] = []
-        self._waiters: list[tuple[Callable[[Image], bool], asyncio.Future[None]]] = []
+        self._waiters: dict[asyncio.Future[None], Callable[[Image], bool]] = {}
+        self._applying = _Ahead(_applied)
+        self._restoring = _Ahead(_restored)
 
     def subscribe(self, listener: Listener) -> None:
         """Call `listener` with the new image and what changed, after every command that changed something."""
@@ -45,9 +97,15 @@ class MetadataStore:
         """Call `listener` with the results of ZooKeeper operations, after all change listeners have run."""
         self._outcome_listeners.append(listener)
 
+    def prepare(self, index: RaftIndex, command: bytes, when_ready: Callable[[], None]) -> bool:
+        return self._applying.is_ready(when_ready, self.image, index, command)
+
+    def prepare_restore(self, snapshot: bytes, when_ready: Callable[[], None]) -> bool:
+        return self._restoring.is_ready(when_ready, self.image, snapshot)
+
     def apply(self, index: RaftIndex, command: bytes) -> ErrorCode:
         """Apply one Raft entry (a list of metadata commands); the first refusal among them is the result."""
-        applied = apply_all(self.image, index, decode(command))
+        applied = self._applying.take(self.image, index, command)
         self._check_level(applied.image)
         self.image = applied.image
         self.applied_index = index
@@ -64,11 +122,11 @@ class MetadataStore:
         return snapshot.pieces(self.image)
 
     def restore(self, index: RaftIndex, data: bytes) -> None:
-        restored = snapshot.decode(data)
+        restored, changes = self._restoring.take(self.image, data)
         self._check_level(restored)
-        old, self.image = self.image, restored
+        self.image = restored
         self.applied_index = index
-        self._publish(Changes.between(old, self.image))
+        self._publish(changes)
 
     def _check_level(self, image: Image) -> None:
         """Stop at an unsupported feature level, because this node could misinterpret the commands that follow.
@@ -110,19 +168,37 @@ class MetadataStore:
         if condition(self.image):
             return True
         waiter: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self._waiters.append((condition, waiter))
+        self._waiters[waiter] = condition
         try:
             async with asyncio.timeout(timeout_s):
                 await waiter
         except TimeoutError:
             return False
         finally:
-            self._waiters = [entry for entry in self._waiters if entry[1] is not waiter]
+            del self._waiters[waiter]
         return True
+
+    async def wait_for_each(self, rows: Iterable[_T], shows: Callable[[Image, _T], bool], *, timeout_s: float) -> None:
+        """Wait until the image has shown every row, for at most `timeout_s`. A change checks only the first missing row.
+
+        `rows` is read in slices, so it may be a lazy iterator.
+        """
+        now, left = asyncio.get_running_loop().time, iter(rows)
+        deadline = now() + timeout_s
+
+        def next_missing() -> Callable[[Image], bool] | None:
+            for row in sliced(left):
+                if not shows(self.image, row):
+                    return partial(lambda row, image: shows(image, row), row)
+            return None
+
+        while (condition := await in_slices(next_missing)) is not None:
+            if not await self.wait_for(condition, timeout_s=deadline - now()):
+                return
 
     def _publish(self, changes: Changes) -> None:
         for listener in self._listeners:
             listener(self.image, changes)
-        for condition, waiter in self._waiters:
+        for waiter, condition in self._waiters.items():
             if not waiter.done() and condition(self.image):
                 waiter.set_result(None)

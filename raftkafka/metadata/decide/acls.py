@@ -12,6 +12,7 @@ from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.idle_acls import why_idle
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.rights import ACLS_MAX, why_not_acl
+from raftkafka.model.acl_table import AclTable
 from raftkafka.model.api.acls import (
     AclCreation,
     AclDeletion,
@@ -30,8 +31,8 @@ from raftkafka.model.rights import (
     AclPermission,
     AclResourceType,
     PatternType,
-    matching,
 )
+from raftkafka.model.slices import sliced
 
 CREATIONS_MAX: Final = 10_000
 """Maximum number of ACL creations per request."""
@@ -40,7 +41,7 @@ CREATIONS_MAX: Final = 10_000
 def decide_create_acls(image: Image, request: CreateAcls) -> Decision:
     results: list[AclCreation] = []
     created: dict[AclBinding, None] = {}
-    for acl in request.creations:
+    for acl in sliced(request.creations):
         wrong = why_not_acl(acl) or why_idle(acl)
         if len(request.creations) > CREATIONS_MAX:
             wrong = f"One request may create at most {CREATIONS_MAX} ACLs."
@@ -54,24 +55,24 @@ def decide_create_acls(image: Image, request: CreateAcls) -> Decision:
             if acl not in image.acls:
                 created[acl] = None
     return Decision(
-        commands=tuple([AddAcl(acl=acl) for acl in created]),
+        commands=tuple([AddAcl(acl=acl) for acl in sliced(created)]),
         respond=lambda _: CreateAclsResponse(results=tuple(results)),
     )
 
 
 def decide_delete_acls(image: Image, request: DeleteAcls) -> Decision:
     results: list[AclDeletion] = []
-    deleted: dict[AclBinding, None] = {}
-    for wanted in request.filters:
-        wrong = why_not_filter(wanted)
+    wrongs = {wanted: why_not_filter(wanted) for wanted in sliced(request.filters)}
+    found = AclTable.of(image.acls).matching([wanted for wanted, wrong in wrongs.items() if wrong is None])
+    for wanted in sliced(request.filters):
+        wrong = wrongs[wanted]
         if wrong is not None:
             results.append(AclDeletion(error_code=ErrorCode.INVALID_REQUEST, error_message=wrong))
             continue
-        found = matching(image.acls, wanted)
-        deleted.update(dict.fromkeys(found))
-        results.append(AclDeletion(matching_acls=found))
+        results.append(AclDeletion(matching_acls=found[wanted]))
+    deleted = {acl: None for acls in found.values() for acl in sliced(acls)}
     return Decision(
-        commands=tuple([RemoveAcl(acl=acl) for acl in deleted]),
+        commands=tuple([RemoveAcl(acl=acl) for acl in sliced(deleted)]),
         respond=lambda _: DeleteAclsResponse(filter_results=tuple(results)),
     )
 
@@ -80,7 +81,7 @@ def describe_acls(image: Image, request: DescribeAcls) -> DescribeAclsResponse:
     wrong = why_not_filter(request.filter)
     if wrong is not None:
         return DescribeAclsResponse(error_code=ErrorCode.INVALID_REQUEST, error_message=wrong)
-    return DescribeAclsResponse(acls=matching(image.acls, request.filter))
+    return DescribeAclsResponse(acls=AclTable.of(image.acls).matching([request.filter])[request.filter])
 
 
 def why_not_filter(wanted: AclFilter) -> str | None:

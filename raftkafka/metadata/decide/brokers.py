@@ -33,6 +33,7 @@ from raftkafka.model.api.broker_lifecycle import (
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.features import FeatureRange
 from raftkafka.model.ids import NO_BROKER_EPOCH, BrokerEpoch, DirectoryId, NodeId, Term, TopicIdPartition
+from raftkafka.model.slices import sliced
 
 BROKERS_MAX: Final = 1_000
 LISTENERS_MAX: Final = 16
@@ -110,7 +111,7 @@ def decide_register(image: Image, request: BrokerRegistration, *, alive: bool) -
 
 def _recoveries(image: Image, request: BrokerRegistration) -> Iterator[RecoverReplica]:
     """Lost logs that the cluster was waiting for and that have reappeared with their disk."""
-    held = {TopicIdPartition(logs.topic_id, each) for logs in request.held or () for each in logs.partitions}
+    held = {TopicIdPartition(logs.topic_id, each) for logs in request.held or () for each in sliced(logs.partitions)}
     for key, partition in _recoverable(image, request.broker_id):
         if key in held:
             yield RecoverReplica(
@@ -124,7 +125,7 @@ def _recoveries(image: Image, request: BrokerRegistration) -> Iterator[RecoverRe
 def _recoverable(image: Image, node_id: NodeId) -> Iterator[tuple[TopicIdPartition, PartitionState]]:
     """A scan, O(partitions)."""
     if image.feature_level >= RecoverReplica.since_level:
-        for key, partition in image.partitions():
+        for key, partition in sliced(image.partitions()):
             if may_recover(partition, node_id):
                 yield key, partition
 

@@ -28,6 +28,7 @@ from raftkafka.model.api.configs import (
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId
 from raftkafka.model.settings import dynamic
+from raftkafka.model.slices import sliced
 from raftkafka.model.topics import why_illegal
 
 CONFIGS_PER_REQUEST_MAX: Final = 10_000
@@ -44,9 +45,9 @@ def decide_alter_configs(image: Image, request: IncrementalAlterConfigs) -> Deci
     """Change configs, or with `validate_only` say whether that is possible."""
     commands: list[_Command] = []
     answers: list[AlteredResource] = []
-    count = sum(len(each.configs) for each in request.resources)
-    named = Counter((each.resource_type, each.resource_name) for each in request.resources)
-    for resource in request.resources:
+    count = sum(len(each.configs) for each in sliced(request.resources))
+    named = Counter((each.resource_type, each.resource_name) for each in sliced(request.resources))
+    for resource in sliced(request.resources):
         code, message = ErrorCode.NONE, None
         try:
             if count > CONFIGS_PER_REQUEST_MAX:
@@ -73,7 +74,7 @@ def decide_alter_configs(image: Image, request: IncrementalAlterConfigs) -> Deci
     return Decision(
         commands=tuple(commands),
         respond=lambda after: IncrementalAlterConfigsResponse(
-            resources=tuple([_still_there(after, answer) for answer in answers])
+            resources=tuple([_still_there(after, answer) for answer in sliced(answers)])
         ),
     )
 
@@ -98,7 +99,7 @@ def _for_topic(image: Image, resource: AlterConfigsResource) -> AlterTopicConfig
     topic = image.topic_by_name(name)
     if topic is None:
         raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"The topic '{name}' does not exist.")
-    for config in resource.configs:
+    for config in sliced(resource.configs):
         if not is_known(config.name):
             raise ApiError(ErrorCode.INVALID_CONFIG, f"Unknown topic config name: {config.name}")
     changes = _changes(resource.configs, topic.configs, lists=_TOPIC_LISTS, defaults=_TOPIC_DEFAULTS)
@@ -110,8 +111,8 @@ def _for_broker(image: Image, resource: AlterConfigsResource) -> AlterBrokerConf
     node_id = broker_of(resource.resource_name)
     if node_id != ALL_BROKERS and node_id not in image.brokers:
         raise ApiError(ErrorCode.INVALID_REQUEST, f"No broker with id {node_id} is registered.")
-    configs = [config for config in resource.configs if config.name not in dynamic.WITHOUT_EFFECT]
-    fixed = dynamic.not_dynamic([config.name for config in configs])
+    configs = [config for config in sliced(resource.configs) if config.name not in dynamic.WITHOUT_EFFECT]
+    fixed = dynamic.not_dynamic([config.name for config in sliced(configs)])
     if fixed is not None:
         raise ApiError(ErrorCode.INVALID_REQUEST, fixed)
     before = image.broker_configs.get(node_id, {})
@@ -148,7 +149,7 @@ def _changes(
     defaults: Mapping[str, str],
 ) -> dict[str, str | None]:
     changes: dict[str, str | None] = {}
-    for config in configs:
+    for config in sliced(configs):
         name, value = config.name, config.value
         if name in changes:
             raise ApiError(ErrorCode.INVALID_REQUEST, f"Error due to duplicate config keys: {name}")
@@ -173,7 +174,7 @@ def _changes(
 
 def _listed(before: str, value: str, operation: AlterOperation) -> str:
     items = [each.strip() for each in before.split(",") if each.strip()]
-    named = [each.strip() for each in value.split(",") if each.strip()]
+    named = dict.fromkeys([each.strip() for each in value.split(",") if each.strip()])
     if operation is AlterOperation.APPEND:
         return ",".join(dict.fromkeys([*items, *named]))
     return ",".join([each for each in items if each not in named])

@@ -22,6 +22,7 @@ from raftkafka.model.api.elections import (
 )
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId, PartitionIndex, TopicIdPartition
+from raftkafka.model.slices import sliced
 
 
 def decide_elect_leaders(image: Image, request: ElectLeaders) -> Decision:
@@ -45,7 +46,7 @@ def decide_elect_leaders(image: Image, request: ElectLeaders) -> Decision:
     kind = ElectionType(request.election_type)
     commands: list[ChangePartition | ElectUncleanLeader] = []
     decided: dict[str, list[tuple[ElectedPartition, ChangePartition | ElectUncleanLeader | None]]] = {}
-    for name, index in _asked(image, request, kind):
+    for name, index in sliced(_asked(image, request, kind)):
         command = None
         answer = ElectedPartition(partition=index)
         try:
@@ -60,7 +61,7 @@ def decide_elect_leaders(image: Image, request: ElectLeaders) -> Decision:
         return ElectLeadersResponse(
             topics=tuple(
                 [
-                    ElectedTopic(name=name, partitions=tuple([_answer(after, *each) for each in outcomes]))
+                    ElectedTopic(name=name, partitions=tuple([_answer(after, *each) for each in sliced(outcomes)]))
                     for name, outcomes in decided.items()
                 ]
             )
@@ -69,42 +70,43 @@ def decide_elect_leaders(image: Image, request: ElectLeaders) -> Decision:
     return Decision(commands=tuple(commands), respond=respond)
 
 
-def preferred_leader_changes(image: Image) -> Iterator[ChangePartition]:
-    """Bring each leadership back to the first replica where that is in the ISR and active: a scan, O(partitions)."""
-    for key, partition in image.partitions():
-        if partition.leader != NO_NODE and _preferred_may_lead(image, partition):
-            yield _to_preferred(key, partition)
-
-
 def balance(image: Image, *, percentage: int) -> Iterator[ChangePartition]:
     """Return leaderships to each broker that has lost more than `percentage` % of its preferred partitions. A partition
-    that is being reassigned, or has no leader, is left alone. Two scans.
+    that is being reassigned, or has no leader, is left alone. Two scans, which may pause.
     """
     preferring: Counter[NodeId] = Counter()
     missing: Counter[NodeId] = Counter()
-    for _, partition in image.partitions():
+    for _, partition in sliced(image.partitions()):
         if not partition.adding and not partition.removing:
             preferring[partition.preferred_leader] += 1
             missing[partition.preferred_leader] += partition.leader != partition.preferred_leader
     imbalanced = {node_id for node_id, count in missing.items() if count * 100 > percentage * preferring[node_id]}
     if not imbalanced:
         return
-    for key, partition in image.partitions():
-        settled = partition.leader != NO_NODE and not partition.adding and not partition.removing
-        if settled and partition.preferred_leader in imbalanced and _preferred_may_lead(image, partition):
-            yield _to_preferred(key, partition)
+    for key, partition in sliced(image.partitions()):
+        if partition.preferred_leader in imbalanced:
+            yield from returned(image, key)
+
+
+def returned(image: Image, key: TopicIdPartition) -> Iterator[ChangePartition]:
+    """The change that returns this partition to its preferred leader, if it is settled and that replica may lead."""
+    partition = image.partition(key)
+    if partition is None or partition.leader == NO_NODE or partition.adding or partition.removing:
+        return
+    if _preferred_may_lead(image, partition):
+        yield _to_preferred(key, partition)
 
 
 def _asked(image: Image, request: ElectLeaders, kind: ElectionType) -> Iterator[tuple[str, PartitionIndex]]:
     """The requested partitions, or all that need an election if the request names none."""
     if request.topics is None:
-        for name, topic_id in sorted(image.topic_ids.items()):
-            for partition in image.topics[topic_id].partitions:
+        for name in sorted(image.topic_ids):
+            for partition in sliced(image.topics[image.topic_ids[name]].partitions):
                 well_led = partition.preferred_leader if kind is ElectionType.PREFERRED else partition.leader
                 if partition.leader == NO_NODE or partition.leader != well_led:
                     yield name, partition.index
         return
-    wanted = dict.fromkeys((topic.name, index) for topic in request.topics for index in topic.partitions)
+    wanted = dict.fromkeys((topic.name, index) for topic in request.topics for index in sliced(topic.partitions))
     yield from wanted
 
 

@@ -20,6 +20,7 @@ from raftkafka.metadata.placement import RandomSource, place_after
 from raftkafka.model.api.partitions import CreatePartitions, CreatePartitionsResponse, GrownTopic, NewPartitions
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId
+from raftkafka.model.slices import sliced
 
 
 def decide_create_partitions(image: Image, request: CreatePartitions, *, random: RandomSource) -> Decision:
@@ -28,13 +29,11 @@ def decide_create_partitions(image: Image, request: CreatePartitions, *, random:
     UNKNOWN_TOPIC_OR_PARTITION, INVALID_PARTITIONS (no growth), INVALID_REPLICA_ASSIGNMENT, INVALID_REPLICATION_FACTOR
     (too few brokers), POLICY_VIOLATION (a limit), INVALID_REQUEST (a topic twice).
     """
-    growth = _Growth(
-        image=image, random=random, room=PARTITIONS_MAX - sum(len(topic.partitions) for topic in image.topics.values())
-    )
-    names = Counter(topic.name for topic in request.topics)
+    growth = _Growth(image=image, random=random, room=PARTITIONS_MAX - image.topic_index().partition_count)
+    names = Counter(topic.name for topic in sliced(request.topics))
     commands: list[AddPartitions] = []
     answers: list[tuple[GrownTopic, AddPartitions | None]] = []
-    for wanted in request.topics:
+    for wanted in sliced(request.topics):
         try:
             if names[wanted.name] > 1:
                 raise ApiError(ErrorCode.INVALID_REQUEST, "Duplicate topic name.")
@@ -46,11 +45,13 @@ def decide_create_partitions(image: Image, request: CreatePartitions, *, random:
         commands.append(command)
         answers.append((GrownTopic(name=wanted.name), command))
     if request.validate_only:
-        return Decision(respond=lambda _: CreatePartitionsResponse(topics=tuple([answer for answer, _ in answers])))
+        return Decision(
+            respond=lambda _: CreatePartitionsResponse(topics=tuple([answer for answer, _ in sliced(answers)]))
+        )
     return Decision(
         commands=tuple(commands),
         respond=lambda after: CreatePartitionsResponse(
-            topics=tuple([_grown(after, answer, command) for answer, command in answers])
+            topics=tuple([_grown(after, answer, command) for answer, command in sliced(answers)])
         ),
     )
 
@@ -129,7 +130,7 @@ class _Growth:
                 f"Attempted to add {added} additional partition(s), but only {len(assignments)} assignment(s) "
                 "were specified.",
             )
-        for index, replicas in enumerate(assignments, start=there):
+        for index, replicas in sliced(enumerate(assignments, start=there)):
             check_replicas(self.image, replicas)
             if len(replicas) != factor:
                 raise ApiError(

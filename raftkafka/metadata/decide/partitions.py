@@ -23,6 +23,7 @@ from raftkafka.model.api.broker_lifecycle import (
 )
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_BROKER_EPOCH, NodeId, TopicIdPartition
+from raftkafka.model.slices import sliced
 
 
 def decide_alter_partition(image: Image, request: AlterPartition) -> Decision:
@@ -36,7 +37,7 @@ def decide_alter_partition(image: Image, request: AlterPartition) -> Decision:
     asking = image.brokers.get(request.broker_id)
     if asking is None or asking.epoch != request.broker_epoch:
         return Decision(respond=lambda _: AlterPartitionResponse(error_code=ErrorCode.STALE_BROKER_EPOCH))
-    refusals = [_why_not(image, request, item) for item in request.partitions]
+    refusals = [_why_not(image, request, item) for item in sliced(request.partitions)]
     commands = tuple(
         [
             ChangePartition(
@@ -45,7 +46,7 @@ def decide_alter_partition(image: Image, request: AlterPartition) -> Decision:
                 partition_epoch=item.partition_epoch,
                 isr=item.new_isr,
             )
-            for item, refusal in zip(request.partitions, refusals, strict=True)
+            for item, refusal in sliced(zip(request.partitions, refusals, strict=True))
             if refusal is ErrorCode.NONE
         ]
     )
@@ -53,7 +54,7 @@ def decide_alter_partition(image: Image, request: AlterPartition) -> Decision:
     def respond(after: Image) -> AlterPartitionResponse:
         outcomes = zip(request.partitions, refusals, strict=True)
         return AlterPartitionResponse(
-            partitions=tuple([_altered(after, request.broker_id, item, refusal) for item, refusal in outcomes])
+            partitions=tuple([_altered(after, request.broker_id, item, refusal) for item, refusal in sliced(outcomes)])
         )
 
     return Decision(commands=commands, respond=respond)
@@ -86,7 +87,7 @@ def losses(image: Image, request: BrokerHeartbeat) -> Iterator[OfflineReplica]:
     if not request.offline_replicas:
         return
     active = image.active()
-    for lost in request.offline_replicas:
+    for lost in sliced(request.offline_replicas):
         topic = image.topics.get(lost.topic_id)
         partition = None if topic is None else topic.partition(lost.partition)
         if topic is None or partition is None:

@@ -32,6 +32,7 @@ from raftkafka.model.api.quotas import (
     QuotaValue,
 )
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.slices import sliced
 
 ENTRIES_PER_REQUEST_MAX: Final = 1_000
 
@@ -41,9 +42,8 @@ def decide_alter_quotas(image: Image, request: AlterClientQuotas) -> Decision:
     commands: list[Alter | SetIpRate] = []
     answers: list[AlteredQuota] = []
     seen: set[QuotaEntity | str] = set()
-    addresses = set(image.ip_rates)
-    known = set(image.client_quotas)
-    for entry in request.entries:
+    addresses, known = len(image.ip_rates), len(image.client_quotas)
+    for entry in sliced(request.entries):
         code, message = ErrorCode.NONE, None
         try:
             if len(request.entries) > ENTRIES_PER_REQUEST_MAX:
@@ -58,9 +58,8 @@ def decide_alter_quotas(image: Image, request: AlterClientQuotas) -> Decision:
                 if rate.address in seen:
                     raise ApiError(ErrorCode.INVALID_REQUEST, "Each entity must appear at most once.")
                 seen.add(rate.address)
-                if rate.rate is not None:
-                    addresses.add(rate.address)
-                if len(addresses) > ADDRESSES_MAX:
+                addresses += rate.rate is not None and rate.address not in image.ip_rates
+                if addresses > ADDRESSES_MAX:
                     raise ApiError(ErrorCode.POLICY_VIOLATION, f"At most {ADDRESSES_MAX} addresses may have quotas.")
                 commands.append(rate)
                 continue
@@ -70,8 +69,8 @@ def decide_alter_quotas(image: Image, request: AlterClientQuotas) -> Decision:
                 raise ApiError(ErrorCode.INVALID_REQUEST, "Each entity must appear at most once.")
             seen.add(entity)
             if any(value is not None for value in command.quotas.values()):
-                known.add(entity)
-            if len(known) > ENTITIES_MAX:
+                known += entity not in image.client_quotas
+            if known > ENTITIES_MAX:
                 raise ApiError(
                     ErrorCode.POLICY_VIOLATION, f"At most {ENTITIES_MAX} users and client ids may have quotas."
                 )
@@ -177,14 +176,26 @@ def describe_quotas(image: Image, request: DescribeClientQuotas) -> DescribeClie
     rates = _rates(image, filters.get(IP)) if IP in filters or not filters else ()
     if IP in filters:
         return DescribeClientQuotasResponse(entries=rates)
-    found = [entity for entity in image.client_quotas if _meets(entity, filters, strict=request.strict)]
-    return DescribeClientQuotasResponse(
-        entries=tuple(
-            DescribedQuota(entity=parts_of(entity), values=_values(image.client_quotas[entity]))
-            for entity in sorted(found, key=lambda each: (each.user or "", each.client_id or "", each.user is None))
-        )
-        + rates
+    found = {
+        (entity.user or "", entity.client_id or "", entity.user is None, entity.client_id is None): entity
+        for entity in sliced(_candidates(image, filters, strict=request.strict))
+        if _meets(entity, filters, strict=request.strict)
+    }
+    entries = [
+        DescribedQuota(entity=parts_of(found[each]), values=_values(image.client_quotas[found[each]]))
+        for each in sliced(sorted(found))
+    ]
+    return DescribeClientQuotasResponse(entries=(*entries, *rates))
+
+
+def _candidates(image: Image, filters: Mapping[str, QuotaFilter], *, strict: bool) -> Iterable[QuotaEntity]:
+    """Filters that name one entity need no scan."""
+    if any(each.match_type == QuotaMatch.ANY for each in filters.values()) or not (strict or len(filters) == 2):
+        return image.client_quotas
+    entity = QuotaEntity(
+        *[filters[kind].match or ANY_NAME if kind in filters else NO_NAME for kind in (USER, CLIENT_ID)]
     )
+    return [entity] if entity in image.client_quotas else []
 
 
 def _rates(image: Image, wanted: QuotaFilter | None) -> tuple[DescribedQuota, ...]:
@@ -196,8 +207,8 @@ def _rates(image: Image, wanted: QuotaFilter | None) -> tuple[DescribedQuota, ..
                 entity=(QuotaEntityPart(entity_type=IP, entity_name=address or None),),
                 values=(QuotaValue(key=KEY, value=rate),),
             )
-            for address, rate in sorted(image.ip_rates.items())
-            if any_ or address == name
+            for address in sliced(sorted(image.ip_rates) if any_ else [name])
+            if (rate := image.ip_rates.get(address)) is not None
         ]
     )
 

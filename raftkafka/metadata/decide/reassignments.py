@@ -7,7 +7,6 @@ it has begun. Messages are Kafka's where tools may read them.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
 
 from raftkafka.metadata import reassignment
 from raftkafka.metadata.commands import ReassignPartition
@@ -28,6 +27,7 @@ from raftkafka.model.api.reassignments import (
     ReassignedTopic,
 )
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.slices import sliced
 
 
 def decide_reassign(image: Image, request: AlterPartitionReassignments) -> Decision:
@@ -37,19 +37,21 @@ def decide_reassign(image: Image, request: AlterPartitionReassignments) -> Decis
     INVALID_REPLICA_ASSIGNMENT, INVALID_REPLICATION_FACTOR (if the request forbids changing it),
     NO_REASSIGNMENT_IN_PROGRESS for a cancellation, INVALID_REQUEST for a partition that is named twice.
     """
-    if sum(len(topic.partitions) for topic in request.topics) > PARTITIONS_PER_REQUEST_MAX:
+    if sum(len(topic.partitions) for topic in sliced(request.topics)) > PARTITIONS_PER_REQUEST_MAX:
         message = f"One request may reassign at most {PARTITIONS_PER_REQUEST_MAX} partitions."
         return Decision(
             respond=lambda _: AlterPartitionReassignmentsResponse(
                 error_code=ErrorCode.POLICY_VIOLATION, error_message=message
             )
         )
-    named = Counter((topic.name, each.partition) for topic in request.topics for each in topic.partitions)
+    named = Counter(
+        (topic.name, each.partition) for topic in sliced(request.topics) for each in sliced(topic.partitions)
+    )
     commands: list[ReassignPartition] = []
     decided: list[tuple[str, list[tuple[ReassignedPartition, ReassignPartition | None]]]] = []
-    for wanted in request.topics:
+    for wanted in sliced(request.topics):
         outcomes: list[tuple[ReassignedPartition, ReassignPartition | None]] = []
-        for each in wanted.partitions:
+        for each in sliced(wanted.partitions):
             command = None
             answer = ReassignedPartition(partition=each.partition)
             try:
@@ -69,8 +71,8 @@ def decide_reassign(image: Image, request: AlterPartitionReassignments) -> Decis
         return AlterPartitionReassignmentsResponse(
             topics=tuple(
                 [
-                    ReassignedTopic(name=name, partitions=tuple([_answer(after, *each) for each in outcomes]))
-                    for name, outcomes in decided
+                    ReassignedTopic(name=name, partitions=tuple([_answer(after, *each) for each in sliced(outcomes)]))
+                    for name, outcomes in sliced(decided)
                 ]
             )
         )
@@ -83,9 +85,10 @@ def decide_list_reassignments(request: ListPartitionReassignments) -> Decision:
 
     def respond(image: Image) -> ListPartitionReassignmentsResponse:
         if request.topics is None:
-            found = [_ongoing(topic, topic.partitions) for _, topic in sorted(_topics_by_name(image))]
+            every = (image.topics[image.topic_ids[name]] for name in sorted(image.topic_ids))
+            found = [_ongoing(topic, topic.partitions) for topic in every]
         else:
-            found = [_listed(image, wanted) for wanted in request.topics]
+            found = [_listed(image, wanted) for wanted in sliced(request.topics)]
         return ListPartitionReassignmentsResponse(topics=tuple([topic for topic in found if topic.partitions]))
 
     return Decision(respond=respond)
@@ -140,16 +143,11 @@ def _answer(image: Image, answer: ReassignedPartition, command: ReassignPartitio
     return answer
 
 
-def _topics_by_name(image: Image) -> Iterator[tuple[str, Topic]]:
-    for topic in image.topics.values():
-        yield topic.name, topic
-
-
 def _listed(image: Image, wanted: ListedTopic) -> OngoingTopic:
     topic = image.topic_by_name(wanted.name)
     if topic is None:
         return OngoingTopic(name=wanted.name, partitions=())
-    named = [topic.partition(index) for index in dict.fromkeys(wanted.partitions)]
+    named = [topic.partition(index) for index in sliced(dict.fromkeys(wanted.partitions))]
     return _ongoing(topic, tuple([partition for partition in named if partition is not None]))
 
 
@@ -164,7 +162,7 @@ def _ongoing(topic: Topic, partitions: tuple[PartitionState, ...]) -> OngoingTop
                     adding_replicas=each.adding,
                     removing_replicas=each.removing,
                 )
-                for each in partitions
+                for each in sliced(partitions)
                 if reassignment.in_progress(each)
             ]
         ),

@@ -29,6 +29,7 @@ from raftkafka.model.api.topics import (
 )
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID, NodeId, TopicId
+from raftkafka.model.slices import sliced
 from raftkafka.model.topics import collision_key, why_illegal
 
 PARTITIONS_PER_REQUEST_MAX: Final = 10_000
@@ -38,7 +39,7 @@ REPLICAS_PER_TOPIC_MAX: Final = 100_000
 """Keeps a CreateTopic command, 5 bytes per replica at most, below the cap of a Raft entry."""
 
 PARTITIONS_MAX: Final = 100_000
-"""The cluster-wide limit. Above it, a scan of all partitions would block the loop for too long."""
+"""The cluster-wide limit. Above it, a failover would take too long."""
 
 
 def decide_create_topics(
@@ -60,13 +61,13 @@ def decide_create_topics(
         default_replication_factor=default_replication_factor,
         new_topic_id=new_topic_id,
         random=random,
-        taken={collision_key(name): name for name in image.topic_ids},
-        room=PARTITIONS_MAX - sum(len(topic.partitions) for topic in image.topics.values()),
+        taken={},
+        room=PARTITIONS_MAX - image.topic_index().partition_count,
     )
-    names = Counter(topic.name for topic in request.topics)
+    names = Counter(topic.name for topic in sliced(request.topics))
     commands: list[CreateTopic] = []
     answers: list[CreatedTopic] = []
-    for topic in request.topics:
+    for topic in sliced(request.topics):
         try:
             if names[topic.name] > 1:
                 raise ApiError(ErrorCode.INVALID_REQUEST, "Duplicate topic name.")
@@ -87,7 +88,9 @@ def decide_create_topics(
         return Decision(respond=lambda _: CreateTopicsResponse(topics=tuple(answers)))
     return Decision(
         commands=tuple(commands),
-        respond=lambda after: CreateTopicsResponse(topics=tuple([_created(after, answer) for answer in answers])),
+        respond=lambda after: CreateTopicsResponse(
+            topics=tuple([_created(after, answer) for answer in sliced(answers)])
+        ),
     )
 
 
@@ -96,7 +99,7 @@ def decide_delete_topics(image: Image, request: DeleteTopics, *, delete_topic_en
     commands: list[DeleteTopic] = []
     answers: list[DeletedTopic] = []
     gone: set[TopicId] = set()
-    for wanted in request.topics:
+    for wanted in sliced(request.topics):
         try:
             topic = _to_delete(image, wanted, delete_topic_enable=delete_topic_enable)
             if topic.topic_id in gone:
@@ -151,7 +154,8 @@ class _Creation:
             raise ApiError(ErrorCode.INVALID_TOPIC_EXCEPTION, illegal)
         if name in self.image.topic_ids:
             raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, f"Topic '{name}' already exists.")
-        other = self.taken.get(collision_key(name))
+        key = collision_key(name)
+        other = self.taken.get(key) or self.image.topic_index().names.get(key, (None,))[-1]
         if other is not None:
             same_case = name.replace(".", "_") == other.replace(".", "_")
             why = "'.' and '_' are the same in metric names" if same_case else "file names ignore case on macOS"
@@ -204,7 +208,7 @@ def _assigned(image: Image, topic: NewTopic) -> tuple[tuple[NodeId, ...], ...]:
         )
     if len({len(replicas) for replicas in partitions.values()}) > 1:
         raise ApiError(ErrorCode.INVALID_REPLICA_ASSIGNMENT, "all partitions need the same number of replicas")
-    for index, replicas in sorted(partitions.items()):
+    for index, replicas in sliced(sorted(partitions.items())):
         if not replicas or len(set(replicas)) != len(replicas):
             raise ApiError(
                 ErrorCode.INVALID_REPLICA_ASSIGNMENT,
@@ -219,7 +223,7 @@ def _assigned(image: Image, topic: NewTopic) -> tuple[tuple[NodeId, ...], ...]:
                 f"All brokers specified in the manual partition assignment for partition {index} are fenced or in "
                 "controlled shutdown.",
             )
-    return tuple([replicas for _, replicas in sorted(partitions.items())])
+    return tuple([replicas for _, replicas in sliced(sorted(partitions.items()))])
 
 
 def _valid_configs(topic: NewTopic) -> dict[str, str]:

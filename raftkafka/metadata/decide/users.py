@@ -30,13 +30,14 @@ from raftkafka.model.rights import (
     ScramCredential,
     ScramMechanism,
 )
+from raftkafka.model.slices import sliced
 
 
 def decide_alter_users(image: Image, request: AlterUserScramCredentials) -> Decision:
     changes: list[ScramDeletion | ScramUpsertion] = [*request.deletions, *request.upsertions]
-    named = Counter((each.name, each.mechanism) for each in changes)
+    named = Counter((each.name, each.mechanism) for each in sliced(changes))
     refused: dict[str, ApiError] = {}
-    for each in changes:
+    for each in sliced(changes):
         try:
             if named[each.name, each.mechanism] > 1:
                 raise ApiError(
@@ -47,11 +48,11 @@ def decide_alter_users(image: Image, request: AlterUserScramCredentials) -> Deci
             refused.setdefault(each.name, error)
     commands = [
         SetScramCredential(user=each.name, mechanism=each.mechanism, credential=_credential(each))
-        for each in changes
+        for each in sliced(changes)
         if each.name not in refused
     ]
     results = []
-    for name in dict.fromkeys([each.name for each in changes]):
+    for name in sliced(dict.fromkeys([each.name for each in changes])):
         why = refused.get(name)
         results.append(
             AlteredUser(user=name)
@@ -98,21 +99,23 @@ def _credential(change: ScramDeletion | ScramUpsertion) -> ScramCredential | Non
 
 
 def describe_users(image: Image, request: DescribeUserScramCredentials) -> DescribeUserScramCredentialsResponse:
-    known: dict[str, list[ScramCredentialInfo]] = {}
-    for key, each in sorted(image.credentials.items()):
-        known.setdefault(key.user, []).append(ScramCredentialInfo(mechanism=key.mechanism, iterations=each.iterations))
     # An empty list asks for all, too.
-    wanted = Counter(request.users or list(known))
+    wanted = Counter(request.users or sorted({key.user for key in image.credentials}))
     return DescribeUserScramCredentialsResponse(
-        results=tuple([_described(name, known, count > 1) for name, count in wanted.items()])
+        results=tuple([_described(image, name, twice=count > 1) for name, count in sliced(wanted.items())])
     )
 
 
-def _described(name: str, known: dict[str, list[ScramCredentialInfo]], twice: bool) -> DescribedUser:
+def _described(image: Image, name: str, *, twice: bool) -> DescribedUser:
+    known = [
+        ScramCredentialInfo(mechanism=mechanism.value, iterations=each.iterations)
+        for mechanism in ScramMechanism
+        if (each := image.credentials.get(CredentialKey(name, mechanism))) is not None
+    ]
     if twice:
         text = f"Cannot describe SCRAM credentials for the same user twice in a single request: {name}"
         return DescribedUser(user=name, error_code=ErrorCode.DUPLICATE_RESOURCE, error_message=text)
-    if name not in known:
+    if not known:
         text = f"Attempt to describe a user credential that does not exist: {name}"
         return DescribedUser(user=name, error_code=ErrorCode.RESOURCE_NOT_FOUND, error_message=text)
-    return DescribedUser(user=name, credential_infos=tuple(known[name]))
+    return DescribedUser(user=name, credential_infos=tuple(known))

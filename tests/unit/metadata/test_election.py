@@ -13,7 +13,6 @@ from raftkafka.metadata.election import (
     Log,
     Rules,
     changed,
-    choose_leader,
     elected,
     out_of_reach,
     replica_lost,
@@ -51,14 +50,14 @@ def state(partition):
 
 
 def test_the_isr_is_asked_in_replica_order():
-    assert choose_leader(partition(isr=(3, 2), replicas=(1, 2, 3)), active(1, 2, 3)) == 2
+    assert elected(partition(isr=(3, 2), replicas=(1, 2, 3)), TWO, active(1, 2, 3)).leader == 2
 
 
 def test_an_eligible_leader_replica_is_the_second_choice():
     given = partition(isr=(1,), elr=(3,))
-    assert choose_leader(given, active(1, 3)) == 1
-    assert choose_leader(given, active(2, 3)) == 3
-    assert choose_leader(given, active(2)) == NO_NODE
+    assert elected(given, TWO, active(1, 3)).leader == 1
+    assert elected(given, TWO, active(2, 3)).leader == 3
+    assert elected(given, TWO, active(2)).leader == NO_NODE
 
 
 def test_a_leader_from_the_elr_is_the_new_isr_and_the_others_stay_eligible():

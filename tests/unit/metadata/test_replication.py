@@ -21,7 +21,7 @@ from raftkafka.metadata.decide.brokers import (
     decide_register,
     decide_unfence,
 )
-from raftkafka.metadata.decide.elections import balance, decide_elect_leaders, preferred_leader_changes
+from raftkafka.metadata.decide.elections import balance, decide_elect_leaders
 from raftkafka.metadata.decide.new_partitions import decide_create_partitions
 from raftkafka.metadata.decide.partitions import decide_alter_partition
 from raftkafka.metadata.decide.reassignments import decide_reassign
@@ -265,8 +265,9 @@ class Replicas(RuleBasedStateMachine):
 
     @rule()
     def prefer(self):
-        commands = tuple(preferred_leader_changes(self.look()))
-        self.commit([Decision(commands=commands, respond=lambda _: None)])
+        self.commit(
+            [decide_elect_leaders(self.look(), ElectLeaders(election_type=ElectionType.PREFERRED, topics=None))]
+        )
 
     @rule()
     def restart_the_copy(self):

@@ -97,7 +97,9 @@ def test_decoys_depend_on_the_secret_but_not_on_the_order_of_users_or_on_one_mor
 def store_of(password, mechanism=SHA_256, iterations=5_000):
     salted = salted_password(mechanism, password, b"\xff" * 16, iterations)
     known = ScramCredential.of(mechanism, salted_password=salted, salt=b"\xff" * 16, iterations=iterations)
-    return SimpleNamespace(image=SimpleNamespace(credentials={CredentialKey("alice", mechanism): known}))
+    return SimpleNamespace(
+        subscribe=lambda _: None, image=SimpleNamespace(credentials={CredentialKey("alice", mechanism): known})
+    )
 
 
 async def test_a_wrong_password_costs_the_same_work_for_every_name(monkeypatch):

@@ -49,7 +49,7 @@ async def test_who_waits_is_woken_by_the_change_and_leaves_no_trace(world):
     gone.cancel()
     await asyncio.wait([gone])
     assert not await store.wait_for(lambda image: False, timeout_s=1)
-    assert store._waiters == []
+    assert not store._waiters
 
 
 async def test_a_level_above_those_that_this_node_knows_stops_it_with_one_line(world):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.metadata.decide.elections import preferred_leader_changes
+from raftkafka.metadata.decide.elections import balance
 from raftkafka.metadata.decide.partitions import decide_alter_partition
 from raftkafka.model.api.broker_lifecycle import AlterPartition, AlterPartitionItem, IsrMember
 from raftkafka.model.errors import ErrorCode
@@ -114,6 +114,6 @@ def test_leaders_return_to_preferred_replicas_that_are_in_sync(cluster):
     cluster.create("a", (1, 2), (1, 2), (2, 1), (1,))
     cluster.start(1, incarnation=1)
     cluster.change("a", isr=cluster.isr(1, 2), index=0)
-    cluster.apply(*preferred_leader_changes(cluster.image))
+    cluster.apply(*balance(cluster.image, percentage=0))
     assert [cluster.partition("a", index).leader for index in range(4)] == [1, 2, 2, 1]
-    assert not list(preferred_leader_changes(cluster.image))
+    assert not list(balance(cluster.image, percentage=0))
