@@ -28,6 +28,7 @@ from raftkafka.adapters.forks import forget_in_child
 from raftkafka.adapters.open_files import NO_DESCRIPTOR, REMEDY, OpenFiles, SpareDescriptor
 from raftkafka.adapters.sync_threads import SyncThreads, ThreadWork, sync_files
 from raftkafka.model.errors import DiskFullError, NoDescriptorError, StartupError, StorageError, SyncFailedError
+from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Bytes, File
 
 _T = TypeVar("_T")
@@ -387,12 +388,13 @@ class OsDisk:
         with _failures("remove", path), contextlib.suppress(FileNotFoundError):
             if os.path.islink(path):
                 raise StorageError(f"cannot remove {path}: it is a symbolic link")
-            with os.scandir(path) as entries:
-                for entry in list(entries):
-                    if entry.is_dir(follow_symlinks=False):
-                        self.remove_tree(entry.path)
-                    else:
-                        self.remove(entry.path)
+            with os.scandir(path) as listing:
+                entries = list(sliced(listing))
+            for entry in sliced(entries):
+                if entry.is_dir(follow_symlinks=False):
+                    self.remove_tree(entry.path)
+                else:
+                    self.remove(entry.path)
             os.rmdir(path)
 
     def rename(self, source: str, target: str) -> None:

@@ -11,6 +11,7 @@ import errno
 import logging
 import os
 import time
+from collections import OrderedDict
 from collections.abc import Callable
 from contextlib import suppress
 from threading import Lock
@@ -51,7 +52,7 @@ class OpenFiles:
 
     def __init__(self, limit: int) -> None:
         self._limit = max(1, limit)
-        self._sizes: dict[Rests, int] = {}
+        self._sizes: OrderedDict[Rests, int] = OrderedDict()
         """The size of each file at its last check. A file that has grown since then stays open."""
         self._all_in_use = False
         self._told = False
@@ -95,8 +96,7 @@ class OpenFiles:
         for _ in range(min(2 * len(sizes), LOOKS * count) if looks is None else looks):
             if not left or not sizes:
                 break
-            file = next(iter(sizes))
-            size = sizes.pop(file)
+            file, size = sizes.popitem(last=False)
             if file.is_idle and file.size == size:
                 file.rest()
                 left -= 1

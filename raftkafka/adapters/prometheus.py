@@ -17,6 +17,7 @@ from raftkafka.adapters import metric_table as table
 from raftkafka.adapters.exposition import family, histograms, states, value
 from raftkafka.adapters.histogram import Histogram
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper.errors import ZkErrorCode
 from raftkafka.ports.probe import ReadStatistics
 
@@ -26,7 +27,6 @@ _NONE: Final = ErrorCode.NONE
 LATENCY_BOUNDS_S: Final = (
     0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0,
 )  # fmt: skip
-PIECE_BYTES: Final = 64 << 10
 
 
 class PrometheusProbe:
@@ -64,24 +64,8 @@ class PrometheusProbe:
         self._read = read
 
     def expose(self) -> bytes:
-        """Prometheus' text format, version 0.0.4."""
-        return b"".join(self.pieces())
-
-    def pieces(self) -> Iterator[bytes]:
-        """Yield the output of `expose` in pieces of about PIECE_BYTES, each taking 1 to 2 ms, so that the caller can
-        yield to the event loop in between. The gauges are read once, for the first piece.
-        """
-        text: list[str] = []
-        size = 0
-        for lines in self._families():
-            text.append(lines)
-            size += len(lines)
-            if size >= PIECE_BYTES:
-                yield "".join(text).encode()
-                text.clear()
-                size = 0
-        if text:
-            yield "".join(text).encode()
+        """Prometheus' text format, version 0.0.4. Has marks. The gauges are read once."""
+        return b"".join([lines.encode() for lines in sliced(self._families())])
 
     # Data for the console's charts
 

@@ -1,6 +1,6 @@
 """A snapshot of this broker for metrics. It is read at scrape time, so the hot path pays nothing.
 
-Layer 3.
+Layer 3. The reading has marks, so values of different partitions may be some milliseconds apart.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.metadata.image import Image
 from raftkafka.model.ids import NO_NODE, NodeId, Offset, PartitionIndex, Term, TopicIdPartition
+from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.consensus import Consensus
 from raftkafka.ports.probe import (
@@ -70,13 +71,13 @@ class StatisticsReader:
             time_ms=self._clock.now_ms(),
             cluster=self._of_cluster() if consensus.is_leader else None,
             log_directories=tuple([each for each, _ in self._log_dirs.contents()]),
-            partitions=tuple([_partition(each) for each in self._replicas]),
+            partitions=tuple([_partition(each) for each in sliced(self._replicas)]),
             groups=self._groups.statistics(self._lag),
             transactions=self._transactions(),
             zookeeper=None if self._zookeeper is None else self._zookeeper(),
             traces=None if self._traces is None else self._traces(),
             certificates=self._certificates(),
-            waiting_requests=sum(len(each.waiting_commits) for each in self._replicas),
+            waiting_requests=sum(len(each.waiting_commits) for each in sliced(self._replicas)),
         )
 
     def _leader_changed(self, leader: NodeId | None, term: Term) -> None:
@@ -156,7 +157,7 @@ def _cluster(image: Image) -> ClusterStatistics:
     partitions = leaderless = moved = 0
     for topic in image.topics.values():
         partitions += len(topic.partitions)
-        for partition in topic.partitions:
+        for partition in sliced(topic.partitions):
             if partition.leader == NO_NODE:
                 leaderless += 1
             elif partition.leader != partition.preferred_leader:

@@ -8,15 +8,18 @@ watermark is learned again, the log starts at its first segment, and the cleaner
 from __future__ import annotations
 
 from collections.abc import Mapping
+from sys import intern
 from typing import Final
 
 from raftkafka.model.ids import Offset
+from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Disk
 
 RECOVERY_POINT_FILE: Final = "recovery-point-offset-checkpoint"
 HIGH_WATERMARK_FILE: Final = "replication-offset-checkpoint"
 LOG_START_FILE: Final = "log-start-offset-checkpoint"
 CLEANER_FILE: Final = "cleaner-offset-checkpoint"
+FILES: Final = (RECOVERY_POINT_FILE, HIGH_WATERMARK_FILE, LOG_START_FILE, CLEANER_FILE)
 VERSION: Final = 0
 
 Offsets = Mapping[tuple[str, int], Offset]
@@ -24,9 +27,14 @@ Offsets = Mapping[tuple[str, int], Offset]
 
 
 def encode(offsets: Offsets) -> bytes:
-    lines = [str(VERSION), str(len(offsets))]
-    lines += [f"{topic} {partition} {offset}" for (topic, partition), offset in sorted(offsets.items())]
-    return ("\n".join(lines) + "\n").encode("ascii")
+    """The content of a checkpoint, sorted by topic and partition. Has marks, so `offsets` must not change meanwhile."""
+    topics: dict[str, list[int]] = {}
+    for topic, partition in sliced(offsets):
+        topics.setdefault(topic, []).append(partition)
+    lines = [f"{VERSION}\n{len(offsets)}\n"]
+    for topic in sorted(topics):
+        lines += [f"{topic} {partition} {offsets[topic, partition]}\n" for partition in sliced(sorted(topics[topic]))]
+    return "".join(lines).encode("ascii")
 
 
 def decode(content: bytes) -> dict[tuple[str, int], Offset] | None:
@@ -35,7 +43,7 @@ def decode(content: bytes) -> dict[tuple[str, int], Offset] | None:
         lines = content.decode("ascii").splitlines()
         version, count = int(lines[0]), int(lines[1])
         rows = [line.split(" ") for line in lines[2:]]
-        offsets = {(topic, int(partition)): Offset(int(offset)) for topic, partition, offset in rows}
+        offsets = {(intern(topic), int(partition)): Offset(int(offset)) for topic, partition, offset in rows}
     except (ValueError, IndexError):
         return None
     if version != VERSION or count != len(offsets) or any(offset < 0 for offset in offsets.values()):

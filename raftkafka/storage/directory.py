@@ -15,6 +15,7 @@ import re
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace
+from sys import intern
 from typing import Final
 
 from raftkafka.model import topics
@@ -32,7 +33,6 @@ from raftkafka.model.ids import (
 )
 from raftkafka.ports.disk import Disk, Lock
 from raftkafka.storage import checkpoint
-from raftkafka.storage.checkpoint import Offsets
 from raftkafka.storage.inventory import INVENTORY_FILE, Inventory, ListedLog, LogName
 from raftkafka.storage.topic_ids import decode_topic_id, encode_topic_id
 
@@ -182,7 +182,7 @@ class LogDirectory:
         for name in self._disk.list_dir(self.path):
             path = f"{self.path}/{name}"
             if _DELETED.fullmatch(name):
-                self._remove(path)
+                self.remove(path)
                 continue
             match = _PARTITION.fullmatch(name)
             if match is None or not self._disk.exists(self._disk.real_path(path)):
@@ -195,7 +195,7 @@ class LogDirectory:
                 self._rename_aside(path)
                 continue
             key = TopicIdPartition(topic_id, partition)
-            found.append(FoundLog(topic_partition=key, topic=match["topic"], path=path))
+            found.append(FoundLog(topic_partition=key, topic=intern(match["topic"]), path=path))
         return found
 
     def take_inventory(self, found: Iterable[FoundLog], checkpointed: Iterable[LogName]) -> dict[LogName, ListedLog]:
@@ -275,16 +275,18 @@ class LogDirectory:
         path = self.partition_path(topic, topic_partition.partition)
         return self._disk.exists(path) and self._topic_id(path) in (None, topic_partition.topic_id)
 
-    async def delete(self, path: str, *, unique: bytes) -> None:
-        """Durably rename the partition directory at `path`, then remove it. `unique` is 16 random bytes."""
+    async def discard(self, path: str, *, unique: bytes) -> str:
+        """Durably rename the partition directory at `path` and return its new path, for `remove` or else for the next
+        start. `unique` is 16 random bytes.
+        """
         target = f"{path}.{unique.hex()}{DELETE_SUFFIX}"
         self._disk.rename(path, target)
         await self._disk.sync_names(self.path)
         self._strike(path)
-        self._remove(target)
+        return target
 
-    def _remove(self, path: str) -> None:
-        """Remove a partition directory. For a symbolic link, remove both the link and its target."""
+    def remove(self, path: str) -> None:
+        """Remove a partition directory. For a symbolic link, remove both the link and its target. Has marks."""
         target = self._disk.real_path(path)
         if target == path or self._disk.exists(f"{target}/{PARTITION_METADATA_FILE}"):
             self._disk.remove_tree(target)
@@ -324,8 +326,9 @@ class LogDirectory:
         """The checkpoint `file` (a name from `storage.checkpoint`) of this directory."""
         return dict(checkpoint.read(self._disk, f"{self.path}/{file}"))
 
-    async def write_offsets(self, file: str, offsets: Offsets) -> None:
-        await checkpoint.write(self._disk, f"{self.path}/{file}", offsets)
+    async def write_checkpoint(self, file: str, content: bytes) -> None:
+        """Durably replace the checkpoint `file` with the output of `checkpoint.encode`."""
+        await self._disk.replace(f"{self.path}/{file}", content)
 
     def mark_clean(self, broker_epoch: BrokerEpoch) -> None:
         """Write the clean-shutdown marker. Call this last, after all logs are synced and closed."""

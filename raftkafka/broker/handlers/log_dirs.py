@@ -14,6 +14,7 @@ from raftkafka.model.api.log_dirs import DescribedLogDir, DescribeLogDirs, Descr
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_OFFSET
+from raftkafka.model.slices import sliced
 from raftkafka.ports.probe import LogDirectoryStatistics
 
 
@@ -48,7 +49,7 @@ def _described(
                     size_bytes=each.log.size_bytes,
                     offset_lag=max(0, each.high_watermark - each.log.log_end_offset),
                 )
-                for each in partitions
+                for each in sliced(partitions)
                 if wanted is None or each.topic in wanted
             ]
         ),

@@ -90,9 +90,9 @@ class FoundLogs:
                     continue
                 target = self._dir_of[key]
                 if listed.topic_id is not None and name in target.arrived:
-                    for before, now in zip(opened.offsets(), target.offsets(), strict=True):
+                    for file, before in opened.unopened.items():
                         if name in before:
-                            now.setdefault(name, before[name])
+                            target.unopened[file].setdefault(name, before[name])
                 opened.strike(name)
 
     @property
@@ -116,11 +116,10 @@ class FoundLogs:
     def held(self) -> tuple[HeldLogs, ...]:
         """The logs that were here at the start, topic by topic."""
         topics: dict[TopicId, list[PartitionIndex]] = {}
-        for key in sorted(key for opened in self._dirs for key in opened.found):
-            topics.setdefault(key.topic_id, []).append(key.partition)
-        return tuple(
-            [HeldLogs(topic_id=topic_id, partitions=tuple(partitions)) for topic_id, partitions in topics.items()]
-        )
+        for opened in self._dirs:
+            for key in opened.found:
+                topics.setdefault(key.topic_id, []).append(key.partition)
+        return tuple([HeldLogs(topic_id=each, partitions=tuple(sorted(topics[each]))) for each in sorted(topics)])
 
     def admit_losses(self, image: Image) -> bool:
         """True when a log that this broker ought to have is missing. Its directory then gets a new id, so that the
@@ -146,10 +145,12 @@ class FoundLogs:
             for name, listed in list(opened.lost.items()):
                 if not _is_expected(image, name, listed, own):
                     opened.strike(name)
+            opened.drop_offsets_of_deleted(image.topics)
         missing = [
-            (f"{image.topics[key.topic_id].name}-{key.partition}", partition.leader)
-            for key, partition in image.partitions()
-            if own in partition.emptied and key not in self._dir_of
+            (f"{topic.name}-{each.index}", each.leader)
+            for topic in image.topics.values()
+            for each in topic.partitions
+            if own in each.emptied and TopicIdPartition(topic.topic_id, each.index) not in self._dir_of
         ]
         waiting = [name for name, leader in missing if leader == NO_NODE]
         fetched = [name for name, leader in missing if leader not in (NO_NODE, own)]

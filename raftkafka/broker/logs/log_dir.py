@@ -9,17 +9,19 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from asyncio.tasks import sleep
-from collections.abc import AsyncIterator, Callable, Iterable, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
+from operator import attrgetter
 from typing import Final
 
 from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.broker.logs.flusher import Flusher
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import DiskFullError, StorageError
-from raftkafka.model.ids import NO_BROKER_EPOCH, BrokerEpoch, Offset, TopicIdPartition
+from raftkafka.model.ids import NO_BROKER_EPOCH, BrokerEpoch, Offset, TopicId, TopicIdPartition
+from raftkafka.model.slices import sliced
 from raftkafka.ports.probe import LogDirectoryStatistics
 from raftkafka.storage import checkpoint
 from raftkafka.storage.directory import LogDirectory
@@ -27,10 +29,16 @@ from raftkafka.storage.inventory import ListedLog, LogName
 
 _log = logging.getLogger("raftkafka.log")
 
-LOGS_PER_TURN: Final = 16
-"""Logs examined or closed per loop iteration, at up to half a millisecond each."""
+OFFLINE_AT_ONCE: Final = 64
+"""So many replicas of a failed directory go offline at once and get a line in the log. The others follow in slices."""
 
 _Offsets = dict[LogName, Offset]
+_OFFSET_OF: Final[dict[str, Callable[[Partition], Offset]]] = {
+    checkpoint.HIGH_WATERMARK_FILE: attrgetter("high_watermark"),
+    checkpoint.CLEANER_FILE: attrgetter("log.compactor.cleaned_until"),
+    checkpoint.RECOVERY_POINT_FILE: attrgetter("log.recovery_point"),
+    checkpoint.LOG_START_FILE: attrgetter("log.log_start_offset"),
+}
 
 
 @dataclass(slots=True, eq=False)
@@ -46,108 +54,127 @@ class OpenLogDir:
     """Logs that are in the inventory but missing from the directory."""
     arrived: set[LogName]
     """Logs that are in the directory but not in its inventory."""
-    recovery_points: _Offsets
-    watermarks: _Offsets
-    log_starts: _Offsets
-    cleaner_offsets: _Offsets
+    unopened: dict[str, _Offsets]
+    """For each checkpoint file, the offsets that were read from it, without those of logs that have been opened since."""
     unfinished: dict[TopicIdPartition, str] = field(default_factory=dict)
     """New logs that could not be created as a whole, on a full disk for example, with the names of their topics."""
-    deleted: set[tuple[str, int]] = field(default_factory=set)
     writing: asyncio.Lock = field(default_factory=asyncio.Lock)
     partitions: dict[TopicIdPartition, Partition] = field(default_factory=dict)
     opening: int = 0
     failed: StorageError | None = None
-    written: dict[str, _Offsets] = field(default_factory=dict)
-    """The checkpoints that this process last wrote."""
+    stored: dict[str, _Offsets] = field(init=False)
+    """The content of each checkpoint file. It is unknown, and missing here, after a write has failed."""
+    written: set[str] = field(default_factory=set)
+    """The checkpoint files that this process has written."""
     found_by_name: dict[LogName, TopicIdPartition] = field(init=False)
     """`found` indexed by name, which is unique within a directory."""
 
     def __post_init__(self) -> None:
         self.found_by_name = {(topic, int(key.partition)): key for key, topic in self.found.items()}
-
-    def offsets(self) -> tuple[_Offsets, ...]:
-        """The checkpoints as they were read."""
-        return (self.recovery_points, self.watermarks, self.log_starts, self.cleaner_offsets)
+        self.stored = {file: dict(offsets) for file, offsets in self.unopened.items()}
 
     def strike(self, name: LogName) -> None:
         """Stop expecting this log in the directory."""
         self.lost.pop(name, None)
         self.directory.inventory.remove(name)
 
-    async def forget_checkpoints(self, name: LogName) -> None:
-        """Remove the checkpoints of this name, so that a new topic never inherits those of an older one."""
-        if name in self.deleted or any(name in offsets for offsets in self.offsets()):
-            for offsets in self.offsets():
+    def drop_offsets(self, names: Iterable[LogName]) -> None:
+        """Leave the offsets that were read for these logs out of later checkpoints."""
+        for name in names:
+            for offsets in self.unopened.values():
                 offsets.pop(name, None)
-            self.deleted.discard(name)
-            await self.write_watermarks()
-            await self.write_recovery_points()
-            await self.write_log_starts()
-            await self.write_cleaner_offsets()
 
-    async def _write_offsets(self, file: str, offsets: _Offsets) -> None:
-        """Replace a checkpoint. It is written every few seconds, so this also detects that an idle directory has
+    def drop_offsets_of_deleted(self, topics: Container[TopicId]) -> None:
+        """Drop the offsets of all logs that cannot return, so that one write serves all topics that reuse their names."""
+        self.drop_offsets([name for name, key in self.found_by_name.items() if key.topic_id not in topics])
+        for offsets in self.unopened.values():
+            self.drop_offsets(set(offsets).difference(self.found_by_name, self.lost))
+
+    async def forget_checkpoints(self, name: LogName) -> None:
+        """Durably remove the offsets of this name, so that a new topic never inherits those of an older one."""
+        self.drop_offsets([name])
+        async with self.writing:
+            for file in _OFFSET_OF:
+                # A new log starts with 0 in every checkpoint.
+                if file not in self.stored or self.stored[file].get(name):
+                    await self._write(file)
+
+    async def write_checkpoint(self, file: str) -> None:
+        """Bring a checkpoint up to date. This happens every few seconds, so it also detects that an idle directory has
         disappeared.
 
         Raises:
             StorageError: the write failed; unless the disk is full, the directory is offline.
         """
-        if not self.is_there():
-            raise StorageError(f"the log directory {self.directory.path} is offline: {self.failed}")
-        if self.written.get(file) == offsets:
-            return
-        with self.taking_offline(StorageError, unless=DiskFullError):
-            await self.directory.write_offsets(file, offsets)
-        self.written[file] = offsets
-
-    async def write_watermarks(self) -> None:
         async with self.writing:
-            offsets = {name_of(each): each.high_watermark for each in self.partitions.values()}
-            # Logs that are not open yet keep their checkpointed high watermark.
-            await self._write_offsets(checkpoint.HIGH_WATERMARK_FILE, {**self.watermarks, **offsets})
+            await self._write(file)
 
     async def write_recovery_points(self) -> None:
-        # Write these first: a truncated log needs its limit until this checkpoint no longer exceeds its end.
-        await self.write_cleaner_offsets()
         async with self.writing:
-            points = [(each, each.log.recovery_point) for each in self.partitions.values()]
-            offsets = {name_of(each): point for each, point in points}
-            await self._write_offsets(checkpoint.RECOVERY_POINT_FILE, {**self.recovery_points, **offsets})
-            for partition, point in points:
-                # A log that was truncated meanwhile still needs its limit: the checkpoint exceeds its end.
-                if partition.log.recovery_point >= point:
-                    partition.log.recovery_point_saved()
+            # Write these first: a truncated log needs its limit until this checkpoint no longer exceeds its end.
+            partitions = list(self.partitions.values())
+            cleaned = await self._write(checkpoint.CLEANER_FILE)
+            points = await self._write(checkpoint.RECOVERY_POINT_FILE)
+            await in_slices(self._note_saved, partitions, points, cleaned)
 
-    async def write_log_starts(self) -> None:
-        async with self.writing:
-            offsets = {name_of(each): each.log.log_start_offset for each in self.partitions.values()}
-            await self._write_offsets(checkpoint.LOG_START_FILE, {**self.log_starts, **offsets})
+    def _note_saved(self, partitions: list[Partition], points: _Offsets, cleaned: _Offsets) -> None:
+        for each in sliced(partitions):
+            log, name = each.log, each.name
+            # A log that was truncated meanwhile still needs its limit: a checkpoint exceeds its end.
+            is_covered = log.recovery_point >= points.get(name, 0) and log.compactor.cleaned_until >= cleaned.get(
+                name, 0
+            )
+            if is_covered and self.holds(each):
+                log.recovery_point_saved()
 
-    async def write_cleaner_offsets(self) -> None:
-        async with self.writing:
-            offsets = {
-                name_of(each): each.log.compactor.cleaned_until
-                for each in self.partitions.values()
-                if each.log.compactor.cleaned_until > 0
-            }
-            known = {name: offset for name, offset in self.cleaner_offsets.items() if name not in offsets}
-            if offsets or known:
-                await self._write_offsets(checkpoint.CLEANER_FILE, {**known, **offsets})
+    async def _write(self, file: str) -> _Offsets:
+        """Replace a checkpoint if it is outdated, and return its content. The caller holds `writing`."""
+        if not self.is_there():
+            raise StorageError(f"the log directory {self.directory.path} is offline: {self.failed}")
+        offsets = await in_slices(self._offsets, file)
+        if offsets == self.stored.get(file) and (file in self.written or file == checkpoint.CLEANER_FILE):
+            return offsets
+        content = await in_slices(checkpoint.encode, offsets)
+        self.stored.pop(file, None)
+        with self.taking_offline(StorageError, unless=DiskFullError):
+            await self.directory.write_checkpoint(file, content)
+        self.stored[file] = offsets
+        self.written.add(file)
+        return offsets
 
-    async def close(self, broker_epoch: BrokerEpoch) -> None:
-        if any(each.offline is not None for each in self.partitions.values()):
-            return
+    def _offsets(self, file: str) -> _Offsets:
+        offset_of, keeps_zero = _OFFSET_OF[file], file != checkpoint.CLEANER_FILE
+        offsets = dict(self.unopened[file])
+        for each in sliced(list(self.partitions.values())):
+            if (offset := offset_of(each)) > 0 or keeps_zero:
+                offsets[each.name] = offset
+        return offsets
+
+    def holds(self, partition: Partition) -> bool:
+        """False once the log is being deleted or set aside."""
+        return self.partitions.get(partition.topic_partition) is partition
+
+    def online(self) -> Iterator[Partition]:
+        """The partitions that are online when their turn comes. Has marks."""
+        return (each for each in sliced(list(self.partitions.values())) if each.offline is None and self.holds(each))
+
+    def _close_logs(self) -> None:
         refusal: DiskFullError | None = None
-        async for partition in in_turns(self.partitions.values()):
+        for partition in sliced(list(self.partitions.values())):
             try:
                 partition.log.close()
             except DiskFullError as error:
                 refusal = error
         if refusal is not None:
             raise refusal
-        await self.write_watermarks()
+
+    async def close(self, broker_epoch: BrokerEpoch) -> None:
+        if any(each.offline is not None for each in self.partitions.values()):
+            return
+        await in_slices(self._close_logs)
+        await self.write_checkpoint(checkpoint.HIGH_WATERMARK_FILE)
         await self.write_recovery_points()
-        await self.write_log_starts()
+        await self.write_checkpoint(checkpoint.LOG_START_FILE)
         # A log that was never opened was never recovered, and a clean marker would make the next start trust it.
         known = self.directory.was_clean or self.found.keys() <= self.partitions.keys()
         if self.failed is None and known:
@@ -181,12 +208,19 @@ class OpenLogDir:
         if self.failed is not None:
             return
         self.failed = error
-        for partition in self.partitions.values():
+        partitions = list(self.partitions.values())
+        # Every log refuses appends from now on, even if its replica goes offline a little later.
+        for partition in partitions:
             partition.log.take_offline(error)
+        for partition in partitions[:OFFLINE_AT_ONCE]:
             partition.take_offline(error)
+        if rest := partitions[OFFLINE_AT_ONCE:]:
+            _log.error("%d more partitions in %s go offline", len(rest), self.directory.path)
+            in_slices(_take_offline, rest, error)
         self.on_failure(error)
 
     def statistics(self) -> LogDirectoryStatistics:
+        """Has marks."""
         free = capacity = None
         # A device that has failed may not even answer.
         if self.failed is None:
@@ -196,19 +230,12 @@ class OpenLogDir:
             path=self.directory.path,
             # A removed or unmounted directory may be noticed here first, because open files keep working.
             is_online=capacity is not None,
-            size_bytes=sum(partition.log.size_bytes for partition in self.partitions.values()),
+            size_bytes=sum(partition.log.size_bytes for partition in sliced(list(self.partitions.values()))),
             free_bytes=free,
             capacity_bytes=capacity,
         )
 
 
-async def in_turns(partitions: Iterable[Partition]) -> AsyncIterator[Partition]:
-    """Iterate over a snapshot of the partitions, yielding to the event loop periodically."""
-    for at, partition in enumerate(list(partitions), start=1):
-        yield partition
-        if at % LOGS_PER_TURN == 0:
-            await sleep(0)
-
-
-def name_of(partition: Partition) -> LogName:
-    return (partition.topic, int(partition.topic_partition.partition))
+def _take_offline(partitions: list[Partition], error: StorageError) -> None:
+    for partition in sliced(partitions):
+        partition.take_offline(error, level=logging.DEBUG)

@@ -2,13 +2,13 @@
 
 Layer 3. A directory that fails or disappears stays offline until the process ends, because after a failed sync data may
 be lost even if a retry succeeds. The other directories keep working. A full disk is not a failure: its data can be read
-(see `disk_space`). Operations on all logs run in batches and yield to the event loop in between.
+(see `disk_space`). Operations on all logs run in slices.
 """
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 
@@ -16,8 +16,9 @@ from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.broker.logs.flusher import Flusher
 from raftkafka.broker.logs.found_logs import FoundLogs, is_wanted
-from raftkafka.broker.logs.log_dir import OpenLogDir, in_turns, name_of
+from raftkafka.broker.logs.log_dir import OpenLogDir
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.model.errors import (
     CorruptionError,
@@ -35,12 +36,13 @@ from raftkafka.model.ids import (
     Offset,
     TopicIdPartition,
 )
-from raftkafka.model.settings.values import FlushPolicy
+from raftkafka.model.settings.values import FlushPolicy, LogSettings
+from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.disk import Disk
 from raftkafka.ports.probe import LogDirectoryStatistics, Probe
 from raftkafka.storage import checkpoint
-from raftkafka.storage.config import log_config
+from raftkafka.storage.config import LogConfig, log_config
 from raftkafka.storage.directory import LogDirectory, write_identity
 from raftkafka.storage.log import Log
 from raftkafka.storage.open_segments import OpenSegments
@@ -84,6 +86,7 @@ class LogDirs:
         self._dir_of: dict[TopicIdPartition, OpenLogDir] = {}
         self.found = FoundLogs(node_id=settings.node_id, dirs=self._dirs, dir_of=self._dir_of, new_id=new_id)
         self._broker_epoch = NO_BROKER_EPOCH
+        self._last_config: tuple[LogSettings, Mapping[str, str], LogConfig] | None = None
         self._unusable: dict[str, StorageError] = {}
         """Log directories that could not be opened; they are offline."""
         self.cluster_id = ""
@@ -134,20 +137,17 @@ class LogDirs:
             arrived = {
                 (log.topic, int(log.topic_partition.partition)) for log in found
             } - directory.inventory.logs.keys()
-            recovery_points = directory.read_offsets(checkpoint.RECOVERY_POINT_FILE)
-            watermarks = directory.read_offsets(checkpoint.HIGH_WATERMARK_FILE)
+            offsets = {file: directory.read_offsets(file) for file in checkpoint.FILES}
+            named = [*offsets[checkpoint.RECOVERY_POINT_FILE], *offsets[checkpoint.HIGH_WATERMARK_FILE]]
             opened = OpenLogDir(
                 directory=directory,
                 flusher=Flusher(disk=self._disk, probe=self._probe, on_failure=lambda error: opened.fail(error)),  # noqa: PLW0108
                 space=DiskSpace(self._disk, path, changed=self._went_offline),
                 on_failure=self._failed,
                 found={log.topic_partition: log.topic for log in found},
-                lost=directory.take_inventory(found, {**recovery_points, **watermarks}),
+                lost=directory.take_inventory(found, named),
                 arrived=arrived,
-                recovery_points=recovery_points,
-                watermarks=watermarks,
-                log_starts=directory.read_offsets(checkpoint.LOG_START_FILE),
-                cleaner_offsets=directory.read_offsets(checkpoint.CLEANER_FILE),
+                unopened=offsets,
             )
             for key, topic in list(opened.found.items()):
                 self._dir_of[key] = self.found.newer_copy(key, topic, opened)
@@ -219,17 +219,18 @@ class LogDirs:
                 if each is not opened:
                     each.strike(name)
                 await each.forget_checkpoints(name)
+        offsets = {file: Offset(known.get(name, 0)) for file, known in opened.unopened.items()}
         log = await Log.open(
             self._disk,
             path,
             topic_partition=key,
             topic=topic.name,
-            config=log_config(self._live.log, topic.configs),
+            config=self._config_of(topic),
             clean=opened.directory.was_clean and existed,
-            recovery_point=Offset(opened.recovery_points.get(name, 0) if existed else 0),
-            log_start_offset=Offset(opened.log_starts.get(name, 0) if existed else 0),
+            recovery_point=offsets[checkpoint.RECOVERY_POINT_FILE],
+            log_start_offset=offsets[checkpoint.LOG_START_FILE],
             now_ms=self._clock.now_ms(),
-            cleaned_until=Offset(opened.cleaner_offsets.get(name, 0) if existed else 0),
+            cleaned_until=offsets[checkpoint.CLEANER_FILE],
             open_segments=self._open_segments,
         )
         partition = Partition(
@@ -238,7 +239,7 @@ class LogDirs:
             node_id=settings.node_id,
             flusher=opened.flusher,
             flush_policy=settings.log.flush_policy,
-            high_watermark=Offset(opened.watermarks.get(name, 0) if existed else 0),
+            high_watermark=offsets[checkpoint.HIGH_WATERMARK_FILE],
             now=self._now,
             lag_time_max_s=settings.replica.lag_time_max_ms / 1000,
             isr_may_change=self._isr_may_change,
@@ -247,6 +248,7 @@ class LogDirs:
             space=opened.space,
         )
         opened.partitions[key] = partition
+        opened.drop_offsets([name])
         if not log.is_saved:
             # Recovered bytes may still be in the page cache only.
             opened.flusher.request(partition)
@@ -256,9 +258,16 @@ class LogDirs:
 
     def configure(self, partition: Partition, topic: Topic) -> None:
         """Apply the current topic configs and broker settings to the log."""
-        config = log_config(self._live.log, topic.configs)
-        if partition.log.config != config:
+        config = self._config_of(topic)
+        if partition.log.config is not config:
             partition.log.reconfigure(config)
+
+    def _config_of(self, topic: Topic) -> LogConfig:
+        """The partitions of a topic come in a row, and share one value."""
+        last, settings = self._last_config, self._live.log
+        if last is None or last[0] is not settings or last[1] != topic.configs:
+            last = self._last_config = (settings, topic.configs, log_config(settings, topic.configs))
+        return last[2]
 
     def _forget_displaced(self, opened: OpenLogDir, key: TopicIdPartition, name: str) -> None:
         """Forget the log of an older topic of this name, which `LogDirectory.create` moves aside. The new log takes its
@@ -287,9 +296,12 @@ class LogDirs:
         path = opened.directory.partition_path(partition.topic, partition.topic_partition.partition)
         partition.log.close(to_be_deleted=True)
         with opened.taking_offline(StorageError, unless=DiskFullError):
-            await opened.directory.delete(path, unique=self._new_id())
+            await self._delete_directory(opened, path)
         del self._dir_of[partition.topic_partition]
         _log.debug("%s: deleted", partition)
+
+    async def _delete_directory(self, opened: OpenLogDir, path: str) -> None:
+        await in_slices(opened.directory.remove, await opened.directory.discard(path, unique=self._new_id()))
 
     def _let_go(self, partition: Partition) -> OpenLogDir:
         """Forget a partition, but keep its location until the log is removed. A later log of the same name inherits
@@ -298,7 +310,6 @@ class LogDirs:
         opened = self._dir_of[partition.topic_partition]
         opened.partitions.pop(partition.topic_partition, None)
         opened.found.pop(partition.topic_partition, None)
-        opened.deleted.add(name_of(partition))
         opened.flusher.forget(partition)
         return opened
 
@@ -316,27 +327,34 @@ class LogDirs:
     async def delete_strays(self, image: Image) -> None:
         """Delete the logs that the image does not assign to this broker: those found at the start, and unfinished ones."""
         for opened in self._online():
-            for key, topic in [*opened.found.items(), *opened.unfinished.items()]:
-                if is_wanted(image, key, self._settings.node_id) or key in opened.partitions:
-                    continue
+            for key, topic in await in_slices(self._strays, opened, image):
                 opened.found.pop(key, None)
                 opened.unfinished.pop(key, None)
                 self._dir_of.pop(key, None)
                 path = opened.directory.partition_path(topic, key.partition)
                 if not opened.directory.has(topic, key):
                     continue
+                opened.drop_offsets([(topic, int(key.partition))])
                 _log.info(
                     "%s-%d: deleting the log, the partition is no longer assigned to this broker", topic, key.partition
                 )
                 with suppress(StorageError), opened.taking_offline(StorageError):
-                    await opened.directory.delete(path, unique=self._new_id())
+                    await self._delete_directory(opened, path)
                 if opened.failed is not None:
                     break
+
+    def _strays(self, opened: OpenLogDir, image: Image) -> list[tuple[TopicIdPartition, str]]:
+        logs = {**opened.found, **opened.unfinished}
+        return [
+            (key, topic)
+            for key, topic in sliced(logs.items())
+            if key not in opened.partitions and not is_wanted(image, key, self._settings.node_id)
+        ]
 
     # Maintenance
 
     async def checkpoint_watermarks(self) -> None:
-        await self._in_each(OpenLogDir.write_watermarks)
+        await self._in_each(lambda opened: opened.write_checkpoint(checkpoint.HIGH_WATERMARK_FILE))
 
     async def checkpoint_recovery_points(self) -> None:
         """Sync dirty logs, then record the offsets at which crash recovery can start."""
@@ -344,7 +362,7 @@ class LogDirs:
         await self._in_each(OpenLogDir.write_recovery_points)
 
     async def checkpoint_log_starts(self) -> None:
-        await self._in_each(OpenLogDir.write_log_starts)
+        await self._in_each(lambda opened: opened.write_checkpoint(checkpoint.LOG_START_FILE))
 
     async def save_log_starts(self, partitions: Iterable[Partition]) -> None:
         """Make the log starts of these partitions durable (DeleteRecords), then remove the segments that are entirely
@@ -353,27 +371,27 @@ class LogDirs:
         Raises:
             StorageError: a write failed.
         """
-        moved: dict[int, list[Partition]] = {}
+        moved: dict[OpenLogDir, list[Partition]] = {}
         for partition in partitions:
             opened = self._dir_of.get(partition.topic_partition)
             if opened is not None:
-                moved.setdefault(self._dirs.index(opened), []).append(partition)
-        for at, here in moved.items():
+                moved.setdefault(opened, []).append(partition)
+        for opened, here in moved.items():
             try:
-                await self._dirs[at].write_log_starts()
+                await opened.write_checkpoint(checkpoint.LOG_START_FILE)
             except DiskFullError:
                 # Delete the segments first to make room for the checkpoint. The request is not answered yet.
-                self._delete_segments_of(self._dirs[at], here)
-                await self._dirs[at].write_log_starts()
-            self._delete_segments_of(self._dirs[at], here)
+                await in_slices(self._delete_segments_of, opened, here)
+                await opened.write_checkpoint(checkpoint.LOG_START_FILE)
+            await in_slices(self._delete_segments_of, opened, here)
 
     def _delete_segments_of(self, opened: OpenLogDir, partitions: Iterable[Partition]) -> None:
-        for partition in partitions:
-            if opened.partitions.get(partition.topic_partition) is partition and partition.offline is None:
+        for partition in sliced(partitions):
+            if opened.holds(partition) and partition.offline is None:
                 self._delete_old_segments(partition)
 
     def contents(self) -> list[tuple[LogDirectoryStatistics, tuple[Partition, ...]]]:
-        """Each directory with its partitions."""
+        """Each directory with its partitions. Has marks."""
         opened = [(each.statistics(), tuple(each.partitions.values())) for each in self._dirs]
         return [*opened, *((_offline(path), ()) for path in self._unusable)]
 
@@ -384,23 +402,24 @@ class LogDirs:
         """Note how far the log has been compacted."""
         opened = self._dir_of.get(partition.topic_partition)
         if opened is not None and opened.failed is None:
-            await opened.write_cleaner_offsets()
+            await opened.write_checkpoint(checkpoint.CLEANER_FILE)
 
     async def flush_all(self) -> None:
-        for opened in self._online():
-            async for partition in in_turns(opened.partitions.values()):
-                if partition.offline is None and not partition.log.is_saved:
+        def request_in(opened: OpenLogDir) -> None:
+            for partition in opened.online():
+                if not partition.log.is_saved:
                     opened.flusher.request(partition)
+
+        for opened in self._online():
+            await in_slices(request_in, opened)
             await opened.flusher.next_sync()
 
     async def delete_old_segments(self) -> None:
         """Retention, over whole closed segments below the high watermark."""
 
         async def delete_in(opened: OpenLogDir) -> None:
-            async for partition in in_turns(opened.partitions.values()):
-                if partition.offline is None and opened.partitions.get(partition.topic_partition) is partition:
-                    self._delete_old_segments(partition)
-            await opened.write_log_starts()
+            await in_slices(self._delete_segments_of, opened, list(opened.partitions.values()))
+            await opened.write_checkpoint(checkpoint.LOG_START_FILE)
 
         await self._in_each(delete_in)
 
@@ -419,9 +438,13 @@ class LogDirs:
     async def expire_producers(self) -> None:
         """Forget idempotent producers that have been idle for `producer.id.expiration.ms`."""
         expiration_ms = self._live.log.producer_id_expiration_ms
-        for opened in self._online():
-            async for partition in in_turns(opened.partitions.values()):
+
+        def expire_in(opened: OpenLogDir) -> None:
+            for partition in opened.online():
                 partition.log.expire_producers(now_ms=self._clock.now_ms(), expiration_ms=expiration_ms)
+
+        for opened in self._online():
+            await in_slices(expire_in, opened)
 
     # Shutdown
 
@@ -477,9 +500,10 @@ class LogDirs:
         other data too.
         """
         opened = self._dir_of.get(partition.topic_partition)
-        if opened is None or opened.partitions.get(partition.topic_partition) is not partition:
+        if opened is None or not opened.holds(partition):
             return  # deleted meanwhile, and its files with it
-        _log.error("%s: %s, the log directory %s goes offline", partition, error, opened.directory.path)
+        if opened.failed is None:
+            _log.error("%s: %s, the log directory %s goes offline", partition, error, opened.directory.path)
         opened.fail(error)
 
     def _failed(self, error: StorageError) -> None:

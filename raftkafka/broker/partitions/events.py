@@ -1,28 +1,28 @@
 """Logs what has happened to the partitions of this node, in one line for many partitions.
 
 Layer 3. A failover changes thousands of partitions in several steps. The steps of one second are compared later and in
-turns, so logging does not delay the failover. `rk why` has the history of a single partition.
+slices, so logging does not delay the failover. `rk why` has the history of a single partition.
 """
 
 from __future__ import annotations
 
 import asyncio
 import logging
-from asyncio.tasks import sleep
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Final
 
 from raftkafka.broker import background
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image, PartitionState
 from raftkafka.model.ids import NO_NODE, NodeId
+from raftkafka.model.slices import sliced
 
 _log = logging.getLogger("raftkafka.partition")
 
 COLLECT_S: Final = 1.0
-PARTITIONS_PER_TURN: Final = 1_000
 TOPICS_MAX: Final = 4
 PARTITIONS_MAX: Final = 3
 """So many topics, and so many partitions of each, get lines of their own, by which the journal can be filtered."""
@@ -65,22 +65,20 @@ class PartitionEvents:
                 with suppress(TimeoutError):
                     async with asyncio.timeout(COLLECT_S):
                         await self._stopping.wait()
-                for event, topics in (await self._collect()).items():
+                for event, topics in (await in_slices(self._collect)).items():
                     _tell(event, topics)
         finally:
             self._task = None
 
-    async def _collect(self) -> dict[_Event, dict[str, set[int]]]:
+    def _collect(self) -> dict[_Event, dict[str, set[int]]]:
         steps, self._steps = self._steps, []
         found: dict[_Event, dict[str, set[int]]] = {}
         for before, after, changes in steps:
-            for count, key in enumerate(changes.partitions, start=1):
+            for key in sliced(changes.partitions):
                 topic = after.topics.get(key.topic_id) or before.topics.get(key.topic_id)
                 for event in self._events(before.partition(key), after.partition(key)):
                     assert topic is not None
                     found.setdefault(event, {}).setdefault(topic.name, set()).add(key.partition)
-                if count % PARTITIONS_PER_TURN == 0:
-                    await sleep(0)
         return found
 
     def _events(self, old: PartitionState | None, new: PartitionState | None) -> Iterator[_Event]:

@@ -77,6 +77,8 @@ class Partition:
     ) -> None:
         self.log = log
         self.topic = topic
+        self.name = (topic, int(log.topic_partition.partition))
+        """Its key in the checkpoints."""
         self.is_internal = topic in INTERNAL_TOPICS
         self.topic_partition: TopicIdPartition = log.topic_partition
         self.counters = PartitionCounters()
@@ -88,6 +90,8 @@ class Partition:
         self.state: PartitionState | None = None
         self.min_insync_replicas = 1
         self.offline: StorageError | CorruptionError | None = None
+        self.on_offline: Callable[[Partition], None] | None = None
+        """Set by the replica table."""
         self._node_id = node_id
         self._flusher = flusher
         self._counts_flushed = flush_policy is FlushPolicy.GROUP
@@ -100,7 +104,8 @@ class Partition:
         self.space = space
         self._refusal: DiskFullError | None = None
         self._follower_starts: dict[NodeId, Offset] = {}
-        self._starts_moved = asyncio.Event()
+        self._starts_moved: asyncio.Event | None = None
+        """Created on first use: most partitions never get DeleteRecords."""
 
     def __str__(self) -> str:
         return f"{self.topic}-{self.topic_partition.partition}"
@@ -215,7 +220,7 @@ class Partition:
         self.waiting_commits.fail(code)
         self.waiting_fetches.role_changed()
 
-    def take_offline(self, error: StorageError | CorruptionError) -> None:
+    def take_offline(self, error: StorageError | CorruptionError, *, level: int = logging.ERROR) -> None:
         """Stop serving this replica: its bytes are damaged or its disk is gone (I15).
 
         A full disk, or a process without descriptors, is neither: the log is as it was, and a later try may succeed.
@@ -225,7 +230,9 @@ class Partition:
             return
         if self.offline is None:
             self.offline = error
-            _log.error("%s goes offline: %s", self, error)
+            _log.log(level, "%s goes offline: %s", self, error)
+            if self.on_offline is not None:
+                self.on_offline(self)
             self.close(ErrorCode.KAFKA_STORAGE_ERROR)
             self._went_offline()
 
@@ -246,7 +253,8 @@ class Partition:
             self.waiting_commits.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         self.waiting_fetches.role_changed()
         self._follower_starts.clear()
-        self._starts_moved.set()
+        if self._starts_moved is not None:
+            self._starts_moved.set()
 
     # Checks
 
@@ -386,7 +394,8 @@ class Partition:
         assert self.leader is not None
         if self._follower_starts.get(node_id) != log_start_offset:
             self._follower_starts[node_id] = log_start_offset
-            self._starts_moved.set()
+            if self._starts_moved is not None:
+                self._starts_moved.set()
         moved = self.leader.on_fetch(
             node_id,
             fetch_offset=fetch_offset,
@@ -436,6 +445,7 @@ class Partition:
 
     async def log_starts_moved(self, *, timeout_s: float) -> None:
         """Wait up to `timeout_s` for a follower to report a new log start."""
+        self._starts_moved = self._starts_moved or asyncio.Event()
         self._starts_moved.clear()
         try:
             async with asyncio.timeout(timeout_s):

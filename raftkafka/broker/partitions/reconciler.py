@@ -1,7 +1,7 @@
 """Brings this node's partitions in line with the image: open, lead, follow, delete.
 
 Layer 3. The image is the desired state; the replica table is the actual state. Open logs change role in the loop
-iteration that applies the change, so failover is not delayed. Thousands of changes are spread over several iterations,
+iteration that applies the change, so failover is not delayed. Thousands of changes are handled in slices,
 starting with the partitions that this node leads, because other nodes wait for them. Partitions that need disk work
 (opening, deleting) are marked dirty for a single worker, so a burst of changes costs one pass per partition.
 """
@@ -10,9 +10,9 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from asyncio.tasks import sleep
-from collections.abc import Callable, Iterable
-from itertools import islice
+from collections import OrderedDict, deque
+from collections.abc import Callable, Collection, Iterable
+from itertools import chain
 from typing import Protocol
 
 from raftkafka.broker import background
@@ -21,19 +21,21 @@ from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.fetcher import Fetchers
+from raftkafka.broker.turns import in_reserved_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image, PartitionState, Topic
 from raftkafka.model.api.broker_lifecycle import OfflineReplica
 from raftkafka.model.errors import CorruptionError, DiskFullError, ErrorCode, InvariantViolationError, StorageError
-from raftkafka.model.ids import NO_NODE, NodeId, TopicIdPartition
+from raftkafka.model.ids import NO_NODE, NodeId, TopicId, TopicIdPartition
+from raftkafka.model.slices import sliced
 
 _log = logging.getLogger("raftkafka.reconciler")
 
-LOGS_PER_TURN = 8
-"""Logs opened or deleted in one turn of the loop, at some milliseconds each."""
+LOGS_AT_ONCE = 8
+"""Logs that are opened or deleted concurrently. Each step between two waits for the disk takes under a millisecond."""
 
-ROLES_PER_TURN = 256
-"""Role changes per loop iteration; together they take a few milliseconds."""
+ROLES_AT_ONCE = 64
+"""A change of at most so many partitions takes effect before the listener returns."""
 
 OFFLINE_MAX = 1_000
 """Maximum offline replicas reported in one heartbeat."""
@@ -83,10 +85,12 @@ class Reconciler:
         self._live = live
         self._log_settings = live.log
         self._role_changed = role_changed
-        self._changed: dict[TopicIdPartition, None] = {}
-        """Partitions whose role still has to be updated, in order."""
-        self._turn: asyncio.Handle | None = None
-        self._dirty: dict[TopicIdPartition, None] = {}
+        self._changed: set[TopicIdPartition] = set()
+        """Partitions whose role or configs still have to be updated."""
+        self._batches: deque[Collection[TopicIdPartition]] = deque()
+        """The same partitions, in the order of the changes."""
+        self._roles: asyncio.Task[None] | None = None
+        self._dirty: OrderedDict[TopicIdPartition, None] = OrderedDict()
         """Partitions whose log is to be opened or deleted, in order."""
         self._work = asyncio.Event()
         self._progress = asyncio.Event()
@@ -116,36 +120,34 @@ class Reconciler:
             self._may_lead = True
             image = self._store.image
             self._logs.image_is_current(image)
-            for key, state in image.partitions():
-                held = self._replicas.get(key)
-                if self._node_id in state.replicas:
-                    waits = held is None or state.leader == self._node_id or held.offline is not None
-                else:
-                    waits = held is not None
-                if waits:
-                    self._changed[key] = None
-            self._begin_turns()
+            own = [key for key, state in image.partitions() if self._node_id in state.replicas]
+            self._update({*own, *self._replicas.keys()})
         self._work.set()
 
     def offline(self) -> tuple[OfflineReplica, ...]:
         """Up to OFFLINE_MAX replicas to report as offline. If there are more, reports rotate through those that the
         controller still relies on.
         """
-        unopened = [
-            OfflineReplica(topic_id=key.topic_id, partition=key.partition, damaged=isinstance(error, CorruptionError))
-            for key, error in self.failed.items()
-        ]
-        lost = (*self._replicas.offline(), *unopened)
-        if len(lost) <= OFFLINE_MAX:
-            return lost
-        counted = tuple([each for each in lost if self._is_counted_on(each)])
-        start = self._told % max(1, len(counted))
-        self._told = start + OFFLINE_MAX
-        return (*counted[start:], *counted[:start])[:OFFLINE_MAX]
+        lost = [*self._replicas.lost(), *self.failed]
+        if len(lost) > OFFLINE_MAX:
+            counted = [key for key in lost if self._is_counted_on(key)]
+            start = self._told % max(1, len(counted))
+            self._told = start + OFFLINE_MAX
+            lost = [*counted[start:], *counted[:start]][:OFFLINE_MAX]
+        return tuple(
+            [
+                OfflineReplica(topic_id=key.topic_id, partition=key.partition, damaged=self._is_damaged(key))
+                for key in lost
+            ]
+        )
 
-    def _is_counted_on(self, lost: OfflineReplica) -> bool:
-        state = self._store.image.partition(TopicIdPartition(lost.topic_id, lost.partition))
-        return state is not None and (self._node_id in state.isr or (lost.damaged and self._node_id in state.elr))
+    def _is_damaged(self, key: TopicIdPartition) -> bool:
+        held = self._replicas.get(key)
+        return isinstance(self.failed.get(key), CorruptionError) if held is None else held.is_damaged
+
+    def _is_counted_on(self, key: TopicIdPartition) -> bool:
+        state, own = self._store.image.partition(key), self._node_id
+        return state is not None and (own in state.isr or (own in state.elr and self._is_damaged(key)))
 
     @property
     def is_current(self) -> bool:
@@ -165,58 +167,70 @@ class Reconciler:
 
     async def stop(self) -> None:
         self._changed.clear()
-        if self._task is not None:
-            self._task.cancel()
-            await asyncio.wait([self._task])
+        tasks = [task for task in (self._roles, self._task) if task is not None]
+        self._task = None
+        for task in tasks:
+            task.cancel()
+        if tasks:
+            await asyncio.wait(tasks)
 
     def _on_change(self, image: Image, changes: Changes) -> None:
         if self._task is None:
             return
-        # Apply configs before roles: a leader needs the new minimum before it adopts a smaller ISR.
-        if changes.configs or self._log_settings is not self._live.log:
-            self._configure(image, changes)
-        keys = sorted(changes.partitions)
-        if keys:
-            _log.debug("%d partitions changed", len(keys))
-        if len(keys) > ROLES_PER_TURN or changes.topics_deleted:
-            keys.sort(key=lambda each: self._rank(image, each))
-        self._changed.update(dict.fromkeys(keys))
-        self._begin_turns()
+        self._update(changes.partitions)
+        if self._log_settings is not self._live.log:
+            self._log_settings = self._live.log
+            self._update(self._replicas.keys())
+        elif changes.configs:
+            topics = [image.topics[each] for each in changes.configs if each in image.topics]
+            self._update(
+                [TopicIdPartition(topic.topic_id, each.index) for topic in topics for each in topic.partitions]
+            )
 
-    def _rank(self, image: Image, key: TopicIdPartition) -> int:
+    def _update(self, keys: Collection[TopicIdPartition]) -> None:
+        """Give these partitions the roles and configs of the image: a few at once, many in slices."""
+        if not keys:
+            return
+        _log.debug("%d partitions changed", len(keys))
+        self._changed.update(keys)
+        if self._roles is None and len(keys) <= ROLES_AT_ONCE:
+            for key in sorted(keys, key=lambda each: (self._rank(each), each)):
+                self._update_one(key)
+            return
+        self._batches.append(keys)
+        if self._roles is None:
+            self._roles = background.start(self._take_roles(), name="role changes")
+
+    async def _take_roles(self) -> None:
+        try:
+            while self._batches:
+                await in_reserved_slices(self._update_batches)
+        finally:
+            self._roles = None
+
+    def _update_batches(self) -> None:
+        while self._batches:
+            groups: dict[tuple[int, TopicId], list[TopicIdPartition]] = {}
+            for key in sliced(self._batches.popleft()):
+                groups.setdefault((self._rank(key), key.topic_id), []).append(key)
+            for key in sliced(chain.from_iterable(sorted(groups[each]) for each in sorted(groups))):
+                self._update_one(key)
+
+    def _rank(self, key: TopicIdPartition) -> int:
         """Deletions come first, because a recreated topic needs the directory of the old one."""
-        state = image.partition(key)
+        state = self._store.image.partition(key)
         if state is None:
             return 0
         return 1 if state.leader == self._node_id else 2
 
-    def _begin_turns(self) -> None:
-        if self._turn is None:
-            self._take_roles()
-
-    def _take_roles(self) -> None:
-        """Update the roles of the next changed partitions from the current image."""
-        image = self._store.image
-        try:
-            for key in list(islice(self._changed, ROLES_PER_TURN)):
-                del self._changed[key]
-                if not self._reconcile_open(image, key):
-                    self._dirty[key] = None
-        finally:
-            self._turn = asyncio.get_running_loop().call_soon(self._take_roles) if self._changed else None
-            self._progress.set()
-            if self._dirty:
-                self._work.set()
-
-    def _configure(self, image: Image, changes: Changes) -> None:
-        """Apply the current configs to the open logs."""
-        all_of_them = self._log_settings is not self._live.log
-        self._log_settings = self._live.log
-        for partition in list(self._replicas):
-            topic = image.topics.get(partition.topic_partition.topic_id)
-            if topic is not None and (all_of_them or topic.topic_id in changes.configs):
-                self._logs.configure(partition, topic)
-                partition.set_min_insync_replicas(self._min_insync(topic))
+    def _update_one(self, key: TopicIdPartition) -> None:
+        if key not in self._changed:
+            return  # an earlier batch has already applied the latest image
+        self._changed.remove(key)
+        if not self._reconcile_open(self._store.image, key):
+            self._dirty[key] = None
+            self._work.set()
+        self._progress.set()
 
     def _reconcile_open(self, image: Image, key: TopicIdPartition) -> bool:
         """True when nothing is left to do; False when the worker has to open or delete a log."""
@@ -234,11 +248,16 @@ class Reconciler:
             return (partition is None and key not in self.failed) or not self._may_lead
         if partition is None or key in self._dirty or self._is_to_be_rebuilt(partition, state):
             return False
-        self._take_role(image, partition, state)
+        topic = image.topics[key.topic_id]
+        # Apply configs before roles: a leader needs the new minimum before it adopts a smaller ISR.
+        self._logs.configure(partition, topic)
+        if partition.min_insync_replicas != (min_insync := self._min_insync(topic)):
+            partition.set_min_insync_replicas(min_insync)
+        self._take_role(partition, state)
         self._role_changed(partition)
         return True
 
-    def _take_role(self, image: Image, partition: Partition, state: PartitionState) -> None:
+    def _take_role(self, partition: Partition, state: PartitionState) -> None:
         key = partition.topic_partition
         if partition.offline is not None:
             self._fetchers.forget(key)
@@ -250,7 +269,7 @@ class Reconciler:
                     # A stale image may name this broker as the leader of an epoch whose records its disk has since
                     # lost. Followers in that epoch would truncate to match it (I1).
                     return
-                partition.lead(state, min_insync_replicas=self._min_insync(image.topics[key.topic_id]))
+                partition.lead(state, min_insync_replicas=partition.min_insync_replicas)
                 return
             moved = (partition.leader_id, partition.leader_epoch) != (state.leader, state.leader_epoch)
             partition.follow(state)
@@ -286,18 +305,10 @@ class Reconciler:
                 self._dirty.update(dict.fromkeys(self.failed))
                 pause_s, retry_at = min(2 * pause_s, RETRY_MAX_S), None
             self._work.clear()
-            done = 0
             while self._dirty:
-                keys = self._next_to_do()
                 # Logs that are opened at the same time share the device's commits, which take most of the time.
-                await asyncio.gather(*map(self._reconcile, keys))
+                await asyncio.gather(*map(self._reconcile, self._next_to_do()))
                 self._progress.set()
-                done += len(keys)
-                # Opening and deleting often do not yield; a thousand in one iteration would stall Raft into an
-                # election.
-                if done >= LOGS_PER_TURN:
-                    done = 0
-                    await sleep(0)
             if self._strays_wanted:
                 self._strays_wanted = False
                 await self._logs.delete_strays(self._store.image)
@@ -314,7 +325,7 @@ class Reconciler:
                 break
             keys.append(key)
             first = change
-            if change == (True, True) or len(keys) == LOGS_PER_TURN:
+            if change == (True, True) or len(keys) == LOGS_AT_ONCE:
                 break
         return keys
 
@@ -334,25 +345,21 @@ class Reconciler:
                     await self._set_aside(partition)
                     partition = None
                 if partition is None and (self._logs.holds(key) or self._may_create(state)):
-                    opened = await self._logs.open(key, image.topics[key.topic_id])
-                    topic = self._store.image.topics.get(key.topic_id)
-                    if topic is not None:
-                        # The configs may have changed while the log was opening.
-                        self._logs.configure(opened, topic)
-                    self._replicas.add(opened)
+                    self._replicas.add(await self._logs.open(key, image.topics[key.topic_id]))
             self.failed.pop(key, None)
         except (CorruptionError, StorageError) as error:
             # A full disk is already logged once, and may affect thousands of partitions.
             if str(self.failed.get(key)) != str(error) and not isinstance(error, DiskFullError):
                 _log.error("partition %s cannot be served: %s", key, error)
             self.failed[key] = error
-        # The image may have changed during the disk work, so apply the latest role. A log that must now be deleted
-        # stays first in the queue, because the next topic of its name needs its directory.
+        # The image may have changed during the disk work, so apply the latest role and configs. A log that must now be
+        # deleted stays first in the queue, because the next topic of its name needs its directory.
         del self._dirty[key]
         newest = self._store.image.partition(key)
         waits = newest is not None and self._replicas.get(key) is None and not self._may_create(newest)
         if key not in self.failed and not waits and not self._reconcile_open(self._store.image, key):
-            self._dirty = {key: None, **self._dirty}
+            self._dirty[key] = None
+            self._dirty.move_to_end(key, last=False)
 
     def _may_create(self, state: PartitionState) -> bool:
         """Whether this broker may create an empty log for a replica that has none.

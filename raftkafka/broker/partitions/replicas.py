@@ -6,10 +6,10 @@ Layer 3.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import Any
+from typing import Any, cast
 
+from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.model.api.broker_lifecycle import OfflineReplica
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import PartitionIndex, TopicId, TopicIdPartition
 
@@ -20,6 +20,8 @@ class ReplicaTable:
     def __init__(self) -> None:
         # A TopicPartition equals the plain tuple, which is ten times faster to build for a look-up.
         self._partitions: dict[tuple[TopicId, PartitionIndex], Partition] = {}
+        self._spaces: set[DiskSpace] = set()
+        self._offline: dict[TopicIdPartition, None] = {}
 
     def __iter__(self) -> Iterator[Partition]:
         return iter(list(self._partitions.values()))
@@ -27,22 +29,19 @@ class ReplicaTable:
     def __len__(self) -> int:
         return len(self._partitions)
 
-    def offline(self) -> tuple[OfflineReplica, ...]:
+    def keys(self) -> list[TopicIdPartition]:
+        return cast("list[TopicIdPartition]", list(self._partitions))
+
+    def lost(self) -> list[TopicIdPartition]:
         """Replicas that this broker cannot serve, or should give up because their disk is full."""
-        # This scans tens of thousands of partitions per heartbeat, so the first test must be cheap.
-        lost = (
-            each
+        # Every heartbeat asks, so partitions are examined only while a disk is full.
+        if all(space.refusal is None for space in self._spaces):
+            return list(self._offline)
+        return [
+            each.topic_partition
             for each in self._partitions.values()
             if each.offline is not None or (each.space.refusal is not None and each.should_step_back)
-        )
-        return tuple(
-            OfflineReplica(
-                topic_id=each.topic_partition.topic_id,
-                partition=each.topic_partition.partition,
-                damaged=each.is_damaged,
-            )
-            for each in lost
-        )
+        ]
 
     def get(self, key: TopicIdPartition) -> Partition | None:
         return self._partitions.get(key)
@@ -69,6 +68,15 @@ class ReplicaTable:
 
     def add(self, partition: Partition) -> None:
         self._partitions[partition.topic_partition] = partition
+        self._spaces.add(partition.space)
+        partition.on_offline = self._note_offline
+        if partition.offline is not None:
+            self._note_offline(partition)
+
+    def _note_offline(self, partition: Partition) -> None:
+        if self.get(partition.topic_partition) is partition:
+            self._offline[partition.topic_partition] = None
 
     def remove(self, key: TopicIdPartition) -> Partition | None:
+        self._offline.pop(key, None)
         return self._partitions.pop(key, None)

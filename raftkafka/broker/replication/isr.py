@@ -15,9 +15,11 @@ from itertools import islice
 from raftkafka.broker import background
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.broker_lifecycle import AlterPartition, AlterPartitionItem, AlterPartitionResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import BrokerEpoch, NodeId
+from raftkafka.model.slices import sliced
 from raftkafka.ports.probe import Probe
 
 _log = logging.getLogger("raftkafka.isr")
@@ -25,8 +27,6 @@ _log = logging.getLogger("raftkafka.isr")
 RETRY_S = 0.1
 PARTITIONS_MAX = 1_000
 """Partitions in one AlterPartition request."""
-SWEPT_PER_TURN = 1_000
-"""Partitions checked per loop iteration: about a millisecond of work."""
 
 
 class IsrProposer:
@@ -64,16 +64,9 @@ class IsrProposer:
             self._task = background.start(self._run(), name="ISR proposals")
 
     def sweep(self, partitions: Iterable[Partition]) -> None:
-        """Look for followers that have fallen behind; called every half `replica.lag.time.max.ms`.
-
-        Checks SWEPT_PER_TURN partitions per loop iteration.
-        """
-        rest = iter(partitions)
-        count = 0
-        for count, partition in enumerate(islice(rest, SWEPT_PER_TURN), start=1):  # noqa: B007
+        """Look for followers that have fallen behind; called every half `replica.lag.time.max.ms`. Has marks."""
+        for partition in sliced(partitions):
             self.consider(partition)
-        if count == SWEPT_PER_TURN:
-            asyncio.get_running_loop().call_soon(self.sweep, rest)
 
     async def stop(self) -> None:
         if self._task is not None:
@@ -83,21 +76,21 @@ class IsrProposer:
     async def _run(self) -> None:
         try:
             while self._candidates:
-                chosen = list(self._candidates)[:PARTITIONS_MAX]
+                chosen = list(islice(self._candidates, PARTITIONS_MAX))
                 for partition in chosen:
                     del self._candidates[partition]
-                proposals = self._propose(chosen)
+                proposals = await in_slices(self._propose, chosen)
                 if proposals:
                     await self._ask(proposals)
         finally:
             self._task = None
 
     def _propose(self, chosen: list[Partition]) -> list[tuple[Partition, AlterPartitionItem]]:
-        now = asyncio.get_running_loop().time()
+        now = asyncio.get_running_loop().time
         proposals: list[tuple[Partition, AlterPartitionItem]] = []
-        for partition in chosen:
+        for partition in sliced(chosen):
             leader = partition.leader
-            members = None if leader is None else leader.isr_proposal(now, self._is_eligible)
+            members = None if leader is None else leader.isr_proposal(now(), self._is_eligible)
             if leader is None or members is None:
                 continue
             leader.on_isr_proposed(members)
@@ -130,7 +123,7 @@ class IsrProposer:
                     _log.info("ISR proposals are delayed: %s", said)
                 answer = None
             if isinstance(answer, AlterPartitionResponse) and answer.error_code is ErrorCode.NONE:
-                if self._decided(proposals, answer):
+                if await in_slices(self._decided, proposals, answer):
                     # Without a delay, each fetch would repeat the proposal as fast as the controller responds.
                     await sleep(RETRY_S)
                 return
@@ -140,7 +133,7 @@ class IsrProposer:
     def _decided(self, proposals: list[tuple[Partition, AlterPartitionItem]], answer: AlterPartitionResponse) -> bool:
         """True when any of them was refused."""
         refused = False
-        for (partition, item), result in zip(proposals, answer.partitions, strict=True):
+        for (partition, item), result in sliced(zip(proposals, answer.partitions, strict=True)):
             done = (ErrorCode.NONE, ErrorCode.NEW_LEADER_ELECTED)
             if result.error_code in done or not _still_open(partition, item):
                 continue

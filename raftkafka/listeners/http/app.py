@@ -8,9 +8,8 @@ created on first use. Invariant: every response with a status of `AUDITED` is in
 from __future__ import annotations
 
 import json
-from asyncio.tasks import sleep
 from base64 import b64decode
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from http import HTTPStatus
 from typing import Final, Protocol
 
@@ -18,6 +17,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
+from raftkafka.broker.turns import in_slices
 from raftkafka.listeners.http.access import Access
 from raftkafka.listeners.http.connection import error_body
 from raftkafka.listeners.http.headers import SECURITY_HEADERS
@@ -56,7 +56,7 @@ class Console(Protocol):
 
 
 class NodeApp:
-    """`metrics` renders the text in pieces, and `ready` returns (ready, one-line reason); both run on the loop.
+    """`metrics` renders the text and may have marks, and `ready` returns (ready, one-line reason); both run on the loop.
     `console` creates the console, or is None if it is disabled. `check_metrics` raises ApiError for a user who may not
     read the metrics. If it is None, the metrics are public.
     """
@@ -64,7 +64,7 @@ class NodeApp:
     def __init__(
         self,
         *,
-        metrics: Callable[[], Iterable[bytes]],
+        metrics: Callable[[], bytes],
         ready: Callable[[], tuple[bool, str]],
         hosts: AllowedHosts,
         access: Access,
@@ -124,13 +124,6 @@ class NodeApp:
             status = HTTPStatus.FORBIDDEN if is_denied else HTTPStatus.SERVICE_UNAVAILABLE
             raise Refused(status, error.code.name, error.message) from error
 
-    async def _metrics_text(self) -> bytes:
-        pieces = []
-        for piece in self._metrics():
-            pieces.append(piece)
-            await sleep(0)  # yield to the loop: thousands of partitions take a while
-        return b"".join(pieces)
-
     async def stop(self) -> None:
         """Release the console's resources. No request may follow."""
         console, self._console = self._console, None
@@ -143,7 +136,9 @@ class NodeApp:
         if path == "/metrics":
             _check_reading(request)
             await self._admit_to_metrics(request)
-            return Response(await self._metrics_text(), media_type=_METRICS_TEXT, headers={"cache-control": "no-store"})
+            return Response(
+                await in_slices(self._metrics), media_type=_METRICS_TEXT, headers={"cache-control": "no-store"}
+            )
         if path == "/health/live":
             _check_reading(request)
             return _line(HTTPStatus.OK, "alive")

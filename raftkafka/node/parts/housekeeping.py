@@ -13,6 +13,7 @@ from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.isr import IsrProposer
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.settings.values import FlushPolicy
 from raftkafka.node.parts.given import Given
 
@@ -36,7 +37,7 @@ def build_housekeeping(
     cleaner = LogCleaner(logs=log_dirs, settings=lambda: live.log, clock=given.clock)
 
     async def sweep_isr() -> None:
-        isr.sweep(replicas)
+        await in_slices(isr.sweep, replicas)
 
     duties = [
         Duty(

@@ -111,7 +111,7 @@ def http_port(
 
     is_open = security.authorizer is None or is_loopback(listener.host)
     app = NodeApp(
-        metrics=probe.pieces,
+        metrics=probe.expose,
         ready=ready,
         hosts=allowed_hosts(
             listener,

@@ -48,7 +48,7 @@ async def _asked(path: str, *, ready: bool) -> tuple[int, str]:
         sent.append(message)
 
     app = NodeApp(
-        metrics=lambda: [b""],
+        metrics=lambda: b"",
         ready=lambda: (ready, "a reason"),
         hosts=AllowedHosts(loopback=True, names=frozenset()),
         access=Access(token=None, cookie_name="session", now=lambda: 0.0),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextvars import copy_context
 from dataclasses import replace
 from itertools import pairwise
 from pathlib import Path
@@ -17,6 +18,7 @@ from raftkafka.adapters.histogram import Histogram
 from raftkafka.adapters.metric_table import METRICS, page
 from raftkafka.adapters.prometheus import PrometheusProbe
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.slices import PAUSE
 from raftkafka.model.zookeeper.errors import ZkErrorCode
 from raftkafka.ports.probe import (
     BrokerStatistics,
@@ -244,15 +246,16 @@ def test_groups_may_be_called_anything(probe: PrometheusProbe) -> None:
     assert value(probe, "raftkafka_group_members") == 7
 
 
-def test_pieces_keep_what_belongs_together(probe: PrometheusProbe) -> None:
+def test_a_scrape_may_pause_between_its_metrics(probe: PrometheusProbe) -> None:
     probe.watch(lambda: statistics(*map(partition, range(1_000))))
-    pieces = [piece.decode() for piece in probe.pieces()]
-    assert len(pieces) > 3
-    heads = [line.split()[2] for piece in pieces for line in piece.splitlines() if line.startswith("# TYPE")]
+    marks: list[None] = []
+    context = copy_context()
+    context.run(PAUSE.set, lambda: marks.append(None))
+    text = context.run(probe.expose).decode()
+    heads = [line.split()[2] for line in text.splitlines() if line.startswith("# TYPE")]
     assert len(heads) == len(set(heads))
-    assert "".join(pieces).count("raftkafka_partition_size_bytes{") == 1_000
-    for piece in pieces:
-        assert piece.startswith("# HELP")
+    assert text.count("raftkafka_partition_size_bytes{") == 1_000
+    assert len(marks) > len(heads) - 10
 
 
 def test_the_zookeeper_port(probe: PrometheusProbe) -> None:

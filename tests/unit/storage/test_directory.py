@@ -130,7 +130,7 @@ async def test_creating_again_is_fine_and_a_stray_of_the_same_name_is_moved_away
 async def test_deletion_survives_a_crash_at_any_step(disk):
     directory = open_directory(disk)
     path = await directory.create("t", TopicIdPartition(NEW, 0))
-    await directory.delete(path, unique=UNIQUE)
+    directory.remove(await directory.discard(path, unique=UNIQUE))
     assert not disk.exists(path)
     disk.crash()
     directory = open_directory(disk)
@@ -157,7 +157,7 @@ async def test_what_the_inventory_lists_and_is_not_there_is_lost(disk):
     first.take_inventory([], [])
     for partition in range(3):
         await first.create("t", TopicIdPartition(NEW, partition), since=5)
-    await first.delete("/data/t-2", unique=UNIQUE)
+    first.remove(await first.discard("/data/t-2", unique=UNIQUE))
     first.close()
     disk.remove_tree("/data/t-1")
     second = open_directory(disk)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from raftkafka.broker.logs.log_dir import LOGS_PER_TURN
+from raftkafka.broker.logs import log_dir
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.metadata.commands import ElectUncleanLeader, UnfenceBroker
 from raftkafka.model.api.broker_lifecycle import HeldLogs, OfflineReplica
@@ -22,8 +22,10 @@ from raftkafka.model.errors import (
     SyncFailedError,
 )
 from raftkafka.model.ids import BrokerEpoch, NodeId
+from raftkafka.storage import checkpoint
 from raftkafka.storage.inventory import Inventory
 from raftkafka.storage.segment import Segment
+from tests.unit.broker.logs.marks import pause_at_every_mark
 
 
 @pytest.fixture
@@ -558,7 +560,8 @@ async def test_closing_many_logs_gives_others_their_turn_and_waits_for_no_device
     """The same loop sends the keep-alives that a service manager waits for."""
     world.start_brokers(1)
     world.run()
-    partitions = [await world.leading(f"t{number}") for number in range(5 * LOGS_PER_TURN)]
+    partitions = [await world.leading(f"t{number}") for number in range(12)]
+    pause_at_every_mark()
     world.send(*partitions[::2])
     waited, turns = [], 0
     for name in ("write_atomic", "sync_dir"):
@@ -574,7 +577,7 @@ async def test_closing_many_logs_gives_others_their_turn_and_waits_for_no_device
     counting = asyncio.create_task(count_turns())
     await world.logs.close(broker_epoch=BrokerEpoch(5))
     counting.cancel()
-    assert turns >= 10
+    assert turns >= 4 * len(partitions)
     assert [path for path in waited if "/t" in path.removeprefix(str(world.path))] == []
 
 
@@ -633,3 +636,42 @@ async def test_what_is_left_of_a_log_that_could_not_be_created_goes_with_its_top
     await world.until(lambda: not list(world.path.glob("new-0*")), timeout_s=0.5)
     assert world.reconciler.failed == {}
     assert orders.offline is None
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+async def test_one_write_of_each_checkpoint_serves_all_topics_that_are_created_again(world, monkeypatch, restarts):
+    world.start_brokers(1)
+    world.run()
+    names = [f"t{number}" for number in range(20)]
+    old = [await world.leading(name) for name in names]
+    await world.send(*old)
+    await world.logs.checkpoint_watermarks()
+    await world.logs.checkpoint_recovery_points()
+    if restarts:
+        await stop(world)
+    for partition in old:
+        world.delete(partition.topic_partition)
+    written = []
+    replace = world.disk.replace
+    monkeypatch.setattr(world.disk, "replace", lambda path, data: (written.append(path), replace(path, data))[1])
+    keys = [world.create(name, 1, mark=2) for name in names]
+    if restarts:
+        await start(world)
+    new = [await reopened(world, key) for key in keys]
+    assert [(each.offline, each.high_watermark) for each in new] == [(None, 0)] * len(names)
+    assert len(written) == len(set(written)) == 2
+    for path in written:
+        assert not any(checkpoint.read(world.disk, path).values())
+
+
+async def test_all_logs_of_a_failed_directory_refuse_appends_before_all_replicas_are_offline(world, monkeypatch):
+    monkeypatch.setattr(log_dir, "OFFLINE_AT_ONCE", 2)
+    world.start_brokers(1)
+    world.run()
+    partitions = [await world.leading(f"t{number}") for number in range(8)]
+    pause_at_every_mark()
+    partitions[0].device_failed(StorageError("EIO"))
+    assert partitions[-1].offline is None
+    (response,) = world.send(partitions[-1]).partitions
+    assert response.error_code is ErrorCode.KAFKA_STORAGE_ERROR
+    await world.until(lambda: len(world.reconciler.offline()) == len(partitions))

@@ -277,14 +277,14 @@ async def test_on_a_full_disk_a_leader_steps_back_for_others_in_sync_and_stays_o
     def refuse(*_, **__):
         raise DiskFullError("No space left on device")
 
-    assert world.replicas.offline() == ()
+    assert world.reconciler.offline() == ()
     with monkeypatch.context() as full:
         full.setattr(three.log, "append_as_leader", refuse)
         with pytest.raises(ApiError) as refused:
             append(world, three)
         assert refused.value.code is ErrorCode.KAFKA_STORAGE_ERROR
         assert three.check_leader(-1) is three.leader, "it still serves readers"
-        lost = world.replicas.offline()
+        lost = world.reconciler.offline()
         assert [(each.topic_id, each.damaged) for each in lost] == [(three.topic_partition.topic_id, False)]
         full.setattr(world.disk, "free_bytes", lambda _: 0)
         world.set_leader(three.topic_partition, 2)
@@ -292,7 +292,7 @@ async def test_on_a_full_disk_a_leader_steps_back_for_others_in_sync_and_stays_o
         assert three.lacks_space, "it does not follow, so nobody takes it into the ISR again"
     await asyncio.sleep(2)
     assert not three.lacks_space
-    assert world.replicas.offline() == ()
+    assert world.reconciler.offline() == ()
 
 
 async def test_on_a_full_disk_the_only_replica_in_sync_leads_on(make_world, monkeypatch):
@@ -304,5 +304,5 @@ async def test_on_a_full_disk_the_only_replica_in_sync_leads_on(make_world, monk
     await world.until(lambda: partition.leader.isr == (1,))
     partition.disk_is_full(DiskFullError("No space left on device"))
     assert partition.lacks_space
-    assert world.replicas.offline() == ()
+    assert world.reconciler.offline() == ()
     append(world, partition)  # a small batch may still fit

@@ -8,11 +8,12 @@ from pathlib import Path
 import pytest
 
 from raftkafka.broker.partitions import reconciler
-from raftkafka.broker.partitions.reconciler import LOGS_PER_TURN, RETRY_MAX_S, RETRY_MIN_S
+from raftkafka.broker.partitions.reconciler import LOGS_AT_ONCE, RETRY_MAX_S, RETRY_MIN_S
 from raftkafka.metadata.commands import LoseReplica
 from raftkafka.model.api.broker_lifecycle import OfflineReplica
 from raftkafka.model.errors import CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import NodeId
+from tests.unit.broker.logs.marks import pause_at_every_mark
 
 
 class SlowLogs:
@@ -135,49 +136,52 @@ async def test_a_role_changes_in_the_turn_in_which_it_is_applied(world, logs):
     assert partition.leader_epoch == 2
 
 
-async def test_of_many_roles_some_change_in_each_turn_and_its_own_leaderships_first(world, logs, monkeypatch):
-    monkeypatch.setattr(reconciler, "ROLES_PER_TURN", 3)
+@pytest.fixture
+async def many_roles(world, logs, monkeypatch):
+    """Eight open logs that node 2 leads. A change of more than three is sliced, and pauses at every mark."""
     world.start_brokers(3)
     world.run()
-    keys = [world.create(f"led-{number}", 2, 1, 3) for number in range(4)]
-    keys += [world.create(f"followed-{number}", 2, 3, 1) for number in range(4)]
+    keys = [world.create(f"followed-{number}", 2, 3, 1) for number in range(4)]
+    keys += [world.create(f"led-{number}", 2, 1, 3) for number in range(4)]
     await world.until(lambda: all(world.replicas.get(key) is not None for key in keys))
-    held = [world.replicas.get(key) for key in keys]
+    monkeypatch.setattr(reconciler, "ROLES_AT_ONCE", 3)
+    pause_at_every_mark()
+    return [world.replicas.get(key) for key in keys]
+
+
+async def test_many_roles_change_in_slices_and_its_own_leaderships_first(world, many_roles):
     world.fence(2)
-    assert [world.store.image.partition(key).leader for key in keys] == [1] * 4 + [3] * 4
-    assert [each.is_leader for each in held] == [True] * 3 + [False] * 5
-    turns = 0
-    while {each.leader_id for each in held} != {1, 3}:
-        turns += 1
+    assert all(world.reconciler.is_pending(each.topic_partition) for each in many_roles)
+    seen = set()
+    while 2 in (leaders := tuple(each.leader_id for each in many_roles)):
+        seen.add(leaders)
         await asyncio.sleep(0)
-    assert turns == 2
-    assert [each.is_leader for each in held] == [True] * 4 + [False] * 4
+    assert leaders == (3, 3, 3, 3, 1, 1, 1, 1)
+    assert len(seen) >= 4
+    assert all(each[4:] == (1, 1, 1, 1) for each in seen if 3 in each)
+    assert not any(world.reconciler.is_pending(each.topic_partition) for each in many_roles)
 
 
-async def test_a_change_that_comes_between_turns_is_the_one_that_is_looked_at(world, logs, monkeypatch):
-    monkeypatch.setattr(reconciler, "ROLES_PER_TURN", 3)
-    world.run()
-    keys = [world.create(f"led-{number}", 2, 1) for number in range(8)]
-    await world.until(lambda: all(world.replicas.get(key) is not None for key in keys))
+async def until_one_leads(partitions):
+    while not any(each.is_leader for each in partitions):
+        await asyncio.sleep(0)
+
+
+async def test_a_change_that_comes_between_slices_is_the_one_that_is_looked_at(world, many_roles):
     world.fence(2)
-    waits = [key for key in keys if not world.replicas.get(key).is_leader]
-    assert len(waits) == 5
-    world.delete(waits[-1])
-    assert not world.replicas.get(waits[0]).is_leader
+    await until_one_leads(many_roles)
+    assert not many_roles[-1].is_leader
+    world.delete(many_roles[-1].topic_partition)
     await world.until(lambda: len(world.replicas) == 7)
-    assert all(world.replicas.get(key).is_leader for key in keys if key != waits[-1])
+    assert [each.is_leader for each in many_roles[4:]] == [True, True, True, False]
 
 
-async def test_once_it_is_stopped_no_further_roles_are_taken(world, logs, monkeypatch):
-    monkeypatch.setattr(reconciler, "ROLES_PER_TURN", 3)
-    world.run()
-    keys = [world.create(f"led-{number}", 2, 1) for number in range(8)]
-    await world.until(lambda: all(world.replicas.get(key) is not None for key in keys))
+async def test_once_it_is_stopped_no_further_roles_are_taken(world, many_roles):
     world.fence(2)
+    await until_one_leads(many_roles)
     await world.reconciler.stop()
-    for _ in range(5):
-        await asyncio.sleep(0)
-    assert sum(world.replicas.get(key).is_leader for key in keys) == 3
+    await asyncio.sleep(1)
+    assert {each.leader_id for each in many_roles[:4]} == {2}
 
 
 async def test_a_deleted_topic_is_gone_from_table_and_disk(world, logs):
@@ -191,7 +195,7 @@ async def test_a_deleted_topic_is_gone_from_table_and_disk(world, logs):
 
 async def test_opening_and_deleting_many_logs_leaves_the_loop_to_others_in_between(world, logs):
     """A restart with a thousand partitions must not hold the loop for so long that an election follows."""
-    keys = [world.create(f"mine-{number}", 1) for number in range(4 * LOGS_PER_TURN)]
+    keys = [world.create(f"mine-{number}", 1) for number in range(4 * LOGS_AT_ONCE)]
     turns = 0
 
     def turn() -> None:
@@ -210,7 +214,7 @@ async def test_opening_and_deleting_many_logs_leaves_the_loop_to_others_in_betwe
         if wanted:
             for key in keys:
                 world.delete(key)
-    assert min(seen) >= len(keys) // LOGS_PER_TURN - 1
+    assert min(seen) >= len(keys) // LOGS_AT_ONCE - 1
 
 
 async def test_a_topic_deleted_while_it_is_opened_is_deleted_then(world, logs):
@@ -331,14 +335,14 @@ async def test_a_damaged_log_is_built_anew_once_it_counts_for_nothing(world, log
     world.send(partition, acks=1)
     partition.take_offline(CorruptionError("a bit has flipped"))
     assert world.offline_news.is_set()
-    assert world.replicas.offline() == (OfflineReplica(topic_id=key.topic_id, partition=key.partition, damaged=True),)
+    assert world.reconciler.offline() == (OfflineReplica(topic_id=key.topic_id, partition=key.partition, damaged=True),)
     await asyncio.sleep(1)
     assert world.replicas.get(key) is partition, "as a member of the ISR it must not turn into an empty log"
     world.commit(LoseReplica(node_id=NodeId(1), epoch=world.epoch(1), topic_id=key.topic_id, partition=key.partition))
     await world.until(lambda: world.replicas.get(key) not in (None, partition))
     fresh = world.replicas.get(key)
     assert (fresh.offline, fresh.log.log_end_offset, fresh.leader_id, fresh.is_leader) == (None, 0, 2, False)
-    assert world.replicas.offline() == ()
+    assert world.reconciler.offline() == ()
     assert directories(world) == ["mine-0", "mine-0.0-stray"]
 
 

@@ -101,7 +101,7 @@ async def make() -> AsyncIterator[Make]:
         access = Access(token=token, cookie_name=COOKIE, now=lambda: clock[0], users=users)
         pages = Pages()
         app = NodeApp(
-            metrics=lambda: [world.metrics[:7], world.metrics[7:]],
+            metrics=lambda: world.metrics,
             ready=lambda: world.ready,
             hosts=hosts,
             access=access,
