@@ -1,0 +1,1 @@
+"""How long each API and each background job holds the event loop of a large node."""

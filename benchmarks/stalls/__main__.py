@@ -1,0 +1,56 @@
+"""Prints the table of the `stalls` scenario, for all rows or some. The exit code is 1 if a row misses a target."""
+
+from __future__ import annotations
+
+import argparse
+import re
+import sys
+from pathlib import Path
+
+import uvloop
+
+from benchmarks.stalls.row import Row
+from benchmarks.stalls.rows import ROWS
+from benchmarks.stalls.table import HEADING, SIZE, Reading, Result, play
+from raftkafka.node.descriptors import raise_limit
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="python -m benchmarks.stalls", description=__doc__)
+    parser.add_argument("--rows", nargs="+", default=[""], type=re.compile, metavar="REGEX", help="search in row names")
+    parser.add_argument("--size", type=int, default=SIZE, help="partitions, groups, ACLs and users; at least 10")
+    parser.add_argument("--no-tenth", action="store_true", help="measure only at the whole size")
+    parser.add_argument("--profile", action="store_true", help="say where every row spends its time, not only misses")
+    parser.add_argument("--list", action="store_true", help="print the names of the rows")
+    parser.add_argument("--directory", type=Path, help="where the nodes keep their files")
+    arguments = parser.parse_args()
+    rows = [row for row in ROWS if any(re.search(pattern, row.name) for pattern in arguments.rows)]
+    if not rows:
+        parser.error("no row has such a name; see --list")
+    if arguments.size < 10:
+        parser.error("--size must be at least 10")
+    if arguments.list:
+        print("\n".join(row.name for row in rows))
+        return 0
+    raise_limit()
+    tenths: dict[str, Reading] = {}
+    if not arguments.no_tenth:
+        readings = uvloop.run(play(rows, max(10, arguments.size // 10), arguments.directory))
+        tenths = {row.name: reading for row, reading in zip(rows, readings, strict=True)}
+    missed = []
+
+    def told(row: Row, reading: Reading) -> None:
+        result = Result(row.name, reading, tenths.get(row.name))
+        print(result.line(), flush=True)
+        if not result.failure and (result.misses or arguments.profile):
+            print(result.profile(), flush=True)
+        missed.extend(result.misses[:1])
+
+    print(HEADING, flush=True)
+    uvloop.run(play(rows, arguments.size, arguments.directory, told))
+    print(f"{len(rows) - len(missed)} of {len(rows)} rows meet their targets")
+    return 1 if missed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,194 @@
+"""Runs a real node with a probe on its event loop: `python -m benchmarks.stalls.probe broker FILE`.
+
+A timer reads the processor time of the main thread every millisecond. It cannot fire within a turn of the loop, so the
+largest difference between two readings is the longest turn, plus at most one millisecond of shorter turns. The benchmark
+sends orders, one JSON line each, to the port that the probe writes into the file `probe.port` beside the settings.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import ctypes
+import gc
+import json
+import signal
+import sys
+import time
+from collections import Counter
+from pathlib import Path
+from types import FrameType
+from typing import Any, Final
+
+from raftkafka.adapters.clock import SystemClock
+from raftkafka.cli.main import run
+from raftkafka.model.ids import TimestampMs
+from raftkafka.node import main
+from raftkafka.node.lifecycle import Node
+
+TICK_S: Final = 0.001
+IDLE_S: Final = 0.0002
+"""A tick that uses less processor time holds only the probe's own work."""
+QUIET_TICKS: Final = 30
+SAMPLE_S: Final = 0.004
+PORT_FILE: Final = "probe.port"
+
+
+class Meter:
+    """One measurement. It also samples the main thread's stack, to say where the longest turn was spent."""
+
+    def __init__(self) -> None:
+        self.quiet_ticks = 0
+        self._longest_s = self._total_s = self._collecting_s = self._collected_s = self._collection_began_s = 0.0
+        self._samples: list[str] = []
+        self._longest_samples: list[str] = []
+        self._all_samples: Counter[str] = Counter()
+        _release_free_memory()
+        Path("/proc/self/clear_refs").write_text("5")  # resets the peak of resident memory
+        self._resident_mb = _status_mb("VmRSS")
+        gc.callbacks.append(self._on_collection)
+        signal.signal(signal.SIGPROF, self._sample)
+        signal.siginterrupt(signal.SIGPROF, False)
+        signal.setitimer(signal.ITIMER_PROF, SAMPLE_S, SAMPLE_S)
+        self.skip()
+        self._timer = asyncio.get_running_loop().call_later(TICK_S, self._tick)
+
+    def skip(self) -> None:
+        """Leave out the time since the last reading."""
+        self._thread_s, self._process_s = time.thread_time(), time.process_time()
+        self._samples, self._collecting_s = [], 0.0
+
+    def read(self) -> None:
+        turn_s, used_s = time.thread_time() - self._thread_s, time.process_time() - self._process_s
+        if turn_s > self._longest_s:
+            self._longest_s, self._longest_samples, self._collected_s = turn_s, self._samples, self._collecting_s
+        if used_s < IDLE_S:
+            self.quiet_ticks += 1
+        else:
+            self.quiet_ticks = 0
+            self._total_s += used_s
+            self._all_samples.update(self._samples)
+        self.skip()
+
+    def end(self) -> dict[str, Any]:
+        self._timer.cancel()
+        signal.setitimer(signal.ITIMER_PROF, 0)
+        gc.callbacks.remove(self._on_collection)
+        return {
+            "turn_ms": 1000 * self._longest_s,
+            "collecting_ms": 1000 * self._collected_s,
+            "total_ms": 1000 * self._total_s,
+            "memory_mb": max(0.0, _status_mb("VmHWM") - self._resident_mb),
+            "turn_stacks": Counter(self._longest_samples),
+            "stacks": self._all_samples,
+        }
+
+    def _tick(self) -> None:
+        self.read()
+        self._timer = asyncio.get_running_loop().call_later(TICK_S, self._tick)
+
+    def _on_collection(self, phase: str, about: object) -> None:
+        if phase == "start":
+            self._collection_began_s = time.thread_time()
+        else:
+            self._collecting_s += time.thread_time() - self._collection_began_s
+
+    def _sample(self, number: int, frame: FrameType | None) -> None:
+        names = []
+        while frame is not None:
+            _, found, path = frame.f_code.co_filename.rpartition("/raftkafka/")
+            if found and not path.startswith(("cli/", "node/main", "benchmarks/")):
+                names.append(f"{path}:{frame.f_code.co_name}")
+            frame = frame.f_back
+        self._samples.append(" ".join(reversed(names)))
+
+
+def _release_free_memory() -> None:
+    """Otherwise a row would reuse what earlier rows have freed, and seem to need nothing."""
+    if trim := getattr(ctypes.CDLL(None), "malloc_trim", None):
+        trim(0)
+
+
+def _status_mb(name: str) -> float:
+    return int(Path("/proc/self/status").read_text().partition(f"{name}:")[2].split()[0]) * 1024 / 1e6
+
+
+class ShiftedClock(SystemClock):
+    ahead_ms = 0
+
+    def now_ms(self) -> TimestampMs:
+        return TimestampMs(super().now_ms() + self.ahead_ms)
+
+
+class ProbedNode(Node):
+    """Each method `order_*` is an order. Jobs that run on a timer are started by an order, so that a row has only one."""
+
+    def __init__(self, *arguments: Any, **named: Any) -> None:
+        self._shifted = ShiftedClock()
+        super().__init__(*arguments, **named, clock=self._shifted)
+
+    async def start(self) -> None:
+        self._orders = await asyncio.start_server(self._serve, "127.0.0.1", 0)
+        Path(sys.argv[2]).with_name(PORT_FILE).write_text(str(self._orders.sockets[0].getsockname()[1]))
+        await super().start()
+        await self.parts.housekeeping.stop()
+
+    async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        try:
+            name, *arguments = json.loads(await reader.readline())
+            writer.write(json.dumps(await getattr(self, f"order_{name}")(*arguments)).encode())
+        finally:
+            writer.close()
+
+    async def order_begin(self) -> None:
+        self._meter = Meter()
+
+    async def order_settle(self) -> None:
+        """Wait for the work that follows a response, such as opening logs."""
+        meter = self._meter
+        meter.quiet_ticks = 0
+        while True:
+            await asyncio.sleep(10 * TICK_S)
+            if meter.quiet_ticks >= QUIET_TICKS:
+                meter.read()
+                is_pending = any(self.parts.reconciler.is_pending(key) for key, _ in self.image.partitions())
+                meter.skip()
+                if not is_pending:
+                    return
+                meter.quiet_ticks = 0
+
+    async def order_end(self) -> dict[str, Any]:
+        return self._meter.end()
+
+    async def order_shift_clock(self, ahead_ms: int) -> None:
+        self._shifted.ahead_ms = ahead_ms
+
+    async def order_duties(self) -> list[str]:
+        return [duty.name for duty, _ in self.parts.housekeeping._duties]
+
+    async def order_duty(self, name: str) -> None:
+        [duty] = [duty for duty, _ in self.parts.housekeeping._duties if duty.name == name]
+        await duty.work()
+
+    async def order_balance(self) -> None:
+        await self.parts.controller._balance.restore()
+
+    async def order_snapshot(self) -> None:
+        self.parts.consensus._parts.core.request_snapshot()
+
+    async def order_collect(self) -> int:
+        """A full collection, as the interpreter starts one whenever the heap has grown by a quarter."""
+        return gc.collect()
+
+    async def order_broker_epoch(self) -> int:
+        return self.image.brokers[self.settings.node_id].epoch
+
+    async def order_partition_epochs(self) -> list[tuple[str, int, int, int]]:
+        return [
+            (key.topic_id.hex(), key.partition, state.leader_epoch, state.partition_epoch)
+            for key, state in self.image.partitions()
+        ]
+
+
+if __name__ == "__main__":
+    main.Node = ProbedNode
+    run()

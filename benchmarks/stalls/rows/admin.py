@@ -1,0 +1,113 @@
+"""The APIs for the cluster, logins, ACLs, users and quotas."""
+
+from __future__ import annotations
+
+import asyncio
+
+from benchmarks.stalls import contents
+from benchmarks.stalls.kafka_forms import KafkaOnly
+from benchmarks.stalls.row import Kafka, Row, ask, in_protocols, nothing
+from benchmarks.stalls.rows.records import values
+from benchmarks.stalls.scene import LOGIN, PATIENCE_MS, Scene
+from raftkafka.model.api.acls import CreateAcls, DeleteAcls, DescribeAcls
+from raftkafka.model.api.cluster import ApiVersions, DescribeCluster, DescribeQuorum
+from raftkafka.model.api.delegation_tokens import DescribeDelegationToken
+from raftkafka.model.api.features import FeatureUpdate, UpdateFeatures
+from raftkafka.model.api.quotas import (
+    AlterClientQuotas,
+    DescribeClientQuotas,
+    QuotaAlteration,
+    QuotaEntityPart,
+    QuotaOperation,
+)
+from raftkafka.model.api.sasl import SaslAuthenticate, SaslHandshake
+from raftkafka.model.api.scram import AlterUserScramCredentials, DescribeUserScramCredentials
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.rights import AclFilter
+
+EVERY_CLIENT = {"clients": 1_000, "items": nothing}
+"""For APIs whose requests have one size: every connection sends one."""
+
+
+async def _handshakes(scene: Scene, protocol: str) -> None:
+    async def shake_hands() -> None:
+        link = await scene.connect(protocol)
+        await link.ask(SaslHandshake(mechanism=LOGIN.mechanism))
+        link.close()
+
+    async with scene.measured():
+        await asyncio.gather(*[shake_hands() for _ in range(scene.crowd)])
+
+
+async def _logins(scene: Scene, protocol: str) -> None:
+    async def log_in() -> None:
+        await (await scene.connect(protocol)).log_in(LOGIN)
+
+    async with scene.measured():
+        await asyncio.gather(*[log_in() for _ in range(scene.crowd)])
+
+
+async def _same_level(scene: Scene) -> UpdateFeatures:
+    level = (await scene.operator.ask(DescribeCluster()))["feature_level"]
+    return UpdateFeatures(updates=(FeatureUpdate(feature="metadata.version", max_version_level=level),))
+
+
+def _quotas(scene: Scene, *, remove: bool = False) -> list[AlterClientQuotas]:
+    """Ten requests, because one may have 1,000 entries."""
+    rate = (QuotaOperation(key="producer_byte_rate", value=float(scene.now_ms()), remove=remove),)
+    entries = [
+        QuotaAlteration(entity=(QuotaEntityPart(entity_type="user", entity_name=name),), operations=rate)
+        for name in contents.names("u", scene.size)
+    ]
+    return [AlterClientQuotas(entries=tuple(entries[at::10]), timeout_ms=PATIENCE_MS) for at in range(10)]
+
+
+async def _describe_quotas(scene: Scene) -> DescribeClientQuotas:
+    await scene.operator.ask_all(_quotas(scene))
+    return DescribeClientQuotas()
+
+
+def _refused(name: str, key: int, fields: dict[str, object], error: ErrorCode) -> list[Row]:
+    """An API that is announced and always refused."""
+    return ask(Kafka(name, key), lambda s: KafkaOnly(key, fields), allowed=[error], **EVERY_CLIENT)
+
+
+def _others(scene: Scene) -> int:
+    return scene.size - 1
+
+
+_NO_TOKENS = ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED
+
+ROWS = [
+    *ask(ApiVersions, lambda s: ApiVersions(), **EVERY_CLIENT),
+    *ask(DescribeCluster, lambda s: DescribeCluster(), **EVERY_CLIENT),
+    *ask(DescribeQuorum, lambda s: DescribeQuorum(), **EVERY_CLIENT),
+    *ask(UpdateFeatures, _same_level, **EVERY_CLIENT),
+    *in_protocols(SaslHandshake, _handshakes),
+    *in_protocols(SaslAuthenticate, _logins),
+    *ask(DescribeDelegationToken, lambda s: DescribeDelegationToken(), allowed=[_NO_TOKENS], **EVERY_CLIENT),
+    *_refused("CreateDelegationToken", 38, {}, _NO_TOKENS),
+    *_refused("RenewDelegationToken", 39, {}, _NO_TOKENS),
+    *_refused("ExpireDelegationToken", 40, {}, _NO_TOKENS),
+    *_refused("ConsumerGroupHeartbeat", 68, {"group_id": "s"}, ErrorCode.UNSUPPORTED_VERSION),
+    *ask(DescribeAcls, lambda s: DescribeAcls(filter=AclFilter())),
+    *ask(
+        DeleteAcls,
+        contents.delete_acls,
+        check=lambda s, got: all(values(got, "matching_acls")),
+        spends=("acls",),
+    ),
+    *ask(CreateAcls, lambda s: CreateAcls(creations=contents.acls(s), timeout_ms=PATIENCE_MS), without="acls"),
+    *ask(DescribeUserScramCredentials, lambda s: DescribeUserScramCredentials()),
+    *ask(
+        DescribeUserScramCredentials,
+        lambda s: DescribeUserScramCredentials(users=contents.users(s)),
+        "by name",
+        items=_others,
+    ),
+    *ask(AlterUserScramCredentials, contents.delete_users, "deleting", items=_others, spends=("users",)),
+    *ask(AlterUserScramCredentials, lambda s: contents.create_users(contents.users(s)), items=_others, without="users"),
+    *ask(AlterClientQuotas, _quotas),
+    *ask(DescribeClientQuotas, _describe_quotas),
+    *ask(AlterClientQuotas, lambda s: _quotas(s, remove=True), "removing", only="kafka"),
+]

@@ -1,0 +1,104 @@
+"""The APIs that write and read logs, each naming every partition."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from benchmarks.stalls.contents import adopt_topics, batch, create_topics, list_offsets, produce
+from benchmarks.stalls.links import levels
+from benchmarks.stalls.row import Row, ask, nothing
+from benchmarks.stalls.scene import PATIENCE_MS, Scene
+from raftkafka.model.api.delete_records import DeleteRecords, DeleteRecordsPartition
+from raftkafka.model.api.fetch import Fetch, FetchPartition
+from raftkafka.model.api.offsets import ListOffsets, OffsetForLeaderEpoch, OffsetForLeaderEpochPartition
+from raftkafka.model.api.produce import Produce
+from raftkafka.model.api.producers import DescribeProducers, ProducersPartition
+
+
+def each(scene: Scene, kind: type, **fields: Any) -> tuple[Any, ...]:
+    return tuple([kind(**partition, **fields) for partition in scene.partitions()])
+
+
+def values(responses: Any, field: str) -> list[Any]:
+    """The values of a field at any depth."""
+    return [each[field] for level in levels(responses) for each in level if type(each) is dict and field in each]
+
+
+async def new_partition(scene: Scene, *configs: tuple[str, str]) -> dict[str, Any]:
+    topic = {scene.fresh("slog"): 1}
+    await scene.operator.ask(create_topics(topic, *configs))
+    return (await adopt_topics(scene, topic))[0]
+
+
+async def _fetch(scene: Scene, timestamp: int = -2, **fields: int) -> Fetch:
+    """From the start of each log, or from its end with `timestamp` -1."""
+    found = (await scene.operator.ask(list_offsets(scene.partitions(), timestamp)))["partitions"]
+    rows = [
+        FetchPartition(topic_id=at["topic_id"], partition=at["partition"], fetch_offset=at["offset"]) for at in found
+    ]
+    return Fetch(partitions=tuple(rows), **fields)
+
+
+async def _backlog(scene: Scene) -> Fetch:
+    """A response of 50 MB at the whole size, the most that a consumer asks for by default."""
+    partition = await new_partition(scene)
+    await scene.operator.ask_all([produce([partition], batch(scene, 50, 1_000))] * max(1, scene.size // 10))
+    return Fetch(partitions=(FetchPartition(**partition, fetch_offset=0, max_bytes=50 << 20),))
+
+
+async def _large_produce(scene: Scene) -> Produce:
+    """95 MB at the whole size; a request may have 100 MiB."""
+    topic = {scene.fresh("slog"): max(1, scene.size // 100)}
+    await scene.operator.ask(create_topics(topic))
+    return produce(await adopt_topics(scene, topic), batch(scene, 8_600))
+
+
+async def _many_producers(scene: Scene) -> DescribeProducers:
+    partition = await new_partition(scene)
+    batches = [batch(scene, producer_id=10**6 + at, producer_epoch=0, base_sequence=0) for at in range(scene.size)]
+    await scene.operator.ask_all([produce([partition], records) for records in batches])
+    return DescribeProducers(partitions=(ProducersPartition(**partition),))
+
+
+def _per_partition(variant: str, **row: Any) -> list[Row]:
+    def named(text: str) -> str:
+        return ", ".join(filter(None, [text, variant]))
+
+    return [
+        *ask(Produce, lambda s: produce(s.partitions(), batch(s)), variant, **row),
+        *ask(Fetch, _fetch, variant, check=lambda s, got: all(values(got, "records")), **row),
+        *ask(Fetch, lambda s: _fetch(s, session_epoch=0), named("new session"), **row),
+        *ask(Fetch, lambda s: _fetch(s, -1, max_wait_ms=100), named("waits in vain"), **row),
+        *ask(ListOffsets, lambda s: list_offsets(s.partitions()), variant, **row),
+        *ask(
+            ListOffsets,
+            lambda s: list_offsets(s.partitions(), 1),
+            named("by time"),
+            check=lambda s, got: min(values(got, "offset")) >= 0,
+            **row,
+        ),
+        *ask(
+            OffsetForLeaderEpoch,
+            lambda s: OffsetForLeaderEpoch(partitions=each(s, OffsetForLeaderEpochPartition, leader_epoch=0)),
+            variant,
+            **row,
+        ),
+        *ask(DescribeProducers, lambda s: DescribeProducers(partitions=each(s, ProducersPartition)), variant, **row),
+        *ask(
+            DeleteRecords,
+            lambda s: DeleteRecords(partitions=each(s, DeleteRecordsPartition, offset=-1), timeout_ms=PATIENCE_MS),
+            variant,
+            check=lambda s, got: min(values(got, "low_watermark")) > 0,
+            spends=("records",),
+            **row,
+        ),
+    ]
+
+
+ROWS = [
+    *_per_partition(""),
+    *ask(Produce, _large_produce, "95 MB", items=lambda s: s.size // 100),
+    *ask(Fetch, _backlog, "50 MB", items=nothing, check=lambda s, got: len(*values(got, "records")) >= 4_000 * s.size),
+    *ask(DescribeProducers, _many_producers, "of one partition"),
+    *_per_partition("one topic", only="kafka", needs=("wide",)),
+]
