@@ -106,10 +106,8 @@ class Rights:
             for _, name in allowed - denied
         )
 
-    def grants(self, caller: Caller, operation: int, resource_type: int) -> Grants | None:
-        """The patterns that decide this operation for the caller; None for a super user. May pause."""
-        if self.is_super_user(caller):
-            return None
+    def grants(self, caller: Caller, operation: int, resource_type: int) -> Grants:
+        """The patterns that decide this operation for a caller that is no super user. May pause."""
         enough = {operation, _ALL, *_INCLUDED_IN.get(operation, ())}
         allowed, denied = set(), set()
         for acl in sliced(self._concerning(caller, resource_type)):

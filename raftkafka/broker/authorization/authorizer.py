@@ -4,21 +4,26 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from copy import copy
+from itertools import compress
 from typing import Final
 
 from raftkafka.broker.access.audit import Refusals
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
+from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.context import RequestContext
 from raftkafka.model.ids import NodeId, TopicId
 from raftkafka.model.rights import CLUSTER_NAME, OPERATIONS_OF, USER_PREFIX, AclOperation, AclResourceType
 from raftkafka.model.settings.values import AuthorizerSettings
+from raftkafka.model.shared import Memo, Shared, map_once
 from raftkafka.model.users import spellings_of
 from raftkafka.security.acls import Caller, Rights
 
 DECISIONS_MAX: Final = 10_000
 """The number of cached decisions. Clients repeat the same requests."""
+LISTINGS_MAX: Final = 128
+"""The number of cached lists of visible topics."""
 
 
 class Authorizer:
@@ -39,6 +44,8 @@ class Authorizer:
             allow_without_acls=self._settings.allow_without_acls,
         )
         self._decisions: dict[tuple[tuple[str, ...], str, int, int, str], bool] = {}
+        self._listed: tuple[TopicMetadata, ...] = ()
+        self._visible: Memo = {}
 
     def _on_change(self, image: Image, changes: Changes) -> None:
         if image.acls is not self._acls:
@@ -64,6 +71,25 @@ class Authorizer:
             decision = self._rights.allows(caller_of(context), operation, resource_type, name)
             self._decisions[key] = decision
         return decision
+
+    def visible_topics(self, context: RequestContext, topics: tuple[TopicMetadata, ...]) -> tuple[TopicMetadata, ...]:
+        """The topics that the caller may describe. Callers with equal rights share the result. May pause."""
+        rights, caller = self._rights, caller_of(context)
+        if context.is_node or rights.is_super_user(caller):
+            return topics
+        if topics is not self._listed or len(self._visible) >= LISTINGS_MAX:
+            self._listed, self._visible = topics, {}
+        memo = self._visible
+        if caller not in memo:
+            grants = rights.grants(caller, AclOperation.DESCRIBE, AclResourceType.TOPIC)
+            allows = rights.test_of(grants)
+
+            def chosen(verdicts: list[bool]) -> tuple[TopicMetadata, ...]:
+                return topics if all(verdicts) else Shared(compress(topics, verdicts))
+
+            memo[caller] = map_once(memo, grants, topics, lambda topic: allows(topic.name), chosen)
+        visible: tuple[TopicMetadata, ...] = memo[caller]
+        return visible
 
     def is_super_user(self, context: RequestContext) -> bool:
         """Depends only on the settings, not on the metadata."""

@@ -5,12 +5,12 @@ Layer 3, pure. The precedence is Kafka's: the topic, this broker, all brokers, t
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from enum import Enum
 from typing import Final
 
 from raftkafka.broker.configs.implied import implied_configs
-from raftkafka.metadata.image import ALL_BROKERS, Image, Topic
+from raftkafka.metadata.image import ALL_BROKERS, Image
 from raftkafka.metadata.topic_configs import TOPIC_CONFIGS, WITHOUT_EFFECT, TopicConfig
 from raftkafka.model.api.configs import ConfigSource, ConfigSynonym, ConfigType, DescribedConfig, ResourceType
 from raftkafka.model.frozen import frozen
@@ -18,6 +18,7 @@ from raftkafka.model.settings.dynamic import DYNAMIC
 from raftkafka.model.settings.keys import BY_NAME, HOUR_MS, KEYS, MINUTE_MS, Key
 from raftkafka.model.settings.security_keys import is_secret
 from raftkafka.model.settings.values import Settings, Voter
+from raftkafka.model.shared import Shared
 
 _DEFAULTS: Final = Settings()
 _OF_TOPICS: Final = {**TOPIC_CONFIGS, **{name: each for name, each in WITHOUT_EFFECT.items() if each.default}}
@@ -37,27 +38,19 @@ class ConfigView:
     settings: Settings
     image: Image
 
-    def of_topic(self, topic: Topic) -> Iterator[DescribedConfig]:
-        return self.of_topic_with(topic.configs)
-
-    def of_topic_with(self, configs: Mapping[str, str]) -> Iterator[DescribedConfig]:
-        """The configs of a topic with these overrides."""
-        for name, config in _OF_TOPICS.items():
-            behind = self._behind(config.broker_keys) if config.broker_keys else _default(name, config)
-            own = configs.get(name) if name in TOPIC_CONFIGS else None
-            if own is not None:
-                behind = [ConfigSynonym(name=name, value=own, source=ConfigSource.DYNAMIC_TOPIC_CONFIG), *behind]
-            value = behind[0].value
-            if own is None and config.broker_keys and behind[0].source >= ConfigSource.STATIC_BROKER_CONFIG:
-                # Use the unit of the topic config, whichever broker key supplied the value.
-                value = _text(_field(self.settings, BY_NAME[config.broker_keys[0]]))
-            yield DescribedConfig(
-                name=name,
-                value=value,
-                source=behind[0].source,
-                config_type=config.kind,
-                synonyms=tuple(behind),
-            )
+    def topic_config(self, name: str, own: str | None) -> DescribedConfig:
+        """The config `name` of a topic that sets it to `own`, or does not set it."""
+        config = _OF_TOPICS[name]
+        behind = self._behind(config.broker_keys) if config.broker_keys else _default(name, config)
+        if own is not None:
+            behind = [ConfigSynonym(name=name, value=own, source=ConfigSource.DYNAMIC_TOPIC_CONFIG), *behind]
+        value = behind[0].value
+        if own is None and config.broker_keys and behind[0].source >= ConfigSource.STATIC_BROKER_CONFIG:
+            # Use the unit of the topic config, whichever broker key supplied the value.
+            value = _text(_field(self.settings, BY_NAME[config.broker_keys[0]]))
+        return DescribedConfig(
+            name=name, value=value, source=behind[0].source, config_type=config.kind, synonyms=tuple(behind)
+        )
 
     def of_broker(self) -> Iterator[DescribedConfig]:
         """The configs of this broker."""
@@ -111,6 +104,37 @@ class ConfigView:
             # Given to the node by other means than a file.
             found.append(ConfigSynonym(name=names[0], value=_text(value), source=ConfigSource.STATIC_BROKER_CONFIG))
         found.append(ConfigSynonym(name=names[0], value=_text(default), source=ConfigSource.DEFAULT_CONFIG))
+        return found
+
+
+class TopicConfigs:
+    """The configs of the topics in one response. Topics with equal overrides share one tuple, and all share the defaults.
+
+    `shown` returns a config as the response carries it.
+    """
+
+    def __init__(
+        self, view: ConfigView, shown: Callable[[DescribedConfig], DescribedConfig] = lambda config: config
+    ) -> None:
+        self._view = view
+        self._shown = shown
+        self._configs: dict[tuple[str, str | None], DescribedConfig] = {}
+        self._topics: dict[object, Shared[DescribedConfig]] = {}
+
+    def of(self, own: Mapping[str, str], wanted: tuple[str, ...] | None = None) -> Shared[DescribedConfig]:
+        """All configs, or those in `wanted`, of a topic with the overrides `own`."""
+        key = (tuple(own.items()), wanted)
+        found = self._topics.get(key)
+        if found is None:
+            names = _OF_TOPICS if wanted is None else filter(set(wanted).__contains__, _OF_TOPICS)
+            configs = [self._config(name, own.get(name) if name in TOPIC_CONFIGS else None) for name in names]
+            found = self._topics[key] = Shared(configs)
+        return found
+
+    def _config(self, name: str, own: str | None) -> DescribedConfig:
+        found = self._configs.get((name, own))
+        if found is None:
+            found = self._configs[name, own] = self._shown(self._view.topic_config(name, own))
         return found
 
 

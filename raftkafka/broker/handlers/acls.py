@@ -5,12 +5,16 @@ Layer 3. The response to a change is delayed until this broker's own image shows
 
 from __future__ import annotations
 
+import asyncio
+from typing import Final
+
 from raftkafka.broker.access.audit import audit, described
 from raftkafka.broker.handlers.forwarding import forward
 from raftkafka.broker.handlers.metadata import APPLY_WAIT_S
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide.acls import describe_acls
 from raftkafka.model.api.acls import (
     AclCreation,
@@ -24,7 +28,11 @@ from raftkafka.model.api.acls import (
 )
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.rights import AclBinding
 from raftkafka.model.settings.values import AuthorizerSettings
+from raftkafka.model.slices import sliced
+
+ACLS_PER_AUDIT_LINE: Final = 200
 
 
 class AclsHandler:
@@ -60,9 +68,8 @@ class AclsHandler:
             for acl, each in zip(request.creations, answer.results, strict=True)
             if each.error_code is ErrorCode.NONE
         ]
-        if made:
-            audit("ACLs created", context, acls=[described(each) for each in made])
-        await self._store.wait_for(lambda image: all(acl in image.acls for acl in made), timeout_s=APPLY_WAIT_S)
+        await _audit("ACLs created", context, made)
+        await self._store.wait_for_each(made, lambda image, acl: acl in image.acls, timeout_s=APPLY_WAIT_S)
         return answer
 
     async def delete(self, context: RequestContext, request: DeleteAcls) -> DeleteAclsResponse:
@@ -80,10 +87,18 @@ class AclsHandler:
             ),
         )
         gone = [acl for each in answer.filter_results for acl in each.matching_acls]
-        if gone:
-            audit("ACLs deleted", context, acls=[described(each) for each in gone])
-        await self._store.wait_for(lambda image: not any(acl in image.acls for acl in gone), timeout_s=APPLY_WAIT_S)
+        await _audit("ACLs deleted", context, gone)
+        await self._store.wait_for_each(gone, lambda image, acl: acl not in image.acls, timeout_s=APPLY_WAIT_S)
         return answer
+
+
+async def _audit(event: str, context: RequestContext, acls: list[AclBinding]) -> None:
+    def write() -> None:
+        for first in sliced(range(0, len(acls), ACLS_PER_AUDIT_LINE)):
+            audit(event, context, acls=[described(each) for each in acls[first : first + ACLS_PER_AUDIT_LINE]])
+
+    # The change is made, so it is logged in full even if its client disconnects.
+    await asyncio.shield(in_slices(write))
 
 
 def routes(services: Services) -> Routes:

@@ -8,18 +8,20 @@ write.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
+from functools import cache, partial
 from typing import Final
 
 from raftkafka.broker.configs.loggers import alter_loggers, describe_loggers
 from raftkafka.broker.configs.store_reload import StoreReload, without_stores
-from raftkafka.broker.configs.view import ConfigView, documentation
+from raftkafka.broker.configs.view import ConfigView, TopicConfigs, documentation
 from raftkafka.broker.handlers.forwarding import forward
 from raftkafka.broker.handlers.metadata import APPLY_WAIT_S
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide.configs import broker_of
 from raftkafka.metadata.image import ALL_BROKERS, Image
 from raftkafka.model.api.configs import (
@@ -44,6 +46,8 @@ from raftkafka.model.api.configs import (
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.settings.values import Settings
+from raftkafka.model.shared import Shared
+from raftkafka.model.slices import sliced
 from raftkafka.ports.tls import Tls
 
 
@@ -65,16 +69,21 @@ class ConfigsHandler:
 
     async def alter(self, context: RequestContext, request: IncrementalAlterConfigs) -> IncrementalAlterConfigsResponse:
         others = tuple([each for each in request.resources if each.resource_type != ResourceType.BROKER_LOGGER])
-        named = Counter((each.resource_type, each.resource_name) for each in request.resources)
-        local = {
-            at: self._alter_loggers(context, request, each, times=named[each.resource_type, each.resource_name])
-            for at, each in enumerate(request.resources)
-            if each.resource_type == ResourceType.BROKER_LOGGER
-        }
+        local = await in_slices(self._all_loggers, context, request)
         decided = iter((await self._decided(context, replace(request, resources=others))).resources if others else ())
         return IncrementalAlterConfigsResponse(
             resources=tuple([local.get(at) or next(decided) for at in range(len(request.resources))])
         )
+
+    def _all_loggers(self, context: RequestContext, request: IncrementalAlterConfigs) -> dict[int, AlteredResource]:
+        """The answers for the resources that are loggers, by their places in the request."""
+        kind = ResourceType.BROKER_LOGGER
+        loggers = {at: each for at, each in sliced(enumerate(request.resources)) if each.resource_type == kind}
+        named = Counter(each.resource_name for each in loggers.values())
+        return {
+            at: self._alter_loggers(context, request, each, times=named[each.resource_name])
+            for at, each in sliced(loggers.items())
+        }
 
     def _alter_loggers(
         self, context: RequestContext, request: IncrementalAlterConfigs, resource: AlterConfigsResource, *, times: int
@@ -98,23 +107,32 @@ class ConfigsHandler:
         self, context: RequestContext, request: IncrementalAlterConfigs
     ) -> IncrementalAlterConfigsResponse:
         """Stores are checked first and reloaded last, so that a refused resource changes nothing."""
-        named = Counter((each.resource_type, each.resource_name) for each in request.resources)
+        checked, sound = await in_slices(self._checked, request)
+        decided = iter((await self._forwarded(context, replace(request, resources=sound))).resources if sound else ())
+
+        def reloaded() -> IncrementalAlterConfigsResponse:
+            answers = []
+            for resource, refusal in sliced(zip(request.resources, checked, strict=True)):
+                answer = refusal or next(decided)
+                if answer.error_code is ErrorCode.NONE and not request.validate_only:
+                    answer = self._reload(resource, validate_only=False) or answer
+                answers.append(answer)
+            return IncrementalAlterConfigsResponse(resources=tuple(answers))
+
+        return await in_slices(reloaded)
+
+    def _checked(
+        self, request: IncrementalAlterConfigs
+    ) -> tuple[list[AlteredResource | None], tuple[AlterConfigsResource, ...]]:
+        """The refusal of each resource's stores, and the resources for the controller."""
+        named = Counter((each.resource_type, each.resource_name) for each in sliced(request.resources))
         # The controller refuses a resource that is named twice.
         checked = [
             self._reload(each, validate_only=True) if named[each.resource_type, each.resource_name] == 1 else None
-            for each in request.resources
+            for each in sliced(request.resources)
         ]
-        sound = tuple(
-            [without_stores(each) for each, refusal in zip(request.resources, checked, strict=True) if not refusal]
-        )
-        decided = iter((await self._forwarded(context, replace(request, resources=sound))).resources if sound else ())
-        answers = []
-        for resource, refusal in zip(request.resources, checked, strict=True):
-            answer = refusal or next(decided)
-            if answer.error_code is ErrorCode.NONE and not request.validate_only:
-                answer = self._reload(resource, validate_only=False) or answer
-            answers.append(answer)
-        return IncrementalAlterConfigsResponse(resources=tuple(answers))
+        both = zip(request.resources, checked, strict=True)
+        return checked, tuple([without_stores(each) for each, refusal in sliced(both) if not refusal])
 
     def _reload(self, resource: AlterConfigsResource, *, validate_only: bool) -> AlteredResource | None:
         """The refusal, if there is one."""
@@ -156,13 +174,13 @@ class ConfigsHandler:
                 for each in answer.resources
                 if each.error_code is not ErrorCode.NONE
             }
-            made = [each for each in request.resources if (each.resource_type, each.resource_name) not in refused]
-            await self._store.wait_for(lambda image: all(_shows(image, each) for each in made), timeout_s=APPLY_WAIT_S)
+            made = (each for each in request.resources if (each.resource_type, each.resource_name) not in refused)
+            await self._store.wait_for_each(made, _shows, timeout_s=APPLY_WAIT_S)
         return answer
 
     async def replace(self, context: RequestContext, request: AlterConfigs) -> AlterConfigsResponse:
         changes = IncrementalAlterConfigs(
-            resources=tuple([self._replacing(each) for each in request.resources]),
+            resources=await in_slices(lambda: tuple([self._replacing(each) for each in sliced(request.resources)])),
             validate_only=request.validate_only,
             timeout_ms=request.timeout_ms,
         )
@@ -194,62 +212,42 @@ class ConfigsHandler:
                 [
                     ListedConfigResource(resource_name=name, resource_type=kind)
                     for kind in dict.fromkeys(wanted)
-                    for name in found.get(kind, ())
+                    for name in sliced(found.get(kind, ()))
                 ]
             )
         )
 
     def describe(self, context: RequestContext, request: DescribeConfigs) -> DescribeConfigsResponse:
-        return DescribeConfigsResponse(
-            resources=tuple(
-                [self._described(each, request) for each in request.resources],
-            )
-        )
+        view = ConfigView(settings=self._settings, image=self._store.image)
+        topics = TopicConfigs(view, partial(_shown, request, ResourceType.TOPIC))
 
-    def _described(self, resource: DescribeConfigsResource, request: DescribeConfigs) -> DescribedResource:
-        try:
-            configs = self._configs(resource)
-        except ApiError as refusal:
-            return DescribedResource(
-                resource_type=resource.resource_type,
-                resource_name=resource.resource_name,
-                error_code=refusal.code,
-                error_message=refusal.message,
-            )
-        wanted = resource.configuration_keys
-        return DescribedResource(
-            resource_type=resource.resource_type,
-            resource_name=resource.resource_name,
-            configs=tuple(
-                [
-                    replace(
-                        each,
-                        synonyms=each.synonyms if request.include_synonyms else (),
-                        documentation=documentation(resource.resource_type, each.name)
-                        if request.include_documentation
-                        else None,
-                    )
-                    for each in configs
-                    if wanted is None or each.name in wanted
-                ]
-            ),
-        )
+        @cache
+        def of_other(kind: int, name: str) -> Shared[DescribedConfig]:
+            return Shared([_shown(request, kind, each) for each in sliced(self._configs(view, kind, name))])
 
-    def _configs(self, resource: DescribeConfigsResource) -> Iterable[DescribedConfig]:
-        image, name = self._store.image, resource.resource_name
-        view = ConfigView(settings=self._settings, image=image)
-        if resource.resource_type == ResourceType.TOPIC:
-            topic = image.topic_by_name(name)
+        def configs(resource: DescribeConfigsResource) -> tuple[DescribedConfig, ...]:
+            name, wanted = resource.resource_name, resource.configuration_keys
+            if resource.resource_type != ResourceType.TOPIC:
+                every, keys = of_other(resource.resource_type, name), set(wanted or ())
+                return every if wanted is None else tuple([each for each in every if each.name in keys])
+            topic = view.image.topic_by_name(name)
             if topic is None:
                 raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"The topic '{name}' does not exist.")
-            return view.of_topic(topic)
-        if resource.resource_type == ResourceType.BROKER_LOGGER:
+            return topics.of(topic.configs, wanted)
+
+        return DescribeConfigsResponse(
+            resources=tuple([_described(each, configs) for each in sliced(request.resources)])
+        )
+
+    def _configs(self, view: ConfigView, kind: int, name: str) -> Iterable[DescribedConfig]:
+        """The configs of a resource that is not a topic."""
+        if kind == ResourceType.BROKER_LOGGER:
             self._check_own_loggers(name)
-            return describe_loggers()
-        if resource.resource_type != ResourceType.BROKER:
+            return tuple(describe_loggers())
+        if kind != ResourceType.BROKER:
             raise ApiError(
                 ErrorCode.INVALID_REQUEST,
-                f"Resources of type {resource.resource_type} have no configs here: topics, brokers and their loggers do.",
+                f"Resources of type {kind} have no configs here: topics, brokers and their loggers do.",
             )
         node_id = broker_of(name)
         if node_id == ALL_BROKERS:
@@ -264,6 +262,26 @@ class ConfigsHandler:
 
 _TOPICS, _BROKERS, _BROKER_LOGGERS, _CLIENT_METRICS, _GROUPS = 2, 4, 8, 16, 32
 _LISTED: Final = (_TOPICS, _BROKERS, _BROKER_LOGGERS, _CLIENT_METRICS, _GROUPS)
+
+
+def _described(
+    resource: DescribeConfigsResource, configs: Callable[[DescribeConfigsResource], tuple[DescribedConfig, ...]]
+) -> DescribedResource:
+    kind, name = resource.resource_type, resource.resource_name
+    try:
+        return DescribedResource(resource_type=kind, resource_name=name, configs=configs(resource))
+    except ApiError as error:
+        return DescribedResource(
+            resource_type=kind, resource_name=name, error_code=error.code, error_message=error.message
+        )
+
+
+def _shown(request: DescribeConfigs, kind: int, config: DescribedConfig) -> DescribedConfig:
+    return replace(
+        config,
+        synonyms=config.synonyms if request.include_synonyms else (),
+        documentation=documentation(kind, config.name) if request.include_documentation else None,
+    )
 
 
 def _shows(image: Image, resource: AlterConfigsResource) -> bool:

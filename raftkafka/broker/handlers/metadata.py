@@ -8,10 +8,11 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 
 from raftkafka.broker.handlers.forwarding import FORWARD_PURPOSE
-from raftkafka.broker.handlers.topic_descriptions import TopicDescriptions
+from raftkafka.broker.handlers.topic_descriptions import TopicDescriptions, online_in
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Broker, Image
 from raftkafka.model.api.cluster import (
@@ -36,6 +37,7 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import TRANSACTIONS
 from raftkafka.model.ids import NO_NODE, NodeId
+from raftkafka.model.slices import sliced
 from raftkafka.model.topics import INTERNAL_TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, why_illegal
 from raftkafka.ports.consensus import Consensus, VoterState
 
@@ -67,27 +69,28 @@ class MetadataHandler:
         self._create_internal = create_internal
         self._has_started = has_started
         self._timeout_s = timeout_s
-        self._descriptions = TopicDescriptions()
+        self._descriptions = TopicDescriptions(lambda: store.image)
         store.subscribe(self._on_change)
 
     async def metadata(self, context: RequestContext, request: Metadata) -> MetadataResponse:
         self._check_joined()
         refused: dict[str, ErrorCode] = {}
         if request.topics is not None and request.allow_auto_topic_creation and self._auto_create_topics:
-            known = self._store.image.topic_ids
-            missing = [name for name in dict.fromkeys(request.topics) if name not in known and not why_illegal(name)]
+            missing = await in_slices(_missing, self._store.image, request.topics)
             if ordinary := [name for name in missing if name not in INTERNAL_TOPICS]:
                 refused = await self._create(context, ordinary)
             for name in missing:
                 if name in self._create_internal and self._may_exist(name):
                     await self._create_internal[name]()
+        return await in_slices(self._response, context, request, refused)
+
+    def _response(self, context: RequestContext, request: Metadata, refused: dict[str, ErrorCode]) -> MetadataResponse:
         image = self._store.image
-        names: Iterable[str] = sorted(image.topic_ids) if request.topics is None else dict.fromkeys(request.topics)
         return MetadataResponse(
             brokers=tuple(_endpoints(image, context.listener)),
             cluster_id=image.cluster_id,
             controller_id=self._controller_id(),
-            topics=await self._topics(image, names, refused),
+            topics=self._topics(image, request.topics, refused),
         )
 
     def _may_exist(self, internal: str) -> bool:
@@ -96,7 +99,7 @@ class MetadataHandler:
 
     async def _create(self, context: RequestContext, names: list[str]) -> dict[str, ErrorCode]:
         """Create missing topics with the broker's defaults. Returns the error to report for each that stays missing."""
-        request = CreateTopics(topics=tuple(NewTopic(name=name) for name in names))
+        request = CreateTopics(topics=await in_slices(lambda: tuple([NewTopic(name=name) for name in sliced(names)])))
         caller = None if context.is_node else context
         try:
             answer = await self._channel.ask(request, timeout_s=self._timeout_s, caller=caller, purpose=FORWARD_PURPOSE)
@@ -110,22 +113,24 @@ class MetadataHandler:
             if topic.error_code not in made
         }
         wanted = [name for name in names if name not in refused]
-        await self._store.wait_for(
-            lambda image: all(name in image.topic_ids for name in wanted), timeout_s=APPLY_WAIT_S
-        )
+        await self._store.wait_for_each(wanted, lambda image, name: name in image.topic_ids, timeout_s=APPLY_WAIT_S)
         # A topic that exists but has not reached this node yet is not unknown.
         return dict.fromkeys(wanted, ErrorCode.LEADER_NOT_AVAILABLE) | refused
 
-    async def _topics(
-        self, image: Image, names: Iterable[str], refused: dict[str, ErrorCode]
+    def _topics(
+        self, image: Image, names: tuple[str, ...] | None, refused: dict[str, ErrorCode]
     ) -> tuple[TopicMetadata, ...]:
-        found = {name: image.topic_by_name(name) for name in names}
-        there = [topic for topic in found.values() if topic is not None]
-        described = iter(await self._descriptions.describe(image, there))
-        for topic in there:
-            if topic.topic_id not in self._store.image.topics:
-                self._descriptions.forget(topic.topic_id)  # deleted meanwhile
-        return tuple([_unknown(name, refused) if topic is None else next(described) for name, topic in found.items()])
+        if names is None:
+            return self._descriptions.of_all(image)
+        online = online_in(image)
+        return tuple(
+            [
+                self._descriptions.of(topic, online)
+                if (topic := image.topic_by_name(name))
+                else _unknown(name, refused)
+                for name in sliced(dict.fromkeys(names))
+            ]
+        )
 
     def _on_change(self, image: Image, changes: Changes) -> None:
         for topic_id in changes.topics_deleted:
@@ -213,6 +218,10 @@ class MetadataHandler:
             voters=_replicas(voters),
             observers=_replicas(observers),
         )
+
+
+def _missing(image: Image, names: tuple[str, ...]) -> list[str]:
+    return [name for name in sliced(dict.fromkeys(names)) if name not in image.topic_ids and not why_illegal(name)]
 
 
 def _unknown(name: str, refused: dict[str, ErrorCode]) -> TopicMetadata:

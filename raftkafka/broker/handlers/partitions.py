@@ -5,7 +5,8 @@ Layer 3. The response waits until this broker's own image shows the change, so t
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from functools import partial
 
 from raftkafka.broker.handlers.forwarding import forward
 from raftkafka.broker.handlers.metadata import APPLY_WAIT_S
@@ -49,7 +50,7 @@ class PartitionsHandler:
         if not request.validate_only:
             done = {topic.name for topic in answer.topics if topic.error_code is ErrorCode.NONE}
             counts = {topic.name: topic.count for topic in request.topics if topic.name in done}
-            await self._see(lambda image: all(_has_grown(image, name, count) for name, count in counts.items()))
+            await self._see(counts.items(), _has_grown)
         return answer
 
     async def alter_reassignments(
@@ -79,7 +80,7 @@ class PartitionsHandler:
             for each in topic.partitions
             if each.replicas is not None and (topic.name, each.partition) not in refused
         ]
-        await self._see(lambda image: all(_is_on_its_way(image, *each) for each in targets))
+        await self._see(targets, _is_on_its_way)
         return answer
 
     async def list_reassignments(
@@ -112,11 +113,11 @@ class PartitionsHandler:
             if each.error_code is ErrorCode.NONE
         ]
         preferred = request.election_type == ElectionType.PREFERRED
-        await self._see(lambda image: all(_is_led(image, *each, preferred=preferred) for each in done))
+        await self._see(done, partial(_is_led, preferred=preferred))
         return answer
 
-    async def _see(self, condition: Callable[[Image], bool]) -> None:
-        await self._store.wait_for(condition, timeout_s=APPLY_WAIT_S)
+    async def _see(self, rows: Iterable[tuple[object, ...]], shows: Callable[..., bool]) -> None:
+        await self._store.wait_for_each(rows, lambda image, row: shows(image, *row), timeout_s=APPLY_WAIT_S)
 
 
 def _partition(image: Image, name: str, index: PartitionIndex) -> PartitionState | None:

@@ -52,7 +52,7 @@ class QuotasHandler:
                 for entry, each in zip(request.entries, answer.entries, strict=True)
                 if each.error_code is ErrorCode.NONE
             ]
-            await self._store.wait_for(lambda image: all(_shows(image, each) for each in made), timeout_s=APPLY_WAIT_S)
+            await self._store.wait_for_each(made, _shows, timeout_s=APPLY_WAIT_S)
         return answer
 
     def describe(self, context: RequestContext, request: DescribeClientQuotas) -> DescribeClientQuotasResponse:

@@ -8,12 +8,13 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from raftkafka.broker.configs.view import ConfigView
+from raftkafka.broker.configs.view import ConfigView, TopicConfigs
 from raftkafka.broker.handlers.forwarding import forward
 from raftkafka.broker.handlers.metadata import APPLY_WAIT_S
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.topics import (
     CreatedTopic,
     CreateTopics,
@@ -26,6 +27,7 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.settings.values import Settings
+from raftkafka.model.slices import sliced
 from raftkafka.model.topics import INTERNAL_TOPICS
 
 CONFIGS_FROM: Final = 5
@@ -59,22 +61,21 @@ class TopicsHandler:
         )
         if not request.validate_only:
             made = [topic.topic_id for topic in answer.topics if topic.error_code is ErrorCode.NONE]
-            await self._store.wait_for(lambda image: all(each in image.topics for each in made), timeout_s=APPLY_WAIT_S)
-        return answer if context.kafka_version < CONFIGS_FROM else self._with_configs(request, answer)
+            await self._store.wait_for_each(made, lambda image, each: each in image.topics, timeout_s=APPLY_WAIT_S)
+        return answer if context.kafka_version < CONFIGS_FROM else await in_slices(self._with_configs, request, answer)
 
     def _with_configs(self, request: CreateTopics, answer: CreateTopicsResponse) -> CreateTopicsResponse:
-        view = ConfigView(settings=self._settings, image=self._store.image)
+        configs = TopicConfigs(ConfigView(settings=self._settings, image=self._store.image))
         own = {
-            topic.name: {key: value for key, value in topic.configs if value is not None} for topic in request.topics
+            topic.name: {key: value for key, value in topic.configs if value is not None}
+            for topic in sliced(request.topics)
         }
         return replace(
             answer,
             topics=tuple(
                 [
-                    replace(topic, configs=tuple(view.of_topic_with(own[topic.name])))
-                    if topic.error_code is ErrorCode.NONE
-                    else topic
-                    for topic in answer.topics
+                    replace(topic, configs=configs.of(own[topic.name])) if topic.error_code is ErrorCode.NONE else topic
+                    for topic in sliced(answer.topics)
                 ]
             ),
         )
@@ -119,7 +120,7 @@ class TopicsHandler:
             ),
         )
         gone = [topic.topic_id for topic in answer.topics if topic.error_code is ErrorCode.NONE]
-        await self._store.wait_for(lambda image: not any(each in image.topics for each in gone), timeout_s=APPLY_WAIT_S)
+        await self._store.wait_for_each(gone, lambda image, each: each not in image.topics, timeout_s=APPLY_WAIT_S)
         return answer
 
 

@@ -19,6 +19,8 @@ from raftkafka.model.api.scram import (
     AlterUserScramCredentialsResponse,
     DescribeUserScramCredentials,
     DescribeUserScramCredentialsResponse,
+    ScramDeletion,
+    ScramUpsertion,
 )
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
@@ -55,17 +57,14 @@ class UsersHandler:
         if made:
             changed = {each.name for each in request.upsertions}
             audit("credentials changed", context, set=sorted(made & changed), deleted=sorted(made - changed))
-
-        def is_applied(image: Image) -> bool:
-            known = image.credentials
-            salts = [(CredentialKey(each.name, each.mechanism), each.salt) for each in request.upsertions]
-            gone = [CredentialKey(each.name, each.mechanism) for each in request.deletions]
-            return all(key in known and known[key].salt == salt for key, salt in salts if key.user in made) and not any(
-                key in known for key in gone if key.user in made
-            )
-
-        await self._store.wait_for(is_applied, timeout_s=APPLY_WAIT_S)
+        changes: list[ScramDeletion | ScramUpsertion] = [*request.deletions, *request.upsertions]
+        await self._store.wait_for_each((each for each in changes if each.name in made), _shows, timeout_s=APPLY_WAIT_S)
         return answer
+
+
+def _shows(image: Image, change: ScramDeletion | ScramUpsertion) -> bool:
+    known = image.credentials.get(CredentialKey(change.name, change.mechanism))
+    return known is None if isinstance(change, ScramDeletion) else known is not None and known.salt == change.salt
 
 
 def routes(services: Services) -> Routes:

@@ -25,6 +25,7 @@ from raftkafka.model.api.sasl import SaslAuthenticate, SaslAuthenticateResponse,
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_NODE, NO_TOPIC_ID, NodeId
 from raftkafka.model.rights import AclResourceType
+from raftkafka.model.slices import sliced
 from raftkafka.wire.kafka.api import Api, TopicNames, With
 from raftkafka.wire.kafka.groups import NOT_ASKED
 from raftkafka.wire.kafka.layout import (
@@ -43,6 +44,7 @@ from raftkafka.wire.kafka.layout import (
     Structure,
     array,
 )
+from raftkafka.wire.kafka.shared_arrays import shared_array
 
 METADATA_TOPIC: Final = "__cluster_metadata"
 """The name of the quorum's log in Kafka's tools."""
@@ -57,11 +59,11 @@ def _metadata(asked: dict[str, Any], names: TopicNames, version: int) -> Metadat
     if topics is None or (version == 0 and not topics):
         return Metadata()
     # As in Kafka, ids take precedence over every name of the request. Java's client sends an empty name with each id.
-    ids = dict.fromkeys([topic["topic_id"] for topic in topics if topic["topic_id"] != NO_TOPIC_ID])
+    ids = dict.fromkeys([topic["topic_id"] for topic in sliced(topics) if topic["topic_id"] != NO_TOPIC_ID])
     if ids:
-        topics = asked["topics"] = [{"topic_id": each, "name": names.topic_name(each)} for each in ids]
+        topics = asked["topics"] = [{"topic_id": each, "name": names.topic_name(each)} for each in sliced(ids)]
     return Metadata(
-        topics=tuple([topic["name"] for topic in topics if topic["name"] is not None]),
+        topics=tuple([topic["name"] for topic in sliced(topics) if topic["name"] is not None]),
         allow_auto_topic_creation=asked["allow_auto_topic_creation"] and not ids,
     )
 
@@ -78,23 +80,29 @@ def _seen(asked: dict[str, Any], response: MetadataResponse, names: TopicNames, 
             TopicMetadata(name="", topic_id=topic["topic_id"], error_code=ErrorCode.UNKNOWN_TOPIC_ID),
             name=None if version >= NAME_IS_NULL_FROM else "",
         )
-        for topic in asked["topics"] or ()
+        for topic in sliced(asked["topics"] or ())
         if topic["name"] is None
     ]
-    by_id = {topic["name"]: topic["topic_id"] for topic in asked["topics"] or () if topic["topic_id"] != NO_TOPIC_ID}
+    by_id = {
+        topic["name"]: topic["topic_id"] for topic in sliced(asked["topics"] or ()) if topic["topic_id"] != NO_TOPIC_ID
+    }
     refused = ErrorCode.TOPIC_AUTHORIZATION_FAILED
-    topics: tuple[Any, ...] = tuple(
-        [
-            # A client that requests a topic by id without permission does not get its name.
-            With(each, name=None if version >= NAME_IS_NULL_FROM else "", topic_id=by_id[each.name])
-            if each.error_code is refused and each.name in by_id
-            else each
-            for each in response.topics
-        ]
-    )
+    # Where nothing is added, the topics stay the tuple whose encoding all clients share.
+    topics: tuple[Any, ...] = response.topics
+    if by_id:
+        topics = tuple(
+            [
+                # A client that requests a topic by id without permission does not get its name.
+                With(each, name=None if version >= NAME_IS_NULL_FROM else "", topic_id=by_id[each.name])
+                if each.error_code is refused and each.name in by_id
+                else each
+                for each in sliced(topics)
+            ]
+        )
     if asked["include_topic_authorized_operations"]:
-        topics = tuple([With(each, authorized_operations=on_topic(each, names)) for each in topics])
-    topics += tuple(unknown)
+        topics = tuple([With(each, authorized_operations=on_topic(each, names)) for each in sliced(topics)])
+    if unknown:
+        topics += tuple(unknown)
     return With(
         response,
         controller_id=_listed_controller(response.controller_id, response.brokers),
@@ -135,7 +143,7 @@ _TOPIC: Final = Structure(
     Field("name", STRING, nullable=NAME_IS_NULL_FROM),
     Field("topic_id", UUID, since=10),
     Field("is_internal", BOOL, since=1),
-    Field("partitions", array(_PARTITION.kind)),
+    Field("partitions", shared_array(_PARTITION.kind)),
     Field("authorized_operations", INT32, since=8, default=NOT_ASKED),
 )
 METADATA: Final = Api(
@@ -163,7 +171,7 @@ METADATA: Final = Api(
         Field("brokers", array(_BROKER.kind)),
         Field("cluster_id", STRING, since=2, nullable=2),
         Field("controller_id", INT32, since=1),
-        Field("topics", array(_TOPIC.kind)),
+        Field("topics", shared_array(_TOPIC.kind)),
         Field("authorized_operations", INT32, since=8, until=10, default=NOT_ASKED),
         Field("error_code", ERROR, since=13, default=ErrorCode.NONE),
     ),

@@ -37,6 +37,7 @@ from raftkafka.model.api.quotas import (
     QuotaOperation,
     QuotaValue,
 )
+from raftkafka.model.slices import sliced
 from raftkafka.wire.kafka.api import Api, TopicNames
 from raftkafka.wire.kafka.layout import (
     BOOL,
@@ -50,6 +51,7 @@ from raftkafka.wire.kafka.layout import (
     Structure,
     array,
 )
+from raftkafka.wire.kafka.shared_arrays import shared_array
 
 _RESOURCE: Final = (Field("resource_type", INT8), Field("resource_name", STRING))
 _ALTERED: Final = Structure(
@@ -128,7 +130,7 @@ def _describe(asked: dict[str, Any], names: TopicNames, version: int) -> Describ
                     resource_name=each["resource_name"],
                     configuration_keys=each["configuration_keys"] or None,
                 )
-                for each in asked["resources"]
+                for each in sliced(asked["resources"])
             ]
         ),
         include_synonyms=asked["include_synonyms"],
@@ -180,7 +182,7 @@ DESCRIBE_CONFIGS: Final = Api(
                     Field("error_code", ERROR),
                     Field("error_message", STRING, nullable=0),
                     *_RESOURCE,
-                    Field("configs", array(_CONFIG.kind)),
+                    Field("configs", shared_array(_CONFIG.kind)),
                 ).kind
             ),
         ),
@@ -270,7 +272,7 @@ ALTER_CLIENT_QUOTAS: Final = Api(
         entries=tuple(
             [
                 AlteredQuota(entity=each.entity, error_code=error.code, error_message=error.message)
-                for each in asked.entries
+                for each in sliced(asked.entries)
             ]
         )
     ),
@@ -284,7 +286,7 @@ def _log_dirs(
 
     def topics(partitions: Any) -> tuple[dict[str, Any], ...]:
         found: dict[str, list[Any]] = {}
-        for each in partitions:
+        for each in sliced(partitions):
             if wanted is None or each.partition in wanted.get(each.topic, ()):
                 found.setdefault(each.topic, []).append(each)
         return tuple([{"name": name, "partitions": tuple(held)} for name, held in found.items()])

@@ -3,7 +3,9 @@ AlterPartitionReassignments (45), ListPartitionReassignments (46), DescribeTopic
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from dataclasses import replace
+from operator import attrgetter
 from typing import Any, Final
 
 from raftkafka.model.api.cluster import Metadata, MetadataResponse, PartitionMetadata, TopicMetadata
@@ -41,6 +43,7 @@ from raftkafka.model.api.topics import (
 )
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID
+from raftkafka.model.slices import sliced
 from raftkafka.wire.kafka.api import Api, TopicNames, With
 from raftkafka.wire.kafka.cluster import on_topic
 from raftkafka.wire.kafka.layout import (
@@ -56,6 +59,7 @@ from raftkafka.wire.kafka.layout import (
     array,
     nullable_structure,
 )
+from raftkafka.wire.kafka.shared_arrays import shared_array
 
 _CONFIG: Final = Structure(
     DescribedConfig,
@@ -116,7 +120,7 @@ CREATE_TOPICS: Final = Api(
                     Field("error_message", STRING, nullable=0),
                     Field("num_partitions", INT32, since=5),
                     Field("replication_factor", INT16, since=5),
-                    Field("configs", array(_CONFIG.kind), since=5, nullable=5),
+                    Field("configs", shared_array(_CONFIG.kind, nullable=True), since=5),
                     Field("topic_config_error_code", ERROR, since=5, tag=0, default=ErrorCode.NONE),
                 ).kind
             ),
@@ -372,6 +376,7 @@ LIST_PARTITION_REASSIGNMENTS: Final = Api(
 
 PARTITIONS_MAX: Final = 2_000
 """The limit per response. The cursor of the response tells the client where to continue."""
+_NAME: Final = attrgetter("name")
 
 
 def _described(asked: dict[str, Any], response: MetadataResponse, names: TopicNames, version: int) -> dict[str, Any]:
@@ -379,9 +384,10 @@ def _described(asked: dict[str, Any], response: MetadataResponse, names: TopicNa
     cursor = asked["cursor"] or {"topic_name": "", "partition": 0}
     left = min(max(1, asked["partitions_max"]), PARTITIONS_MAX)
     topics: list[Any] = []
-    for topic in sorted(response.topics, key=lambda each: each.name):
-        if topic.name < cursor["topic_name"]:
-            continue
+    # A response for all topics is sorted already.
+    every = sorted(response.topics, key=_NAME) if asked["topics"] else response.topics
+    for at in sliced(range(bisect_left(every, cursor["topic_name"], key=_NAME), len(every))):
+        topic = every[at]
         first = cursor["partition"] if topic.name == cursor["topic_name"] else 0
         if left <= 0:
             return {"topics": tuple(topics), "next_cursor": {"topic_name": topic.name, "partition": first}}

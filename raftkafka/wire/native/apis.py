@@ -18,6 +18,7 @@ BY_HAND: Final[Mapping[str, str]] = {
     "Produce": "produce",
     "Fetch": "fetch",
     "Metadata": "metadata",
+    "DescribeConfigs": "configs",
     "ChangeZnodes": "znodes",
 }
 """Maps a request name to the module of this package whose `API` is its handwritten codec."""

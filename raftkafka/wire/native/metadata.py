@@ -1,13 +1,11 @@
 """Metadata (3): the response is written and read by hand, because it may describe tens of thousands of partitions.
 
-Layer 2. The encodings of recently requested topics are cached: descriptions are immutable, and brokers reuse one until
-it changes. Within a topic, many partitions share all fields after their number.
+Layer 2. A broker reuses a description until it changes, and the description keeps its encoding. Within a topic, many partitions share all fields after their number.
 """
 
 from __future__ import annotations
 
 import struct
-from collections import OrderedDict
 from dataclasses import replace
 from functools import lru_cache
 from typing import Final
@@ -19,13 +17,8 @@ from raftkafka.model.fields import INT32_MAX
 from raftkafka.model.ids import LeaderEpoch, NodeId, PartitionIndex
 from raftkafka.model.shape import Field, Shape, array, decode_error, malformed
 from raftkafka.wire.native.codec import Buffer, without_records
+from raftkafka.wire.native.shared_arrays import framed, packed_array
 
-REMEMBERED_PARTITIONS_MIN: Final = 16
-"""Smaller topics are not cached: encoding them is as fast as a lookup."""
-REMEMBERED_BYTES_MAX: Final = 16 << 20
-
-_FRAME: Final = struct.Struct(">II")
-_ARRAY: Final = struct.Struct(">BI")
 _PARTITION: Final = struct.Struct(">BBI")
 _TAILS_MAX: Final = 16_384
 
@@ -68,56 +61,15 @@ _PARTITION_METADATA: Final = Field("PartitionMetadata", Shape(PartitionMetadata)
 _TOPIC_METADATA: Final = Shape(TopicMetadata, partitions=array(_PARTITION_METADATA))
 
 
-class _Remembered:
-    """An LRU cache of encoded topics, keyed by the identity of their descriptions."""
-
-    def __init__(self) -> None:
-        self._topics: OrderedDict[int, tuple[TopicMetadata, bytes]] = OrderedDict()
-        self._bytes = 0
-
-    def packed(self, topic: TopicMetadata) -> bytes:
-        if len(topic.partitions) < REMEMBERED_PARTITIONS_MIN:
-            return _pack_topic(topic)
-        known = self._topics.get(id(topic))  # the cache holds a reference, so the id cannot be reused
-        if known is not None:
-            self._topics.move_to_end(id(topic))
-            return known[1]
-        packed = _pack_topic(topic)
-        self._topics[id(topic)] = topic, packed
-        self._bytes += len(packed)
-        while self._bytes > REMEMBERED_BYTES_MAX:
-            _, (_, forgotten) = self._topics.popitem(last=False)
-            self._bytes -= len(forgotten)
-        return packed
-
-
-_REMEMBERED: Final = _Remembered()
-
-
-def _array(count: int) -> bytes:
-    """CBOR's head of an array of `count` items that follow (RFC 8949, 3: major type 4, a length of four bytes)."""
-    return _ARRAY.pack(0x9A, count)
-
-
 def _pack_topic(topic: TopicMetadata) -> bytes:
-    parts = [b"\x85"]
     fields = (topic.name, bytes(topic.topic_id), int(topic.error_code), topic.is_internal)
-    parts += map(cbor.encode, fields)
-    parts.append(_array(len(topic.partitions)))
-    head = _PARTITION.pack
-    for each in topic.partitions:
-        parts.append(head(0x87, 0x1A, each.partition))
-        parts.append(
-            _tail(
-                each.error_code,
-                each.leader_id,
-                each.leader_epoch,
-                each.replica_nodes,
-                each.isr_nodes,
-                each.offline_replicas,
-            )
-        )
-    return b"".join(parts)
+    return b"".join((b"\x85", cbor.encode(fields)[1:], *packed_array(topic.partitions, _pack_partition)))
+
+
+def _pack_partition(each: PartitionMetadata) -> bytes:
+    return _PARTITION.pack(0x87, 0x1A, each.partition) + _tail(
+        each.error_code, each.leader_id, each.leader_epoch, each.replica_nodes, each.isr_nodes, each.offline_replicas
+    )
 
 
 @lru_cache(_TAILS_MAX)
@@ -137,18 +89,8 @@ def pack_metadata_response(correlation_id: int, response: MetadataResponse) -> l
     """Header `[correlation id, [brokers, cluster_id, controller_id, topics, throttle_time_ms]]`."""
     brokers = [_BROKER.encode(each) for each in response.brokers]
     start = (brokers, response.cluster_id, int(response.controller_id))
-    header = b"".join(
-        (
-            b"\x82",
-            cbor.encode(correlation_id),
-            b"\x85",
-            *map(cbor.encode, start),
-            _array(len(response.topics)),
-            *map(_REMEMBERED.packed, response.topics),
-            cbor.encode(response.throttle_time_ms),
-        )
-    )
-    return [_FRAME.pack(4 + len(header), len(header)) + header]
+    topics = packed_array(response.topics, _pack_topic)
+    return framed(correlation_id, [b"\x85", *map(cbor.encode, start), *topics, cbor.encode(response.throttle_time_ms)])
 
 
 API: Final = replace(

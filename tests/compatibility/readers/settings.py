@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from raftkafka.broker.configs.view import ConfigView
+from raftkafka.broker.configs.view import ConfigView, TopicConfigs
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.metadata.topic_configs import TOPIC_CONFIGS
 from raftkafka.metadata.topic_configs import why_invalid as why_not_of_topic
@@ -92,7 +92,7 @@ def keys_of_brokers() -> Iterator[tuple[str, str]]:
 
 def configs_of_topics() -> Iterator[tuple[str, str]]:
     topic = Topic(name="t", topic_id=TopicId(bytes(16)), configs={}, partitions=())
-    for each in ConfigView(settings=Settings(), image=Image.empty()).of_topic(topic):
+    for each in TopicConfigs(ConfigView(settings=Settings(), image=Image.empty())).of(topic.configs):
         yield each.name, "accepted"
         yield from _described(each)
         if each.name not in TOPIC_CONFIGS:

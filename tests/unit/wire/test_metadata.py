@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from raftkafka.model import cbor
 from raftkafka.model.api.cluster import BrokerEndpoint, Metadata, MetadataResponse, PartitionMetadata, TopicMetadata
 from raftkafka.model.errors import ErrorCode, ProtocolError
 from raftkafka.model.ids import LeaderEpoch, NodeId, PartitionIndex, TopicId
+from raftkafka.model.shared import Shared
 from raftkafka.wire.native import metadata
 from raftkafka.wire.native.metadata import API
 from raftkafka.wire.session import PREFACE, ClientSession, ServerSession
@@ -47,7 +50,7 @@ def over_the_wire(answer: MetadataResponse) -> tuple[MetadataResponse, bytes]:
     return came.response, frame
 
 
-@pytest.mark.parametrize("count", [0, 1, metadata.REMEMBERED_PARTITIONS_MIN, 1_000])
+@pytest.mark.parametrize("count", [0, 1, 16, 1_000])
 def test_written_by_hand_it_reads_as_what_it_says(count):
     answer = response(topic(count), TopicMetadata(name="gone", error_code=ErrorCode.INVALID_TOPIC_EXCEPTION))
     came, frame = over_the_wire(answer)
@@ -57,31 +60,14 @@ def test_written_by_hand_it_reads_as_what_it_says(count):
     assert records == []
 
 
-def test_a_topic_that_is_described_by_the_same_value_is_written_once(monkeypatch):
-    written = []
-    monkeypatch.setattr(metadata, "_pack_topic", lambda each: written.append(each) or b"\x80")
-    remembered = metadata._Remembered()
-    large, equal, small = topic(100), topic(100), topic(1)
-    for _ in range(3):
-        remembered.packed(large)
-        remembered.packed(small)
-    assert [each is large for each in written] == [True, False, False, False]
-    remembered.packed(equal)
-    assert written[-1] is equal
-
-
-def test_what_is_remembered_is_bounded_and_the_least_recently_asked_for_goes(monkeypatch):
-    a, b, c = topic(100, name="a"), topic(100, name="b"), topic(100, name="c")
-    size = len(metadata._pack_topic(a))
-    monkeypatch.setattr(metadata, "REMEMBERED_BYTES_MAX", 2 * size)
-    remembered = metadata._Remembered()
-    first = remembered.packed(a)
-    remembered.packed(b)
-    assert remembered.packed(a) is first
-    remembered.packed(c)
-    assert remembered.packed(a) is first
-    assert remembered._topics.keys() == {id(c), id(a)}
-    assert remembered._bytes == 2 * size
+def test_shared_topics_are_written_once_and_read_as_any_others(monkeypatch):
+    plain = topic(100)
+    answer = replace(response(), topics=Shared([replace(plain, partitions=Shared(plain.partitions))]))
+    first = over_the_wire(answer)
+    assert first == over_the_wire(response(plain))
+    monkeypatch.setattr(metadata, "_tail", None)
+    assert over_the_wire(answer) == first
+    assert over_the_wire(response(*answer.topics)) == first
 
 
 @pytest.mark.parametrize(

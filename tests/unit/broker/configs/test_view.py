@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.broker.configs.view import ConfigView
+from raftkafka.broker.configs.view import ConfigView, TopicConfigs
 from raftkafka.broker.fetch.request import RESPONSE_MAX_BYTES
 from raftkafka.listeners.listening_socket import BACKLOG
 from raftkafka.metadata.commands import AlterBrokerConfigs, AlterTopicConfigs
@@ -43,7 +43,7 @@ def image(world):
 
 
 def described(view, which="t"):
-    found = view.of_topic(view.image.topic_by_name(which)) if which else view.of_broker()
+    found = TopicConfigs(view).of(view.image.topic_by_name(which).configs) if which else view.of_broker()
     return {each.name: each for each in found}
 
 

@@ -161,7 +161,7 @@ async def test_the_answer_waits_until_this_node_shows_the_topic_but_not_for_ever
     began = asyncio.get_running_loop().time()
     await topics(world).create(CLIENT, NEW)
     assert asyncio.get_running_loop().time() - began == pytest.approx(APPLY_WAIT_S)
-    assert world.store._waiters == []
+    assert world.store._waiters == {}
 
 
 async def test_every_topic_hears_that_there_is_no_controller(world):

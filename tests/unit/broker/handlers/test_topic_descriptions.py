@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import replace
+from itertools import count
 from types import MappingProxyType
 
-import pytest
-
 from raftkafka.broker.handlers import topic_descriptions
-from raftkafka.broker.handlers.topic_descriptions import TopicDescriptions
+from raftkafka.broker.handlers.topic_descriptions import TopicDescriptions, online_in
+from raftkafka.broker.turns import FIRST_SLICE_S, Turns
 from raftkafka.metadata.image import Broker, Image, PartitionState, Topic
 from raftkafka.model.api.broker_lifecycle import ListenerEndpoint
 from raftkafka.model.errors import ErrorCode
@@ -45,9 +45,13 @@ def partition(index: int, leader: int = 1) -> PartitionState:
     return PartitionState(index=PartitionIndex(index), replicas=nodes, isr=nodes[:1], leader=NodeId(leader))
 
 
-async def test_a_description_says_what_the_image_says():
+def descriptions_of_topic():
+    return TopicDescriptions(lambda: image()[0])
+
+
+def test_a_description_says_what_the_image_says():
     seen, topic = image(partition(0), partition(1, leader=NO_NODE), fenced=2)
-    (told,) = await TopicDescriptions().describe(seen, [topic])
+    told = descriptions_of_topic().of(topic, online_in(seen))
     assert (told.name, told.topic_id, told.error_code) == ("t", TOPIC_ID, ErrorCode.NONE)
     assert [(each.leader_id, each.error_code) for each in told.partitions] == [
         (1, ErrorCode.NONE),
@@ -58,64 +62,57 @@ async def test_a_description_says_what_the_image_says():
     assert (told.partitions[1].partition, told.partitions[1].isr_nodes) == (1, (1,))
 
 
-async def test_the_same_image_is_described_once_and_what_has_not_changed_is_used_again():
-    descriptions = TopicDescriptions()
+def test_the_same_image_is_described_once_and_what_has_not_changed_is_used_again():
+    descriptions = descriptions_of_topic()
     first, last = partition(0), partition(1)
     seen, topic = image(first, last)
-    (told,) = await descriptions.describe(seen, [topic])
-    (again,) = await descriptions.describe(seen, [topic])
+    told = descriptions.of(topic, online_in(seen))
+    again = descriptions.of(topic, online_in(seen))
     assert again is told
     changed, topic = image(first, replace(last, leader=NodeId(2), leader_epoch=LeaderEpoch(1)), partition(2))
-    (later,) = await descriptions.describe(changed, [topic])
+    later = descriptions.of(topic, online_in(changed))
     assert later.partitions[0] is told.partitions[0]
     assert [each.leader_id for each in later.partitions] == [1, 2, 1]
 
 
-async def test_a_broker_that_goes_or_comes_makes_every_description_new():
-    descriptions = TopicDescriptions()
+def test_a_broker_that_goes_or_comes_makes_every_description_new():
+    descriptions = descriptions_of_topic()
     partitions = partition(0), partition(1)
     seen, topic = image(*partitions)
-    (told,) = await descriptions.describe(seen, [topic])
+    told = descriptions.of(topic, online_in(seen))
     assert told.partitions[0].offline_replicas == (3,)
     without, _ = image(*partitions, fenced=2)
-    (told,) = await descriptions.describe(without, [topic])
+    told = descriptions.of(topic, online_in(without))
     assert told.partitions[0].offline_replicas == (2, 3)
 
 
-async def test_a_topic_that_is_gone_is_forgotten():
-    descriptions = TopicDescriptions()
+def test_a_topic_that_is_gone_is_forgotten():
+    descriptions = descriptions_of_topic()
     seen, topic = image(partition(0))
-    (told,) = await descriptions.describe(seen, [topic])
+    told = descriptions.of(topic, online_in(seen))
     descriptions.forget(TOPIC_ID)
     descriptions.forget(TOPIC_ID)
-    (again,) = await descriptions.describe(seen, [topic])
+    again = descriptions.of(topic, online_in(seen))
     assert again is not told
     assert again == told
 
 
-async def test_a_large_topic_is_described_in_steps_and_by_one_of_those_who_ask(monkeypatch):
-    monkeypatch.setattr(topic_descriptions, "PARTITIONS_PER_TURN", 2)
-    descriptions = TopicDescriptions()
-    seen, topic = image(*map(partition, range(7)))
-    turns = 0
-    asking = [asyncio.ensure_future(descriptions.describe(seen, [topic])) for _ in range(3)]
-    while not all(each.done() for each in asking):
-        turns += 1
-        await asyncio.sleep(0)
-    told = [(await each)[0] for each in asking]
-    assert turns >= 4
-    assert told[0] is told[1] is told[2]
-    assert [each.partition for each in told[0].partitions] == list(range(7))
+def test_a_topic_that_was_deleted_meanwhile_is_not_cached():
+    descriptions = TopicDescriptions(Image.empty)
+    seen, topic = image(partition(0))
+    assert descriptions.of(topic, online_in(seen)) is not descriptions.of(topic, online_in(seen))
 
 
-async def test_who_gives_up_asking_leaves_the_others_their_answer(monkeypatch):
-    monkeypatch.setattr(topic_descriptions, "PARTITIONS_PER_TURN", 2)
-    descriptions = TopicDescriptions()
-    seen, topic = image(*map(partition, range(7)))
-    gives_up, waits = (asyncio.ensure_future(descriptions.describe(seen, [topic])) for _ in range(2))
-    await asyncio.sleep(0)
+async def test_concurrent_requests_share_the_work_and_may_give_up(monkeypatch):
+    described = []
+    describe = topic_descriptions._partition
+    monkeypatch.setattr(topic_descriptions, "_partition", lambda *given: described.append(given) or describe(*given))
+    descriptions, turns = descriptions_of_topic(), Turns(now=count(step=FIRST_SLICE_S).__next__)
+    seen, _ = image(*map(partition, range(50)))
+    gives_up, *asking = [turns.start(lambda: descriptions.of_all(seen)) for _ in range(4)]
+    assert 0 < len(described) < 50
     gives_up.cancel()
-    (told,) = await waits
-    assert len(told.partitions) == 7
-    with pytest.raises(asyncio.CancelledError):
-        await gives_up
+    told = await asyncio.gather(*asking)
+    assert told[0] is told[1] is told[2]
+    assert [each.partition for each in told[0][0].partitions] == list(range(50))
+    assert len(described) == 50

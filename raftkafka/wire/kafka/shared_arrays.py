@@ -1,0 +1,36 @@
+"""Arrays that are encoded once per version for all the responses that hold them (`model.shared`). Layer 2."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+from raftkafka.model.kafka_types import FlexibleWriter, Writer
+from raftkafka.model.shared import Shared, map_once
+from raftkafka.model.slices import sliced
+from raftkafka.wire.kafka.layout import Form, Kind, Write, array
+
+
+def shared_array(of: Kind, *, nullable: bool = False) -> Kind:
+    """As `array`. Elements are joined one by one, so a large response does not end with a join of millions of fields."""
+
+    def writer(form: Form) -> Write:
+        write_one = of.writer(form)
+        new_writer = FlexibleWriter if form.flexible else Writer
+
+        def encoded(value: Any) -> bytes:
+            out = new_writer()
+            write_one(out, value)
+            return out.done()
+
+        def write(out: Writer, values: Any) -> None:
+            out.count(None if values is None else len(values))
+            if type(values) is Shared:
+                out.raw(map_once(values.memo, encoded, values, encoded, b"".join))
+            else:
+                for value in sliced(values or ()):
+                    out.raw(encoded(value))
+
+        return write
+
+    return replace(array(of, nullable=nullable), writer=writer)

@@ -1,0 +1,31 @@
+"""Responses whose arrays are encoded once for all the responses that hold them (`model.shared`). Layer 2."""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Callable, Sequence
+from typing import Final, TypeVar
+
+from raftkafka.model import cbor
+from raftkafka.model.shared import Shared, map_once
+from raftkafka.model.slices import sliced
+from raftkafka.wire.native.codec import Buffer
+
+_FRAME: Final = struct.Struct(">II")
+_ARRAY: Final = struct.Struct(">BI")
+_T = TypeVar("_T")
+
+
+def packed_array(values: Sequence[_T], pack: Callable[[_T], bytes]) -> list[bytes]:
+    """The parts of a CBOR array (RFC 8949, 3: major type 4, a length of four bytes). May pause."""
+    head = _ARRAY.pack(0x9A, len(values))
+    if type(values) is Shared:
+        return [head, map_once(values.memo, pack, values, pack, b"".join)]
+    return [head, *map(pack, sliced(values))]
+
+
+def framed(correlation_id: int, body: list[bytes]) -> list[Buffer]:
+    """The frame with the header `[correlation id, body]`."""
+    start = b"\x82" + cbor.encode(correlation_id)
+    size = len(start) + sum(map(len, body))
+    return [b"".join((_FRAME.pack(4 + size, size), start, *body))]
