@@ -131,6 +131,7 @@ sim-raft: $(VENV)/.installed-dev ## Raft alone in a simulator; SEEDS=n, and half
 fuzz: $(VENV)/.installed-dev ## mutated frames of Kafka's and ZooKeeper's protocols; FRAMES=n of each, SEED=n
 	@$(BIN)/python -m tests.fuzz.kafka --frames $(or $(FRAMES),1000000) --seed $(or $(SEED),1)
 	@$(BIN)/python -m tests.fuzz.records --sections 200000 --seed $(or $(SEED),1)
+	@$(BIN)/python -m tests.fuzz.sifting --logs 50000 --seed $(or $(SEED),1)
 	@$(BIN)/python -m tests.fuzz.zookeeper --frames $(or $(FRAMES),1000000) --seed $(or $(SEED),1)
 
 chaos: $(VENV)/.installed-dev ## real processes under faults; SECONDS_OF_FAULTS=n each, ROUNDS=n per kind; some kinds need root
@@ -169,12 +170,12 @@ distclean: clean ## also remove .venv and the interpreters in .pythons
 	@rm -rf $(VENV) .pythons
 
 # The target is a stamp file, because a directory's mtime changes whenever a file is added to it.
-$(VENV)/.installed: pyproject.toml setup.py raftkafka/record/_codec.c raftkafka/client/producer/_fast.c raftkafka/adapters/_syncs.c raftkafka/model/_frozen.c | $(VENV)/bin/pip
+$(VENV)/.installed: pyproject.toml setup.py $(wildcard raftkafka/record/*.[ch]) raftkafka/client/producer/_fast.c raftkafka/adapters/_syncs.c raftkafka/model/_frozen.c | $(VENV)/bin/pip
 	@echo "installing raftkafka into $(VENV)"
 	@$(PIP) install --editable .
 	@touch $@
 
-$(VENV)/.installed-dev: pyproject.toml setup.py raftkafka/record/_codec.c raftkafka/client/producer/_fast.c raftkafka/adapters/_syncs.c raftkafka/model/_frozen.c | $(VENV)/bin/pip
+$(VENV)/.installed-dev: pyproject.toml setup.py $(wildcard raftkafka/record/*.[ch]) raftkafka/client/producer/_fast.c raftkafka/adapters/_syncs.c raftkafka/model/_frozen.c | $(VENV)/bin/pip
 	@echo "installing raftkafka and its test dependencies into $(VENV)"
 	@$(PIP) install --editable '.[dev$(if $(CHROMIUM),$(COMMA)browser)]'
 	@touch $@ $(VENV)/.installed

@@ -11,13 +11,16 @@ suits_compiled = runpy.run_path(str(Path(__file__).with_name("raftkafka") / "mod
     "suits_compiled"
 ]
 
-COMPILED = ("record._codec", "client.producer._fast", "adapters._syncs", "model._frozen")
+COMPILED = ("record._codec", "record._sift", "client.producer._fast", "adapters._syncs", "model._frozen")
+HEADERS = ["raftkafka/record/_records.h"]
 LINUX_ONLY = ("adapters._syncs",)  # needs eventfd and fdatasync
 
 setup(
     ext_modules=[
         # Without a compiler, the package uses the Python implementations.
-        Extension(f"raftkafka.{name}", sources=[f"raftkafka/{name.replace('.', '/')}.c"], optional=True)
+        Extension(
+            f"raftkafka.{name}", sources=[f"raftkafka/{name.replace('.', '/')}.c"], depends=HEADERS, optional=True
+        )
         for name in COMPILED
         if suits_compiled() and (sys.platform == "linux" or name not in LINUX_ONLY)
     ]

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from raftkafka.capture.masking import HEADERS, KEYS, VALUES, Mask
 from raftkafka.model.errors import CorruptionError
+from raftkafka.record.compression import compress
 from raftkafka.record.header import MAGIC, BatchHeader, read_header
 from raftkafka.record.rewrite import RawRecord, raw_records, rebuild, section_of
 from raftkafka.record.varint import VARINT_BYTES_MAX, decode_varint, encode_varint
@@ -57,7 +58,8 @@ def sliced(batch: Batch, start: int, end: int, mask: Mask) -> Batch | None:
 def batch_of(header: BatchHeader, records: Sequence[bytes]) -> Batch:
     """A batch of encoded records. Its length, count, greatest timestamp and checksum are computed; `header` gives the rest."""
     section, header = b"".join(records), header._replace(records_count=len(records))
-    content = bytes(rebuild(section, header, list(raw_records(section, header))))
+    newest_ms = header.base_timestamp + max([each.time_delta for each in raw_records(section, header)])
+    content = bytes(rebuild(header, compress(header.compression, section), len(records), newest_ms, None))
     return Batch(read_header(content), content)
 
 

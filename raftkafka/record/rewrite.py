@@ -8,14 +8,14 @@ recomputed.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from struct import Struct
 from typing import Final, NamedTuple
 
 from crc32c import crc32c
 
 from raftkafka.model.errors import CorruptionError
-from raftkafka.record.compression import UNFOLDED_BYTES_MAX, compress, decompress
+from raftkafka.record.compression import UNFOLDED_BYTES_MAX, decompress
 from raftkafka.record.header import (
     COMPRESSION_MASK,
     CRC_START,
@@ -28,7 +28,7 @@ from raftkafka.record.header import (
     BatchHeader,
     Buffer,
 )
-from raftkafka.record.varint import VARINT_BYTES_MAX, VARLONG_BYTES_MAX, decode_varint, encode_varint
+from raftkafka.record.varint import VARINT_BYTES_MAX, VARLONG_BYTES_MAX, decode_varint
 
 _CRC: Final = Struct(">I")
 
@@ -94,22 +94,13 @@ def delete_horizon_ms(header: BatchHeader) -> int | None:
     return header.base_timestamp if header.attributes & DELETE_HORIZON else None
 
 
-def rebuild(
-    section: bytes, header: BatchHeader, kept: Sequence[RawRecord], *, horizon_ms: int | None = None
-) -> bytearray:
-    """Rebuild the batch from the `kept` records (at least one). If `horizon_ms` is set, it becomes the delete horizon."""
-    base, attributes = header.base_timestamp, header.attributes
+def rebuild(header: BatchHeader, packed: Buffer, count: int, newest_ms: int, horizon_ms: int | None) -> bytearray:
+    """The batch with `count` remaining records, already compressed. If `horizon_ms` is set, it becomes the delete horizon."""
+    if header.attributes & LOG_APPEND_TIME:
+        newest_ms = header.max_timestamp
     if horizon_ms is None:
-        parts = [section[record.start : record.stop] for record in kept]
-    else:
-        shift = base - horizon_ms
-        parts = [_retimed(section, record, record.time_delta + shift) for record in kept]
-        attributes |= DELETE_HORIZON
-    newest = header.max_timestamp
-    if not attributes & LOG_APPEND_TIME:
-        newest = base + max([record.time_delta for record in kept])
-    packed = compress(header.compression, b"".join(parts))
-    return _sealed(header, packed, attributes, (base if horizon_ms is None else horizon_ms, newest), len(kept))
+        return _sealed(header, packed, header.attributes, (header.base_timestamp, newest_ms), count)
+    return _sealed(header, packed, header.attributes | DELETE_HORIZON, (horizon_ms, newest_ms), count)
 
 
 def emptied(header: BatchHeader) -> bytearray:
@@ -118,23 +109,11 @@ def emptied(header: BatchHeader) -> bytearray:
     return _sealed(header, b"", attributes, (header.max_timestamp, header.max_timestamp), 0)
 
 
-def _retimed(section: bytes, record: RawRecord, time_delta: int) -> bytes:
-    # The attributes are the byte before the time delta, and unused: zero.
-    body = b"\0" + encode_varint(time_delta) + section[record.rest : record.stop]
-    return encode_varint(len(body)) + body
-
-
 def _sealed(header: BatchHeader, section: Buffer, attributes: int, times: tuple[int, int], count: int) -> bytearray:
     out = bytearray(HEADER_BYTES)
     out += section
-    changed = header._replace(
-        batch_length=len(out) - LENGTH_OVERHEAD,
-        crc=0,
-        attributes=attributes,
-        base_timestamp=times[0],
-        max_timestamp=times[1],
-        records_count=count,
-    )
-    HEADER.pack_into(out, 0, *changed)
+    base_offset, _, epoch, magic, _, _, last_delta, _, _, *producer, _ = header
+    length = len(out) - LENGTH_OVERHEAD
+    HEADER.pack_into(out, 0, base_offset, length, epoch, magic, 0, attributes, last_delta, *times, *producer, count)
     _CRC.pack_into(out, 17, crc32c(memoryview(out)[CRC_START:]))
     return out

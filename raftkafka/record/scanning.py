@@ -45,7 +45,7 @@ def scan_in_python(  # noqa: PLR0917 - matches the compiled signature
     previous, largest_ms = -1, int(NO_TIMESTAMP)
     for index in range(count):
         try:
-            at, time_delta, delta, has_key = _record(content, at)
+            at, time_delta, delta, has_key = outline(content, at)
         except (IndexError, ValueError):
             return MALFORMED, largest_ms, 1, ((index, NO_TIMESTAMP),)
         exact_ms = base_ms + time_delta
@@ -80,7 +80,7 @@ def renumber_in_python(section: Buffer, /) -> bytes:
     at = 0
     while at < len(content):
         try:
-            stop = _record(content, at)[0]
+            stop = outline(content, at)[0]
         except IndexError:
             raise ValueError("a malformed record") from None
         _, start = decode_varint(content, at, VARINT_BYTES_MAX)
@@ -92,7 +92,7 @@ def renumber_in_python(section: Buffer, /) -> bytes:
     return b"".join(parts)
 
 
-def _record(content: bytes, at: int) -> tuple[int, int, int, bool]:
+def outline(content: bytes, at: int) -> tuple[int, int, int, bool]:
     """The end, time delta and offset delta of the record at `at`, and whether it has a key."""
     length, at = decode_varint(content, at, VARINT_BYTES_MAX)
     stop = at + length

@@ -7,7 +7,7 @@ in marker order. Duplicate rows are ignored, so the index may be loaded from ove
 from __future__ import annotations
 
 from array import array
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
 from raftkafka.model.frozen import frozen_tuple
@@ -71,11 +71,25 @@ class AbortedTransactions:
                 high = middle
         return low
 
-    def discard(self, last_offset: int) -> None:
-        """Remove the row of the marker at this offset, once the marker and its aborted records leave the log."""
-        at = self._place(last_offset)
-        if at < len(self) and self._row(at).last_offset == last_offset:
-            del self._rows[at * _COLUMNS : (at + 1) * _COLUMNS]
+    def copy(self) -> AbortedTransactions:
+        other = AbortedTransactions()
+        other._rows = self._rows[:]
+        return other
+
+    def numbers(self, start: int, end: int) -> array[int]:
+        """The fields of the rows whose markers lie in [start, end), one row after another."""
+        return self._rows[self._place(start) * _COLUMNS : self._place(end) * _COLUMNS]
+
+    def discard(self, last_offsets: Sequence[int]) -> None:
+        """Remove the rows of the markers at these ascending offsets, once the markers and their records leave the log."""
+        if not last_offsets:
+            return
+        first, end = self._place(last_offsets[0]) * _COLUMNS, self._place(last_offsets[-1] + 1) * _COLUMNS
+        rows, gone, kept = self._rows, set(last_offsets), array("q")
+        for at in range(first, end, _COLUMNS):
+            if rows[at + 2] not in gone:
+                kept += rows[at : at + _COLUMNS]
+        rows[first:end] = kept
 
     def truncate(self, end: int) -> None:
         """Remove the rows whose markers were lost when the log was truncated at `end`."""

@@ -10,6 +10,8 @@ Each transaction takes 34 bytes, big-endian:
 
 from __future__ import annotations
 
+import sys
+from array import array
 from collections.abc import Iterable, Iterator
 from struct import Struct
 from typing import Final
@@ -42,7 +44,17 @@ def correct(disk: Disk, directory: str, aborted: AbortedTransactions, *, base_of
 
 
 def _encode(aborted: AbortedTransactions, base_offset: int, next_offset: int) -> bytes:
-    return b"".join([_ROW.pack(0, *each) for each in aborted if base_offset <= each.last_offset < next_offset])
+    """Copy column by column in 16-bit words, which leaves the versions zero. A loop over the rows would be slow."""
+    numbers = aborted.numbers(base_offset, next_offset)
+    if not numbers:
+        return b""
+    if sys.byteorder == "little":
+        numbers.byteswap()
+    fields, width = array("H", numbers.tobytes()), _ROW.size // 2
+    words = array("H", bytes(len(fields) // (width - 1) * _ROW.size))
+    for column in range(1, width):
+        words[column::width] = fields[column - 1 :: width - 1]
+    return words.tobytes()
 
 
 def load(disk: Disk, directory: str, names: Iterable[str], base_offset: int, into: AbortedTransactions) -> None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Iterable
 
+from raftkafka.model.slices import sliced
 from raftkafka.record.header import BatchHeader
 from raftkafka.replica.aborted import Aborted
 
@@ -16,13 +17,16 @@ from raftkafka.replica.aborted import Aborted
 class CleanedTransactions:
     """Must be given every batch of the log, in order from the start."""
 
-    def __init__(self, aborted: Iterable[Aborted]) -> None:
+    def __init__(self) -> None:
         self._aborted: dict[int, list[tuple[int, int]]] = {}
         """First and last offsets of aborted transactions by producer id, in ascending order."""
-        for each in aborted:
-            self._aborted.setdefault(each.producer_id, []).append((each.first_offset, each.last_offset))
         self._met: set[int] = set()
         """Producers with a batch since their last marker."""
+
+    def load(self, aborted: Iterable[Aborted]) -> None:
+        """Call this first. It may pause, so `aborted` must not change."""
+        for each in sliced(aborted):
+            self._aborted.setdefault(each.producer_id, []).append((each.first_offset, each.last_offset))
 
     def is_aborted(self, header: BatchHeader) -> bool:
         """Whether this data batch belongs to an aborted transaction."""

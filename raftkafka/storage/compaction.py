@@ -2,7 +2,7 @@
 
 Layer 2. There are two passes, as in Kafka's cleaner. The first finds the last offset of each key in the dirty range.
 The second copies each group of segments up to the end of that range without superseded records, and swaps the copy in
-(`storage.swap`).
+(`storage.swap`). `storage.cleaning_reader` says which work runs on the event loop and which in a thread.
 
 Invariants (I14):
 - The last value of every key stays, and offsets never change.
@@ -16,38 +16,32 @@ Invariants (I14):
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Final
 
-from raftkafka.model.errors import ApiError, CorruptionError, StorageError
+from raftkafka.model.errors import CorruptionError, StorageError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import Offset
-from raftkafka.ports.disk import Disk, File
-from raftkafka.record import rewrite
-from raftkafka.record.header import BatchHeader, read_header
+from raftkafka.model.slices import sliced
+from raftkafka.ports.disk import Disk
+from raftkafka.record import rewrite, sifting
+from raftkafka.record.compression import compress
+from raftkafka.record.header import CONTROL, TRANSACTIONAL, BatchHeader, Buffer
 from raftkafka.record.markers import read_marker
-from raftkafka.record.scanning import TIME_MAX, TIME_MIN, scan
+from raftkafka.record.sifting import TIME_MAX_MS, Plain, Reduced, Sifted
 from raftkafka.replica.aborted import AbortedTransactions
 from raftkafka.replica.epochs import EpochHistory
-from raftkafka.storage import swap
-from raftkafka.storage.batches import content_ok, shape_at, walk
 from raftkafka.storage.cleanable import Cleanable, cleanable_part, groups
+from raftkafka.storage.cleaned_copy import CleanedCopy
 from raftkafka.storage.cleaned_transactions import CleanedTransactions
+from raftkafka.storage.cleaning_reader import LOOP_UNFOLDED_BYTES_MAX, Batch, CleaningReader, Workers, are_large
 from raftkafka.storage.config import LogConfig
-from raftkafka.storage.key_map import ENTRY_BYTES, KeyMap
 from raftkafka.storage.segment import Segment
 from raftkafka.storage.segments import Segments
 
-READ_BYTES: Final = 1 << 20
-WRITE_BYTES: Final = 1 << 20
-TIME_MAX_MS: Final = (1 << 62) - 1
-"""A batch with a timestamp further from 1970 is kept unchanged, because deltas from a delete horizon could exceed 64
-bits. A topic may accept any timestamp.
-"""
-RECORDS_PER_SLICE: Final = 500
-"""Records processed between two pauses. They take one or two milliseconds on the event loop."""
-
-Pause = Callable[[], Awaitable[None]]
+PRODUCER_BYTES: Final = 192
+"""Memory for the last offset of a producer. A cleaning tracks as many producers as would fit into its key map."""
 
 
 @frozen
@@ -107,8 +101,8 @@ class Compactor:
             self._segments, self._config, cleaned_until=self.cleaned_until, limit=limit, now_ms=now_ms
         )
 
-    async def clean(self, *, limit: Offset, now_ms: int, pause: Pause, key_map_bytes: int) -> Cleaned | None:
-        """Compact the dirty range below the offset `limit`, calling `pause` between slices of work.
+    async def clean(self, *, limit: Offset, now_ms: int, workers: Workers, key_map_bytes: int) -> Cleaned | None:
+        """Compact the dirty range below the offset `limit`.
 
         Return None if nothing was dirty, or if the cleaning was abandoned because the log was truncated or closed.
 
@@ -119,7 +113,7 @@ class Compactor:
         part = self.cleanable(limit=limit, now_ms=now_ms)
         if part is None:
             return None
-        run = self._run = _Run(self, part, now_ms=now_ms, pause=pause, key_map_bytes=key_map_bytes)
+        run = self._run = _Run(self, part, now_ms=now_ms, workers=workers, key_map_bytes=key_map_bytes)
         try:
             cleaned = await run.clean()
         except _StoppedError:
@@ -149,25 +143,28 @@ class Compactor:
 class _Run:
     """One compaction run."""
 
-    def __init__(self, log: Compactor, part: Cleanable, *, now_ms: int, pause: Pause, key_map_bytes: int) -> None:
+    def __init__(self, log: Compactor, part: Cleanable, *, now_ms: int, workers: Workers, key_map_bytes: int) -> None:
         self._log = log
         self._part = part
         self._now_ms = now_ms
-        self._pause = pause
-        self._keys = KeyMap(key_map_bytes)
-        self._transactions = CleanedTransactions(log._aborted)
+        self._horizon_ms = min(now_ms + log._config.delete_retention_ms, TIME_MAX_MS)
+        self._reader = CleaningReader(log._disk, log._segments, workers, self._check)
+        self._compiled = workers.compiled
+        self._keys = sifting.key_map(key_map_bytes, compiled=workers.compiled)
+        self._transactions = CleanedTransactions()
         self._useless_markers: list[int] = []
         """Offsets of the markers omitted from the new segment."""
         self._producers: dict[int, int] = {}
         self._marked: dict[int, int] = {}
         """The last marker of each producer."""
-        self._producers_max = max(1, key_map_bytes // ENTRY_BYTES)
+        self._producers_max = max(1, key_map_bytes // PRODUCER_BYTES)
         self._epoch_starts = {int(entry.start_offset) for entry in log._epochs.entries()}
-        self._copy: _Copy | None = None
+        self._copy: CleanedCopy | None = None
+        self._dropped: BatchHeader | None = None
+        """The latest batch of the group, if it was omitted."""
+        self._rewritten = False
         self._stopped = False
-        self._slice = 0
         self._end: int = part.end
-        self._unread_below = False
         self._unread = 0
 
     def stop(self) -> None:
@@ -177,10 +174,12 @@ class _Run:
 
     async def clean(self) -> Cleaned:
         log, part = self._log, self._part
+        await self._reader.run(partial(self._transactions.load, log._aborted.copy()))
         closed = [segment for segment in log._segments if segment.base_offset < part.end]
         for segment in closed:
             if segment.base_offset < part.first_dirty:
-                await self._note_producers(segment)
+                async for batches in self._reader.batches(segment):
+                    await self._reader.run(partial(self._note_producers, batches, part.first_dirty))
         end = self._end = await self._map([segment for segment in closed if segment.next_offset > part.first_dirty])
         before = after = 0
         for group in groups([segment for segment in closed if segment.base_offset < end], log._config):
@@ -196,75 +195,62 @@ class _Run:
 
     # First pass
 
-    async def _note_producers(self, segment: Segment) -> None:
-        """Record the last batch of each producer in the range that is already clean."""
-        async for header, _ in self._batches(segment):
-            if header.next_offset <= self._part.first_dirty:
-                self._note_producer(header)
-
-    def _note_producer(self, header: BatchHeader) -> None:
+    def _note_producers(self, batches: list[Batch], end: int) -> None:
+        """Record the last batch of each producer among the batches below `end`."""
         producers = self._producers
-        if header.is_control:
-            # Tracked separately, because a marker carries no sequence number.
-            self._marked[header.producer_id] = header.last_offset
-            return
-        if header.producer_id >= 0 and (header.producer_id in producers or len(producers) < self._producers_max):
-            producers[header.producer_id] = header.last_offset
+        for header, _ in sliced(batches):
+            if header.base_offset >= end:
+                return
+            if header.attributes & CONTROL:
+                # Tracked separately, because a marker carries no sequence number.
+                self._marked[header.producer_id] = header.last_offset
+            elif header.producer_id >= 0 and (header.producer_id in producers or len(producers) < self._producers_max):
+                producers[header.producer_id] = header.last_offset
 
     async def _map(self, dirty: list[Segment]) -> int:
         """Map each key to its last offset. Return the offset up to which the keys fit into the map."""
-        end = self._part.first_dirty
+        reader, first_dirty = self._reader, self._part.first_dirty
         for segment in dirty:
-            async for header, batch in self._batches(segment):
-                if header.next_offset <= self._part.first_dirty:
-                    continue
-                if self._keys.is_full:
+            async for batches, plain in reader.unfolded(
+                segment,
+                lambda header: header.base_offset + header.last_offset_delta >= first_dirty and self._is_live(header),
+            ):
+                taken = await reader.run(partial(self._keys.add, plain), in_thread=self._compiled)
+                end = plain[taken][0].base_offset if taken < len(plain) else self._part.end
+                await reader.run(partial(self._note_producers, batches, end))
+                if taken < len(plain):
                     return end
-                self._note_producer(header)
-                aborted = self._transactions.is_aborted(header)
-                section = None if header.is_control or aborted else _readable(header, batch)
-                if section is not None:
-                    for record in rewrite.raw_records(section, header):
-                        if record.key is not None:
-                            self._keys.put(record.key, header.base_offset + record.offset_delta)
-                        await self._breathe()
-                end = header.next_offset
         return self._part.end
+
+    def _is_live(self, header: BatchHeader) -> bool:
+        """Whether the batch has records that consumers read, and lies in the range that is cleaned."""
+        if header.attributes & CONTROL or not header.records_count or header.base_offset >= self._end:
+            return False
+        return not (header.attributes & TRANSACTIONAL and self._transactions.is_aborted(header))
 
     # Second pass
 
     async def _clean_group(self, group: list[Segment]) -> int:
         """Replace the segments of `group` with a copy that omits superseded records. Return the size of the copy."""
         log = self._log
-        copy = self._copy = _Copy(log._disk, log._directory, group[0])
-        dropped: bytearray | None = None
-        rewritten = len(group) > 1
+        copy = self._copy = CleanedCopy(log._disk, log._directory, group[0])
+        self._rewritten = len(group) > 1
         for segment in group:
-            async for header, batch in self._batches(segment):
-                if header.is_control:
-                    kept = self._marker(header, batch)
-                else:
-                    self._transactions.meet(header)
-                    kept = await self._reduced(header, batch)
-                dropped = rewrite.emptied(header) if kept is None else None
-                if kept is None and self._stays_empty(header):
-                    kept, dropped = dropped, None
-                if kept is not None:
-                    rewritten = rewritten or kept != batch
-                    copy.add(kept)
-        if dropped is not None:
+            async for batches, plain in self._reader.unfolded(segment, self._is_live):
+                await self._reader.run(partial(self._write, copy, batches, await self._sift(batches, plain)))
+        if self._dropped is not None:
             # The last batch says where the segment ends.
-            copy.add(dropped)
+            copy.add(rewrite.emptied(self._dropped))
+            self._dropped = None
         if copy.next_offset != group[-1].next_offset:
             raise CorruptionError(f"{group[-1].path} ends before {group[-1].next_offset}")
-        if not rewritten and copy.segment.size == group[0].size:
+        if not self._rewritten and copy.segment.size == group[0].size:
             copy.discard()
             self._copy = None
             return group[0].size
         await self._sync(copy)
         # From here on, crash recovery uses the new segment even if old segments remain.
-        for offset in self._useless_markers:
-            log._aborted.discard(offset)
+        log._aborted.discard(self._useless_markers)
         self._useless_markers.clear()
         log._before_swap(group)
         copy.publish()
@@ -276,7 +262,43 @@ class _Run:
         self._check()
         return copy.segment.size
 
-    async def _sync(self, copy: _Copy) -> None:
+    async def _sift(self, batches: list[Batch], plain: list[Plain]) -> dict[int, Sifted]:
+        """What stays of the live batches, by base offset. The records are compressed again."""
+        work = partial(self._keys.sift, plain, self._now_ms, self._horizon_ms, self._unread > 0)
+        results = await self._reader.run(work, in_thread=self._compiled)
+        self._unread += results.count(None)
+        in_thread = are_large(batches) or any(
+            type(result) is tuple and len(result[0]) > LOOP_UNFOLDED_BYTES_MAX and header.compression
+            for (header, _), result in zip(plain, results, strict=True)
+        )
+        return await self._reader.run(partial(_packed, plain, results), in_thread=in_thread)
+
+    def _write(self, copy: CleanedCopy, batches: list[Batch], sifted: dict[int, Sifted]) -> None:
+        for header, batch in sliced(batches):
+            self._check()
+            kept: Buffer | None
+            if header.attributes & CONTROL:
+                kept = self._marker(header, batch)
+            else:
+                self._transactions.meet(header)
+                # If the key map was full before this batch, the values that its tombstones delete may still exist.
+                result = sifted.get(header.base_offset, header.base_offset >= self._end)
+                if isinstance(result, tuple):
+                    kept = self._rebuilt(header, result)
+                else:
+                    kept = None if result is False else batch
+            if kept is None and self._stays_empty(header):
+                kept = rewrite.emptied(header) if header.records_count else batch
+            self._dropped = header if kept is None else None
+            if kept is not None:
+                self._rewritten = self._rewritten or kept is not batch
+                copy.add(kept)
+
+    def _rebuilt(self, header: BatchHeader, reduced: Reduced) -> bytearray:
+        packed, count, newest_ms, is_retimed = reduced
+        return rewrite.rebuild(header, packed, count, newest_ms, self._horizon_ms if is_retimed else None)
+
+    async def _sync(self, copy: CleanedCopy) -> None:
         await self._log._disk.sync(copy.written())
         self._check()
 
@@ -289,7 +311,7 @@ class _Run:
         last = self._producers.get(header.producer_id)
         return last is None or header.last_offset >= last
 
-    def _marker(self, header: BatchHeader, batch: bytes) -> bytes | bytearray | None:
+    def _marker(self, header: BatchHeader, batch: Buffer) -> Buffer | None:
         """Return the control batch, with a delete horizon once it is obsolete. Return None after the horizon."""
         if self._transactions.is_needed(header) or header.base_offset >= self._end or read_marker(batch) is None:
             return batch
@@ -297,163 +319,26 @@ class _Run:
             return batch  # no other batch records the producer's epoch
         horizon = rewrite.delete_horizon_ms(header)
         if horizon is None:
-            section = rewrite.section_of(batch, header)
-            horizon_ms = min(self._now_ms + self._log._config.delete_retention_ms, TIME_MAX_MS)
-            return rewrite.rebuild(section, header, list(rewrite.raw_records(section, header)), horizon_ms=horizon_ms)
+            reduced = sifting.with_horizon(header, rewrite.section_of(batch, header), self._horizon_ms)
+            # Cleaning may have been stopped while the records were read.
+            self._check()
+            return batch if reduced is None else self._rebuilt(header, _compressed(header, reduced))
         if self._now_ms < horizon:
             return batch
         self._useless_markers.append(header.base_offset)
         return None
-
-    async def _reduced(self, header: BatchHeader, batch: bytes) -> bytes | bytearray | None:
-        """Return the batch without superseded records: the same object if all records stay, None if none stays."""
-        if header.base_offset >= self._end:
-            # The key map was full before this batch, so the values that its tombstones delete may still exist.
-            return batch
-        if header.records_count == 0 or self._transactions.is_aborted(header):
-            return None
-        section = _readable(header, batch)
-        if section is None:
-            self._unread_below = True
-            self._unread += 1
-            return batch
-        horizon = rewrite.delete_horizon_ms(header)
-        may_go = horizon is not None and self._now_ms >= horizon and not self._unread_below
-        kept: list[rewrite.RawRecord] = []
-        tombstones = False
-        for record in rewrite.raw_records(section, header):
-            await self._breathe()
-            if not -TIME_MAX_MS <= header.base_timestamp + record.time_delta <= TIME_MAX_MS:
-                self._unread_below = True
-                self._unread += 1
-                return batch
-            key = record.key
-            if key is None or self._keys.last(key) > header.base_offset + record.offset_delta:
-                continue
-            if record.is_tombstone:
-                if may_go:
-                    continue
-                tombstones = True
-            kept.append(record)
-        if not kept:
-            return None
-        if tombstones and horizon is None:
-            horizon_ms = min(self._now_ms + self._log._config.delete_retention_ms, TIME_MAX_MS)
-            return rewrite.rebuild(section, header, kept, horizon_ms=horizon_ms)
-        return batch if len(kept) == header.records_count else rewrite.rebuild(section, header, kept)
-
-    # Reading
-
-    async def _batches(self, segment: Segment) -> AsyncIterator[tuple[BatchHeader, bytes]]:
-        """Yield the batches of a segment and verify each one, so that damage is never copied (I15)."""
-        log = self._log
-        position, count = 0, READ_BYTES
-        expected = segment.base_offset
-        while position < segment.size:
-            log._segments.touch(segment)
-            chunk = await log._disk.read_cold(segment.opened(), position, min(count, segment.size - position))
-            self._check()
-            within, count = 0, READ_BYTES
-            for found in walk(chunk):
-                stop = found.position + found.size
-                if position + stop > segment.size:
-                    break
-                if stop > len(chunk):
-                    count = max(READ_BYTES, found.size)
-                    break
-                if not content_ok(chunk, found) or found.base_offset < expected:
-                    break
-                yield read_header(chunk, found.position), chunk[found.position : stop]
-                await self._breathe()
-                within, expected = stop, found.last_offset + 1
-            if within == 0 and count == READ_BYTES:
-                raise CorruptionError(f"{segment.path} is damaged at position {position}")
-            position += within
-
-    async def _breathe(self) -> None:
-        self._slice += 1
-        if self._slice >= RECORDS_PER_SLICE:
-            self._slice = 0
-            await self._pause()
-            self._check()
 
     def _check(self) -> None:
         if self._stopped:
             raise _StoppedError
 
 
-class _Copy:
-    """The compacted copy of a group of segments. Its files are not yet part of the log."""
-
-    def __init__(self, disk: Disk, directory: str, first: Segment) -> None:
-        self._disk = disk
-        self._directory = directory
-        self.segment = first.without_indexes()
-        self._files: list[File] = []
-        self._buffer = bytearray()
-        self._log = self._create(swap.names_of(first.base_offset, swap.CLEANED_SUFFIX)[-1])
-
-    def _create(self, name: str) -> File:
-        file = self._disk.open(f"{self._directory}/{name}", create=True)
-        self._files.append(file)
-        file.truncate(0)
-        return file
-
-    @property
-    def next_offset(self) -> int:
-        return self.segment.next_offset
-
-    def add(self, batch: bytes | bytearray) -> None:
-        found = shape_at(batch, 0)
-        assert found is not None
-        self.segment.note(found, self.segment.size)
-        self._buffer += batch
-        if len(self._buffer) >= WRITE_BYTES:
-            self._flush()
-
-    def _flush(self) -> None:
-        if self._buffer:
-            self._log.append((self._buffer,))
-            self._buffer = bytearray()
-
-    def written(self) -> list[File]:
-        """Finish writing and return the files to sync."""
-        self._flush()
-        encoded = self.segment.encode_indexes()
-        for name, content in zip(swap.names_of(self.segment.base_offset, swap.CLEANED_SUFFIX), encoded, strict=False):
-            file = self._create(name)
-            if content:
-                file.append((content,))
-        return self._files
-
-    def publish(self) -> None:
-        self._close()
-        swap.rename_all(self._disk, self._directory, self.segment.base_offset, swap.CLEANED_SUFFIX, swap.SWAP_SUFFIX)
-
-    def finish(self, last: Segment) -> Segment:
-        """Return the new segment, ready for the swap. `last` is the newest source segment."""
-        segment = self.segment
-        segment.flushed_size = segment.syncing_size = segment.size
-        segment.created_ms, segment.last_append_ms = last.created_ms, last.last_append_ms
-        segment.index = segment.time_index = None
-        return segment
-
-    def discard(self) -> None:
-        self._close()
-        swap.discard(self._disk, self._directory, self.segment.base_offset)
-
-    def _close(self) -> None:
-        for file in self._files:
-            file.close()
-        self._files = []
+def _packed(plain: list[Plain], results: list[Sifted]) -> dict[int, Sifted]:
+    return {
+        header.base_offset: _compressed(header, result) if isinstance(result, tuple) else result
+        for (header, _), result in sliced(zip(plain, results, strict=True))
+    }
 
 
-def _readable(header: BatchHeader, batch: bytes) -> bytes | None:
-    """The decompressed records, or None if the batch must be kept unchanged."""
-    # The checksum is valid, so records that are too large, malformed or misnumbered were sent that way.
-    try:
-        section = rewrite.section_of(batch, header)
-    except (ApiError, CorruptionError):
-        return None
-    flaw = scan(section, header.records_count, header.last_offset_delta, 0, TIME_MIN, TIME_MAX, False)[0]
-    return None if flaw else section
+def _compressed(header: BatchHeader, reduced: Reduced) -> Reduced:
+    return (bytes(compress(header.compression, reduced[0])), *reduced[1:])

@@ -35,7 +35,8 @@ from raftkafka.storage import abort_index, lookup, retention, times
 from raftkafka.storage.appending import Appended, check_fetched, stamp_produced
 from raftkafka.storage.batches import StoredBatch
 from raftkafka.storage.cleanable import Cleanable
-from raftkafka.storage.compaction import Cleaned, Compactor, Pause
+from raftkafka.storage.cleaning_reader import Workers
+from raftkafka.storage.compaction import Cleaned, Compactor
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.epoch_file import EpochFile
 from raftkafka.storage.open_segments import OpenSegments
@@ -93,6 +94,7 @@ class Log:
         self._segments.before_roll = self._save_aborted
         self._failure: StorageError | None = None
         self._half_cut = False
+        self._is_closed = False
         self._reader = LogReader(disk, self._segments, self.epochs)
         self._segments.on_replaced = self._reader.forget
         self.compactor = Compactor(
@@ -477,22 +479,22 @@ class Log:
 
     def cleanable(self, *, high_watermark: Offset, now_ms: TimestampMs) -> Cleanable | None:
         """The range to compact, or None if nothing is dirty or the log must not be changed."""
-        if self.offline is not None:
+        if self.offline is not None or self._is_closed:
             return None
         return self.compactor.cleanable(limit=self._clean_limit(high_watermark), now_ms=now_ms)
 
     async def clean(
-        self, *, high_watermark: Offset, now_ms: TimestampMs, pause: Pause, key_map_bytes: int
+        self, *, high_watermark: Offset, now_ms: TimestampMs, workers: Workers, key_map_bytes: int
     ) -> Cleaned | None:
         """Compact the dirty range below `high_watermark`. See `Compactor.clean`.
 
         Raises:
             CorruptionError, StorageError: as `Compactor.clean`.
         """
-        if self.offline is not None:
+        if self.offline is not None or self._is_closed:
             return None
         return await self.compactor.clean(
-            limit=self._clean_limit(high_watermark), now_ms=now_ms, pause=pause, key_map_bytes=key_map_bytes
+            limit=self._clean_limit(high_watermark), now_ms=now_ms, workers=workers, key_map_bytes=key_map_bytes
         )
 
     def _clean_limit(self, high_watermark: Offset) -> Offset:
@@ -649,6 +651,7 @@ class Log:
             StorageError: the epochs could not be written, so the shutdown must not be marked as clean.
         """
         self.compactor.stop()
+        self._is_closed = True
         writes = self.offline is None and not to_be_deleted
         try:
             if writes:

@@ -5,7 +5,6 @@ Needs Java and Kafka's jars, which `make conformance` fetches; skipped without t
 
 from __future__ import annotations
 
-import asyncio
 import re
 import shutil
 import subprocess
@@ -20,6 +19,7 @@ from raftkafka.record.header import iter_headers
 from raftkafka.record.iterate import decode_records
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.log import Log
+from tests.cleaning import Workers
 
 JARS = Path(__file__).parents[2] / ".conformance" / "kafka-4.4"
 JAVA = shutil.which("java")
@@ -92,13 +92,10 @@ async def write(path: Path, *, compacted: bool) -> tuple[list[tuple], list[tuple
         await disk.sync(files)
         log.mark_flushed(end, files)
 
-    async def rest() -> None:
-        await asyncio.sleep(0)
-
     await flush()
     if compacted:
         cleaned = await log.clean(
-            high_watermark=log.log_end_offset, now_ms=TimestampMs(START_MS), pause=rest, key_map_bytes=1 << 20
+            high_watermark=log.log_end_offset, now_ms=TimestampMs(START_MS), workers=Workers(), key_map_bytes=1 << 20
         )
         assert cleaned is not None
         assert cleaned.bytes_after < cleaned.bytes_before

@@ -17,6 +17,7 @@ from collections.abc import Callable, Coroutine
 from random import Random
 from typing import TYPE_CHECKING, Any
 
+from raftkafka.broker.logs import cleaner
 from raftkafka.broker.turns import FIRST_SLICE_S, OF_PROCESS, Turns
 
 if TYPE_CHECKING:
@@ -43,6 +44,7 @@ class Incarnation:
         self.open_files = 0
         self.context = contextvars.copy_context()
         self.context.run(OWNER.set, self)
+        self.context.run(cleaner.COMPILED.set, False)
         # Each look at this clock costs a third of a slice, so small work pauses here as large work does in a real node.
         self.context.run(OF_PROCESS.set, Turns(now=itertools.count(step=FIRST_SLICE_S / 3).__next__))
 

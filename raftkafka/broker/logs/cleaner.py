@@ -1,25 +1,50 @@
 """Compaction of this broker's logs, one at a time, the dirtiest first.
 
-Layer 3. Every replica compacts its own log. The work is cut into slices of a millisecond or two, with longer pauses in
-between, so that compaction takes less than half of the loop's time.
+Layer 3. Every replica compacts its own log. The cleaner does not rest while a log is dirty enough, so that it keeps up
+with the producers. It shares the event loop like any other long work, and uses at most one thread.
 """
 
 from __future__ import annotations
 
+import asyncio
 import logging
-from asyncio.tasks import sleep
-from collections.abc import Callable, Iterable
-from typing import Final, Protocol
+import posixpath
+from collections.abc import Awaitable, Callable, Iterable
+from contextvars import ContextVar
+from typing import Final, Protocol, TypeVar
 
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import CorruptionError, DiskFullError, StorageError
 from raftkafka.model.settings.values import LogSettings
+from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
+from raftkafka.record import sifting
 from raftkafka.storage.cleanable import Cleanable
 
 _log = logging.getLogger("raftkafka.cleaner")
 
-REST_S: Final = 0.002
+CHECKPOINT_INTERVAL_MS: Final = 5_000
+"""The checkpoint lists all logs of a directory, so it is not written after each of many small logs."""
+
+COMPILED: Final = ContextVar("compiled key map", default=sifting.IS_COMPILED)
+"""The simulator turns this off, so that a seed replays alike with and without a compiler."""
+
+_T = TypeVar("_T")
+
+
+class LoopWorkers:
+    """Implements `storage.cleaning_reader.Workers` on the running event loop."""
+
+    @property
+    def compiled(self) -> bool:
+        return COMPILED.get()
+
+    def in_slices(self, work: Callable[[], _T], /) -> Awaitable[_T]:
+        return in_slices(work)
+
+    def in_thread(self, work: Callable[[], _T], /) -> Awaitable[_T]:
+        return asyncio.get_running_loop().run_in_executor(None, work)
 
 
 class HoldsLogs(Protocol):
@@ -41,22 +66,31 @@ class LogCleaner:
 
     async def clean_all(self) -> None:
         """Compact logs until none is dirty enough."""
-        done: set[Partition] = set()
-        while (partition := self._dirtiest(done)) is not None:
-            done.add(partition)
-            await self._clean(partition)
+        while await self._clean_each(await in_slices(self._dirty)):
+            pass
 
-    def _dirtiest(self, done: set[Partition]) -> Partition | None:
-        """The next log to compact. Overdue logs take priority."""
-        best: tuple[tuple[bool, float], Partition] | None = None
-        for partition in self._logs.online_partitions():
-            part = None if partition in done else self._cleanable(partition)
-            if part is None:
-                continue
-            urgency = (part.overdue, part.ratio)
-            if best is None or urgency > best[0]:
-                best = (urgency, partition)
-        return None if best is None else best[1]
+    def _dirty(self) -> list[Partition]:
+        """The logs to compact, the dirtiest first. Overdue logs take priority."""
+        urgency = {
+            partition: (part.overdue, part.ratio)
+            for partition in sliced(list(self._logs.online_partitions()))
+            if (part := self._cleanable(partition)) is not None
+        }
+        return sorted(urgency, key=urgency.__getitem__, reverse=True)
+
+    async def _clean_each(self, partitions: list[Partition]) -> bool:
+        """Return True if a log was compacted."""
+        unsaved: dict[str, Partition] = {}
+        saved_ms, any_cleaned = self._clock.now_ms(), False
+        for partition in partitions:
+            if await in_slices(self._cleanable, partition) is not None and await self._clean(partition):
+                unsaved[posixpath.dirname(partition.log.directory)] = partition
+                any_cleaned = True
+            if partition is partitions[-1] or self._clock.now_ms() - saved_ms >= CHECKPOINT_INTERVAL_MS:
+                while unsaved:
+                    await self._logs.save_cleaner_offset(unsaved.popitem()[1])
+                saved_ms = self._clock.now_ms()
+        return any_cleaned
 
     def _cleanable(self, partition: Partition) -> Cleanable | None:
         log = partition.log
@@ -71,26 +105,26 @@ class LogCleaner:
             return None
         return part
 
-    async def _clean(self, partition: Partition) -> None:
+    async def _clean(self, partition: Partition) -> bool:
         try:
             cleaned = await partition.log.clean(
                 high_watermark=partition.high_watermark,
                 now_ms=self._clock.now_ms(),
-                pause=_rest,
+                workers=LoopWorkers(),
                 key_map_bytes=self._settings().cleaner_dedupe_buffer_bytes,
             )
         except DiskFullError as error:
             # Nothing is lost; the next check retries.
             _log.warning("%s: cannot be compacted: %s", partition, error)
-            return
+            return False
         except CorruptionError as error:
             partition.take_offline(error)
-            return
+            return False
         except StorageError as error:
             self._logs.device_failed(partition, error)
-            return
+            return False
         if cleaned is None:
-            return
+            return False
         _log.info(
             "%s: compacted offsets %d to %d, from %d to %d bytes",
             partition,
@@ -106,8 +140,4 @@ class LogCleaner:
                 partition,
                 cleaned.unread_batches,
             )
-        await self._logs.save_cleaner_offset(partition)
-
-
-async def _rest() -> None:
-    await sleep(REST_S)
+        return True

@@ -41,6 +41,7 @@ def test_the_versions_that_are_supported_have_all(monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr(sys, "_is_gil_enabled", lambda: True, raising=False)
     assert built(monkeypatch) == [
         "raftkafka.record._codec",
+        "raftkafka.record._sift",
         "raftkafka.client.producer._fast",
         "raftkafka.adapters._syncs",
         "raftkafka.model._frozen",
@@ -48,6 +49,7 @@ def test_the_versions_that_are_supported_have_all(monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr(sys, "platform", "darwin")
     assert built(monkeypatch) == [
         "raftkafka.record._codec",
+        "raftkafka.record._sift",
         "raftkafka.client.producer._fast",
         "raftkafka.model._frozen",
     ]

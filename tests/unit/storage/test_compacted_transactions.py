@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from random import Random
 
 import pytest
@@ -12,6 +11,7 @@ from raftkafka.record.committed import without_aborted
 from raftkafka.record.header import TRANSACTIONAL, iter_headers, set_attributes
 from raftkafka.record.iterate import decode_records
 from raftkafka.record.markers import Marker
+from tests.cleaning import Workers
 
 OPTIONS = {"segment_bytes": 900, "index_interval_bytes": 200, "cleanup_policy": "compact"}
 DAY_MS = 24 * 3_600_000
@@ -84,10 +84,6 @@ def alive(values: dict[bytes, bytes | None]) -> dict[bytes, bytes]:
     return {key: value for key, value in values.items() if value is not None}
 
 
-async def rest() -> None:
-    await asyncio.sleep(0)
-
-
 @pytest.mark.parametrize("seed", range(40))
 async def test_the_last_committed_values_stay(logs, disk, seed: int) -> None:
     random = Random(seed)
@@ -100,7 +96,9 @@ async def test_the_last_committed_values_stay(logs, disk, seed: int) -> None:
         await disk.sync(files)
         log.mark_flushed(end, files)
         stable = log.producers.stable_below(log.log_end_offset)
-        await log.clean(high_watermark=log.log_end_offset, now_ms=world.now_ms, pause=rest, key_map_bytes=1 << 20)
+        await log.clean(
+            high_watermark=log.log_end_offset, now_ms=world.now_ms, workers=Workers(), key_map_bytes=1 << 20
+        )
         assert alive((await visible(log))[0]) == world.visible(log)
         if random.random() < 0.4:
             recovery_point = 0 if random.random() < 0.5 else log.recovery_point
@@ -122,7 +120,9 @@ async def test_markers_go_once_nothing_needs_them(logs, disk) -> None:
         await disk.sync(files)
         log.mark_flushed(end, files)
         written = log.log_end_offset
-        await log.clean(high_watermark=log.log_end_offset, now_ms=world.now_ms, pause=rest, key_map_bytes=1 << 20)
+        await log.clean(
+            high_watermark=log.log_end_offset, now_ms=world.now_ms, workers=Workers(), key_map_bytes=1 << 20
+        )
         world.now_ms += 2 * DAY_MS
     _, markers = await visible(log)
     assert written > 800

@@ -11,7 +11,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, StorageError
-from raftkafka.record import rewrite
+from raftkafka.record import sifting
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import (
     CRC_START,
@@ -25,7 +25,8 @@ from raftkafka.record.header import (
 )
 from raftkafka.record.iterate import decode_records
 from raftkafka.record.varint import encode_varint
-from raftkafka.storage import compaction
+from raftkafka.storage import cleaning_reader
+from tests.cleaning import Workers
 from tests.example_counts import examples
 
 SMALL = {"segment_bytes": 600, "index_interval_bytes": 100, "cleanup_policy": "compact"}
@@ -33,13 +34,9 @@ HOUR_MS = 3_600_000
 DAY_MS = 24 * HOUR_MS
 
 
-async def no_rest():
-    await asyncio.sleep(0)
-
-
-async def clean(log, now_ms=DAY_MS, *, high_watermark=None, key_map_bytes=1 << 20, pause=no_rest):
+async def clean(log, now_ms=DAY_MS, *, high_watermark=None, key_map_bytes=1 << 20, workers=None):
     end = log.log_end_offset if high_watermark is None else high_watermark
-    return await log.clean(high_watermark=end, now_ms=now_ms, pause=pause, key_map_bytes=key_map_bytes)
+    return await log.clean(high_watermark=end, now_ms=now_ms, workers=workers or Workers(), key_map_bytes=key_map_bytes)
 
 
 def put(log, *pairs, epoch=0, compression=0, now_ms=DAY_MS, timestamp=1_000, producer=-1, sequence=-1):
@@ -180,6 +177,49 @@ async def _play(logs, steps):
         assert await everything(other) == {
             offset: record for offset, record in found.items() if offset >= other.log_start_offset
         }
+
+
+@pytest.mark.skipif(not sifting.IS_COMPILED, reason="needs the compiled module")
+@settings(max_examples=examples(15), deadline=None)
+@given(STEPS, st.sampled_from([(70, 1), (200, 2), (1 << 20, 3)]))
+def test_the_compiled_cleaner_writes_the_same_bytes_in_steps_of_any_size(logs, steps, sizes):
+    async def play(compiled):
+        disk, now_ms = logs.disk(), DAY_MS
+        log = await logs.open(disk, **SMALL)
+        for step, first, second in [*steps, ("clean", 0, 0)]:
+            if step == "put":
+                put(log, *first, compression=second, now_ms=now_ms)
+            elif step == "clean":
+                now_ms += first
+                await logs.flush(log, disk)
+                await clean(log, now_ms, workers=Workers(compiled=compiled))
+        return await logs.read_all(log)
+
+    expected = asyncio.run(play(False))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(cleaning_reader, "READ_BYTES", sizes[0])
+        patch.setattr(cleaning_reader, "STEP_BATCHES_MAX", sizes[1])
+        patch.setattr(cleaning_reader, "STEP_UNFOLDED_BYTES", sizes[0])
+        patch.setattr(cleaning_reader, "LOOP_UNFOLDED_BYTES_MAX", 50)
+        assert asyncio.run(play(True)) == expected
+
+
+@pytest.mark.skipif(not sifting.IS_COMPILED, reason="needs the compiled module")
+@pytest.mark.parametrize(
+    ("codec", "value", "codecs_in_thread"),
+    [(0, bytes(9_000), False), (4, b"v", False), (4, Random(1).randbytes(9_000), True), (4, bytes(300_000), True)],
+    ids=["plain", "small", "large", "large when decompressed"],
+)
+async def test_keys_and_large_compressed_batches_are_handled_off_the_loop(logs, disk, codec, value, codecs_in_thread):
+    log = await logs.open(disk, cleanup_policy="compact", segment_ms=10)
+    for number in range(3):
+        put(log, (number, value), (9, b"superseded"), compression=codec)
+    put(log, (9, b"rolls the segment"), timestamp=9_000)
+    await logs.flush(log, disk)
+    workers = Workers()
+    await clean(log, workers=workers)
+    assert sorted(workers.threaded) == ["_packed", "_unfold", "_unfold"] * codecs_in_thread + ["add", "sift"]
+    assert list(await everything(log)) == [0, 2, 4, 5, 6]
 
 
 async def filled(logs, disk, count=40, **config):
@@ -344,13 +384,12 @@ async def test_a_full_disk_changes_nothing(logs, disk):
 
 
 @pytest.mark.parametrize("how", ["truncate", "start anew", "close", "offline"])
-@pytest.mark.parametrize("after", range(0, 60, 7))
-async def test_a_cleaning_gives_way_to_a_cut_at_any_time(logs, disk, monkeypatch, how, after):
-    monkeypatch.setattr(compaction, "RECORDS_PER_SLICE", 1)
+@pytest.mark.parametrize("after", range(0, 330, 37))
+async def test_a_cleaning_gives_way_to_a_cut_at_any_time(logs, disk, how, after):
     log = await filled(logs, disk)
     pauses = 0
 
-    async def pause():
+    def pause():
         nonlocal pauses
         pauses += 1
         if pauses == after + 1:
@@ -363,7 +402,7 @@ async def test_a_cleaning_gives_way_to_a_cut_at_any_time(logs, disk, monkeypatch
             else:
                 log.take_offline(StorageError("gone"))
 
-    assert await clean(log, pause=pause) is None
+    assert await clean(log, workers=Workers(between=pause)) is None
     assert not [name for name in disk.list_dir(logs.PATH) if name.endswith((".cleaned", ".swap"))]
     if how == "truncate":
         assert log.compactor.cleaned_until <= log.log_end_offset <= 5
@@ -490,9 +529,8 @@ async def test_a_tombstone_that_was_not_mapped_stays_as_long_as_its_value(logs, 
 def with_times(batch, base_ms, delta_ms):
     """A one-record batch with its timestamps replaced by invalid ones; the header's max timestamp is unchanged."""
     header = read_header(batch)
-    section = bytes(batch[HEADER_BYTES:])
-    (record,) = rewrite.raw_records(section, header)
-    body = b"\0" + encode_varint(delta_ms) + section[record.rest : record.stop]
+    # The length, the attributes and the time delta take one byte each.
+    body = b"\0" + encode_varint(delta_ms) + batch[HEADER_BYTES + 3 :]
     changed = bytearray(batch[:HEADER_BYTES]) + encode_varint(len(body)) + body
     fields = header._replace(batch_length=len(changed) - LENGTH_OVERHEAD, base_timestamp=base_ms)
     HEADER.pack_into(changed, 0, *fields)

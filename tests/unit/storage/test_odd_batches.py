@@ -1,10 +1,9 @@
 """Odd batches with a right checksum, which earlier releases stored, are never taken for damage."""
 
-import asyncio
-
 import pytest
 
 from raftkafka.record.header import stamp
+from tests.cleaning import Workers
 from tests.odd_batches import LZ4, batch, record, stored_kinds
 
 NOW = 1_700_000_000_000
@@ -48,7 +47,7 @@ async def test_an_odd_batch_survives_recovery_lookups_compaction_and_retention(l
     assert found_at(log, NOW + 150) == 3 or kind == "time beyond 64 bits"
     before = log.size_bytes
     end = log.log_end_offset
-    await log.clean(high_watermark=end, now_ms=NOW + 1_000, pause=lambda: asyncio.sleep(0), key_map_bytes=1 << 20)
+    await log.clean(high_watermark=end, now_ms=NOW + 1_000, workers=Workers(), key_map_bytes=1 << 20)
     assert log.size_bytes < before
     assert log.delete_old_segments(now_ms=NOW + 20_000, high_watermark=end) > 0
     assert (log.offline, log.log_start_offset) == (None, end)

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import dataclasses
+
 import pytest
 from crc32c import crc32c
 
-from raftkafka.broker.logs.cleaner import LogCleaner
+from raftkafka.broker.logs.cleaner import LogCleaner, LoopWorkers
 from raftkafka.model.errors import StorageError
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import stamp
@@ -13,7 +15,8 @@ from raftkafka.storage import checkpoint
 
 
 @pytest.fixture
-async def compacting(make_world):
+async def compacting(make_world, monkeypatch):
+    monkeypatch.setattr(LoopWorkers, "compiled", False)  # virtual time cannot wait for a thread
     world = make_world(log={"segment_bytes": 300})
     world.start_brokers(1)
     world.run()
@@ -54,6 +57,30 @@ async def test_dirty_compacted_logs_are_compacted_and_it_is_noted(compacting):
         partition.topic_partition, world.store.image.topics[partition.topic_partition.topic_id]
     )
     assert again.log.compactor.cleaned_until == partition.log.compactor.cleaned_until > 0
+
+
+async def test_the_cleaner_goes_on_when_the_keys_did_not_fit_into_one_pass(compacting):
+    world = compacting
+    partition = await world.leading("compacted", cleanup_policy="compact", min_cleanable_dirty_ratio="0.01")
+    await fill(world, partition)
+    settings = dataclasses.replace(world.live.log, cleaner_dedupe_buffer_bytes=1)
+    await LogCleaner(logs=world.logs, settings=lambda: settings, clock=world.clock).clean_all()
+    assert partition.log.cleanable(high_watermark=partition.high_watermark, now_ms=1_000) is None
+
+
+async def test_many_logs_share_one_checkpoint_and_few_scans(compacting, monkeypatch):
+    world, calls = compacting, []
+    for number in range(4):
+        await fill(world, await world.leading(f"t{number}", mark=number + 1, cleanup_policy="compact"), 6)
+
+    def counted(name, call):
+        return lambda *arguments: calls.append(name) or call(*arguments)
+
+    for name in ("online_partitions", "save_cleaner_offset"):
+        monkeypatch.setattr(world.logs, name, counted(name, getattr(world.logs, name)))
+    await cleaner(world).clean_all()
+    assert calls == ["online_partitions", "save_cleaner_offset", "online_partitions"]
+    assert len(saved(world)) == 4
 
 
 async def test_a_log_that_is_mostly_clean_waits_until_it_is_overdue(compacting):

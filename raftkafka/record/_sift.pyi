@@ -1,0 +1,13 @@
+from collections.abc import Sequence
+
+from raftkafka.record.header import BatchHeader, Buffer
+from raftkafka.record.sifting import Plain, Sifted
+
+class KeyMap:
+    def __init__(self, limit_bytes: int, entry_bytes: int) -> None: ...
+    def add(self, batches: Sequence[Plain], /) -> int: ...
+    def sift(
+        self, batches: Sequence[Plain], now_ms: int, horizon_ms: int, keeps_tombstones: bool, /
+    ) -> list[Sifted]: ...
+
+def find_time(header: BatchHeader, section: Buffer, from_delta: int, since_ms: int, /) -> tuple[int, int] | None: ...
