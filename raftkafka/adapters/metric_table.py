@@ -168,6 +168,19 @@ QUOTA_THROTTLE_SECONDS: Final = _row(
     "quota_throttle_seconds_total", "counter", "time for which connections were throttled by client quotas", "quota"
 )
 
+FETCH_MEMORY: Final = _row(
+    "fetch_memory_bytes", "gauge", "memory reserved for fetched records, by `consumers` or `followers`", "share"
+)
+FETCH_MEMORY_MAX: Final = _row("fetch_memory_max_bytes", "gauge", "a share of `fetch.memory.max.bytes`", "share")
+FETCH_MEMORY_WAITING: Final = _row("fetch_memory_waiting_requests", "gauge", "fetches that wait for memory", "share")
+FETCH_MEMORY_WAITS: Final = _row("fetch_memory_waits_total", "counter", "fetches that had to wait for memory", "share")
+FETCH_PACED: Final = _row(
+    "fetch_paced_total", "counter", "fetches after which a librdkafka consumer was delayed by `fetch.pacing.enable`"
+)
+FETCH_PACING_SECONDS: Final = _row(
+    "fetch_pacing_seconds_total", "counter", "time for which librdkafka consumers were delayed by `fetch.pacing.enable`"
+)
+
 FENCED: Final = _row("broker_fenced", "gauge", "1 while this broker is fenced and cannot lead partitions")
 PARTITIONS: Final = _row("partitions", "gauge", "replicas on this node")
 LEADER_PARTITIONS: Final = _row("leader_partitions", "gauge", "partitions that this node leads")
@@ -356,6 +369,12 @@ METRICS: Final = (
     ISR_EXPANDS,
     QUOTA_THROTTLES,
     QUOTA_THROTTLE_SECONDS,
+    FETCH_MEMORY,
+    FETCH_MEMORY_MAX,
+    FETCH_MEMORY_WAITING,
+    FETCH_MEMORY_WAITS,
+    FETCH_PACED,
+    FETCH_PACING_SECONDS,
     FENCED,
     LOG_DIRECTORY_ONLINE,
     LOG_DIRECTORY_SIZE,

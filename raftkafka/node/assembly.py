@@ -230,6 +230,7 @@ def assemble(
         has_lease=registration.has_lease,
         is_current=lambda: replication.reconciler.is_current,
         has_started=lambda: readiness.has_started,
+        probe=probe,
         clock=clock,
         random=given.new_random(),
         tls=security.tls,

@@ -57,6 +57,14 @@ class Probe(Protocol):
         """A client exceeded its quota and is throttled for `seconds`."""
         ...
 
+    def fetch_paced(self, seconds: float) -> None:
+        """The next request of a librdkafka consumer is delayed by `seconds` (ADR 35)."""
+        ...
+
+    def watch_fetch_memory(self, read: Callable[[], tuple[FetchMemoryStatistics, ...]]) -> None:
+        """Call `read` at each scrape."""
+        ...
+
     def login_refused(self, listener: str) -> None:
         """A client failed to authenticate."""
         ...
@@ -86,6 +94,8 @@ class NullProbe:
     def leader_election(self) -> None: ...
     def isr_change(self, *, shrink: bool) -> None: ...
     def throttled(self, quota: str, seconds: float) -> None: ...
+    def fetch_paced(self, seconds: float) -> None: ...
+    def watch_fetch_memory(self, read: Callable[[], tuple[FetchMemoryStatistics, ...]]) -> None: ...
     def login_refused(self, listener: str) -> None: ...
     def zookeeper_request(self, operation: str, error: ZkErrorCode, seconds: float) -> None: ...
     def zookeeper_sessions_expired(self, count: int) -> None: ...
@@ -120,6 +130,17 @@ class PartitionStatistics:
     def is_under_min_isr(self) -> bool:
         """True only on the leader, if the ISR is smaller than the `least_isr` that acks=all requires."""
         return self.is_leader and self.isr_size < self.least_isr
+
+
+@frozen
+class FetchMemoryStatistics:
+    """One share of `fetch.memory.max.bytes`. `waits` counts the fetches that had to wait since the start of the process."""
+
+    share: str
+    max_bytes: int
+    used_bytes: int
+    waiting: int
+    waits: int
 
 
 @frozen

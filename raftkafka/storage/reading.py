@@ -8,6 +8,7 @@ every returned batch are verified, and no batch at or above `end` is returned.
 from __future__ import annotations
 
 from collections.abc import Generator
+from dataclasses import replace
 from typing import Final, NamedTuple
 
 from raftkafka.model.errors import CorruptionError
@@ -34,6 +35,8 @@ class ReadResult:
     next_offset: Offset
     ends_segment: bool = False
     """Whether the last batch is the last of its segment. One read never spans two segments."""
+    unfit_bytes: int = 0
+    """If there are no records because the first batch exceeds the limit: the size of that batch."""
 
 
 class _Bytes(NamedTuple):
@@ -155,11 +158,11 @@ class LogReader:
                 continue
             if wanted.position + wanted.size > len(chunk):
                 # The batch that contains `offset` is larger than what was read.
-                if wanted.size > max_bytes and not min_one:
-                    return nothing
                 position += wanted.position
                 if position + wanted.size > segment.size:
                     raise self._damaged(segment, position)
+                if wanted.size > max_bytes and not min_one:
+                    return replace(nothing, unfit_bytes=wanted.size)
                 expected = wanted.base_offset
                 count = max(wanted.size, max_bytes)
                 continue
@@ -182,7 +185,7 @@ class LogReader:
                     raise self._damaged(segment, position + start)
                 return nothing
             if run.stop - start > max_bytes and not min_one:
-                return nothing
+                return replace(nothing, unfit_bytes=run.stop - start)
             self._remember(run.next_offset, segment, position + run.stop)
             records = chunk if start == 0 and run.stop == len(chunk) else memoryview(chunk)[start : run.stop]
             return ReadResult(

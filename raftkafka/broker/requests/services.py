@@ -25,6 +25,7 @@ from raftkafka.model.ids import BrokerEpoch
 from raftkafka.model.settings.values import Settings
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.consensus import Consensus
+from raftkafka.ports.probe import Probe
 from raftkafka.ports.tls import Tls
 
 Routes = Mapping[type[Request], Callable[[RequestContext, Any], Outcome | Awaitable[Response]]]
@@ -53,6 +54,7 @@ class Services:
     """Whether the partitions of this node match the current metadata."""
     has_started: Callable[[], bool]
     """Whether the current metadata lists this node, and the node may lead."""
+    probe: Probe
     clock: Clock
     random: Random
     tls: Mapping[str, Tls] = field(default_factory=dict)

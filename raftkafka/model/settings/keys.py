@@ -167,6 +167,13 @@ KEYS: Final = (
         "maximum number of cached fetch sessions; 0 disables sessions",
     ),
     _row(
+        "fetch.memory.max.bytes",
+        "fetch_memory_max_bytes",
+        integer(1 << 20, INT64_MAX),
+        "memory for records that fetches have read and not yet sent; followers get a quarter, and consumers the rest",
+        ours=True,
+    ),
+    _row(
         "replica.selector.class",
         "replica_selector",
         parsers.replica_selector,

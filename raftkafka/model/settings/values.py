@@ -257,6 +257,7 @@ class Settings:
     default_replication_factor: int = 1  # default.replication.factor
     auto_create_topics_enable: bool = True  # auto.create.topics.enable
     delete_topic_enable: bool = True  # delete.topic.enable
+    fetch_memory_max_bytes: int = 256 << 20  # fetch.memory.max.bytes (ours)
     fetch_session_slots: int = 1_000  # max.incremental.fetch.session.cache.slots
     replica_selector: ReplicaSelector = ReplicaSelector.LEADER  # replica.selector.class
     quota_window_num: int = 11  # quota.window.num

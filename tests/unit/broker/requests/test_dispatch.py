@@ -45,6 +45,7 @@ async def dispatch(world) -> Dispatch:
         has_lease=lambda: True,
         is_current=lambda: True,
         has_started=lambda: True,
+        probe=world.probe,
         clock=world.clock,
         random=Random(3),
     )
