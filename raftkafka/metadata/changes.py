@@ -110,7 +110,7 @@ class Changes:
             != (new.cluster_id, new.feature_level, new.defaults, new.configured_defaults),
             controller=old.controller_epoch != new.controller_epoch,
             znodes=_differ(old.znodes.nodes, new.znodes.nodes) or _differ(old.znodes.sessions, new.znodes.sessions),
-            znode_events=tuple(sliced(events_between(old.znodes, new.znodes))),
+            znode_events=tuple(events_between(old.znodes, new.znodes)),
             zk_sessions=sessions_between(old.znodes, new.znodes),
         )
 

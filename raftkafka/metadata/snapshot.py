@@ -8,7 +8,9 @@ feature level that allows them keeps older nodes out.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from itertools import islice
 from types import MappingProxyType
 from typing import Any, Final
 
@@ -16,7 +18,9 @@ from raftkafka.metadata.command_codec import UnknownCommandError
 from raftkafka.metadata.image import Broker, Defaults, Event, Growth, Image, PartitionState, QuotaEntity, Stamp, Topic
 from raftkafka.metadata.znodes import snapshot as znodes
 from raftkafka.model import cbor
+from raftkafka.model.acl_table import AclTable
 from raftkafka.model.api.broker_lifecycle import ListenerEndpoint
+from raftkafka.model.cbor_stream import Stream, array_head
 from raftkafka.model.errors import CorruptionError, ProtocolError
 from raftkafka.model.features import FeatureRange
 from raftkafka.model.ids import PartitionIndex
@@ -24,8 +28,8 @@ from raftkafka.model.rights import AclBinding, CredentialKey, ScramCredential
 
 VERSION: Final = 1
 SNAPSHOT_BYTES_MAX: Final = 256 << 20
-
-
+_FIELDS: Final = 13
+"""Without the rights."""
 _ACL_FIELDS: Final = (
     "resource_type",
     "resource_name",
@@ -36,7 +40,7 @@ _ACL_FIELDS: Final = (
     "permission_type",
 )
 
-PARTITIONS_PER_PIECE: Final = 200
+ROWS_PER_PIECE: Final = 200
 """Packed and encoded in about a millisecond."""
 
 
@@ -48,7 +52,7 @@ def encode(image: Image) -> bytes:
 def pieces(image: Image) -> Iterator[bytes]:
     """The bytes of `encode` in pieces, so that the caller can yield to the event loop in between."""
     with_rights = bool(image.acls or image.credentials or image.ip_rates)
-    yield _array_header(13 + with_rights) + b"".join(
+    yield _array_header(_FIELDS + with_rights) + b"".join(
         map(
             cbor.encode,
             (
@@ -58,11 +62,12 @@ def pieces(image: Image) -> Iterator[bytes]:
                 _packed_defaults(image.defaults),
                 _packed_defaults(image.configured_defaults),
                 [(node_id, dict(configs)) for node_id, configs in image.broker_configs.items()],
-                [(*entity, dict(quotas)) for entity, quotas in image.client_quotas.items()],
-                image.time_ms,
             ),
         )
     )
+    quotas = image.client_quotas
+    yield from _rows(len(quotas), ((*entity, dict(own)) for entity, own in quotas.items()))
+    yield cbor.encode(image.time_ms)
     yield cbor.encode([_packed_broker(broker) for broker in image.brokers.values()])
     yield cbor.encode(int(image.next_producer_id)) + cbor.encode(image.controller_epoch)
     yield from znodes.pieces(image.znodes, _array_header)
@@ -74,26 +79,31 @@ def pieces(image: Image) -> Iterator[bytes]:
             *map(cbor.encode, (topic.name, topic.topic_id, dict(topic.configs), _packed_stamps(topic))),
         ]
         gathered.append(_array_header(len(topic.partitions)))
-        for first in range(0, len(topic.partitions), PARTITIONS_PER_PIECE):
-            some = topic.partitions[first : first + PARTITIONS_PER_PIECE]
+        for first in range(0, len(topic.partitions), ROWS_PER_PIECE):
+            some = topic.partitions[first : first + ROWS_PER_PIECE]
             gathered += [cbor.encode(_packed_partition(each)) for each in some]
             count += len(some)
-            if count >= PARTITIONS_PER_PIECE:
+            if count >= ROWS_PER_PIECE:
                 yield b"".join(gathered)
                 gathered, count = [], 0
-    if with_rights:
-        gathered.append(cbor.encode([_packed_acls(image), _packed_credentials(image), dict(image.ip_rates)]))
     yield b"".join(gathered)
+    if with_rights:
+        yield array_head(3)
+        yield from _rows(len(image.acls), ([getattr(acl, name) for name in _ACL_FIELDS] for acl in image.acls))
+        yield from _rows(len(image.credentials), (_packed_credential(*each) for each in image.credentials.items()))
+        yield cbor.encode(dict(image.ip_rates))
 
 
-def _packed_acls(image: Image) -> list[list[object]]:
-    return [[getattr(acl, name) for name in _ACL_FIELDS] for acl in image.acls]
+def _rows(count: int, rows: Iterable[object]) -> Iterator[bytes]:
+    """An array of `count` rows, in pieces."""
+    yield array_head(count)
+    encoded = map(cbor.encode, rows)
+    while piece := b"".join(islice(encoded, ROWS_PER_PIECE)):
+        yield piece
 
 
-def _packed_credentials(image: Image) -> list[list[object]]:
-    return [
-        [*key, each.salt, each.stored_key, each.server_key, each.iterations] for key, each in image.credentials.items()
-    ]
+def _packed_credential(key: CredentialKey, credential: ScramCredential) -> tuple[object, ...]:
+    return (*key, credential.salt, credential.stored_key, credential.server_key, credential.iterations)
 
 
 def _array_header(length: int) -> bytes:
@@ -102,32 +112,42 @@ def _array_header(length: int) -> bytes:
 
 
 def decode(data: bytes | memoryview) -> Image:
-    """The image that `encode` was given.
+    """The image that `encode` was given. May pause.
 
     Raises:
         UnknownCommandError: a newer version wrote it.
         CorruptionError: the snapshot is malformed.
     """
     try:
-        version, *fields = cbor.decode(data, size_max=SNAPSHOT_BYTES_MAX)
-        if version != VERSION:
+        if len(data) > SNAPSHOT_BYTES_MAX:
+            raise ValueError(f"it exceeds the limit of {SNAPSHOT_BYTES_MAX}")
+        stream = Stream(data)
+        fields = stream.length()
+        if fields and (version := stream.item()) != VERSION:
             raise UnknownCommandError(f"metadata snapshot version {version} is unknown here: upgrade this node")
-        return _image(*fields)
+        if fields not in (_FIELDS, _FIELDS + 1):
+            raise ValueError(f"it has {fields} fields")
+        image = _image(stream)
+        if fields > _FIELDS:
+            image = _with_rights(image, stream)
+        image.topic_index()
     except (ProtocolError, ValueError, TypeError, LookupError, AttributeError) as error:
         raise CorruptionError(f"a metadata snapshot of {len(data)} bytes is malformed: {error}") from error
+    return image
 
 
-def _image(*fields: Any) -> Image:
-    cluster_id, feature_level, defaults, configured_defaults, broker_configs, client_quotas, time_ms, *lists = fields
-    packed_brokers, next_producer_id, controller_epoch, packed_znodes, packed_topics, *rights = lists
-    packed_acls, packed_credentials, ip_rates = rights[0] if rights else ((), (), {})
+def _image(stream: Stream) -> Image:
+    cluster_id, feature_level, defaults, configured_defaults, broker_configs = [stream.item() for _ in range(5)]
+    quotas = {QuotaEntity(user, client): MappingProxyType(dict(own)) for user, client, own in stream.items()}
+    time_ms, packed_brokers, next_producer_id, controller_epoch = [stream.item() for _ in range(4)]
     numbers = (feature_level, time_ms, next_producer_id, controller_epoch)
     if type(cluster_id) is not str or any(type(each) is not int for each in numbers):
         raise TypeError("the cluster id must be a string, and its level, time and counters must be integers")
     brokers = [_broker(*each) for each in packed_brokers]
-    topics = [_topic(*each) for each in packed_topics]
+    stream.enter(2)
+    tree = znodes.unpacked((list(stream.items()), stream.items()))
+    topics = [_topic(stream) for _ in stream.places()]
     configs = {node_id: MappingProxyType(dict(own)) for node_id, own in broker_configs}
-    quotas = {QuotaEntity(user, client): MappingProxyType(dict(own)) for user, client, own in client_quotas}
     return Image(
         cluster_id=cluster_id,
         feature_level=feature_level,
@@ -141,10 +161,17 @@ def _image(*fields: Any) -> Image:
         time_ms=time_ms,
         next_producer_id=next_producer_id,
         controller_epoch=controller_epoch,
-        znodes=znodes.unpacked(packed_znodes),
-        acls=MappingProxyType({AclBinding(**dict(zip(_ACL_FIELDS, each, strict=True))): None for each in packed_acls}),
-        credentials=MappingProxyType({CredentialKey(*each[:2]): _credential(*each[2:]) for each in packed_credentials}),
-        ip_rates=MappingProxyType({str(address): float(rate) for address, rate in ip_rates.items()}),
+        znodes=tree,
+    )
+
+
+def _with_rights(image: Image, stream: Stream) -> Image:
+    stream.enter(3)
+    return replace(
+        image,
+        acls=AclTable(AclBinding(**dict(zip(_ACL_FIELDS, each, strict=True))) for each in stream.items()),
+        credentials=MappingProxyType({CredentialKey(*each[:2]): _credential(*each[2:]) for each in stream.items()}),
+        ip_rates=MappingProxyType({str(address): float(rate) for address, rate in stream.item().items()}),
     )
 
 
@@ -239,8 +266,9 @@ def _packed_stamps(topic: Topic) -> tuple[object, ...]:
     return (growth, topic.assigned, topic.configured)
 
 
-def _topic(name: Any, topic_id: Any, configs: Any, stamps: Any, partitions: Any) -> Topic:
-    growth, assigned, configured = stamps
+def _topic(stream: Stream) -> Topic:
+    stream.enter(5)
+    name, topic_id, configs, (growth, assigned, configured) = [stream.item() for _ in range(4)]
     return Topic(
         name=name,
         topic_id=topic_id,
@@ -248,5 +276,5 @@ def _topic(name: Any, topic_id: Any, configs: Any, stamps: Any, partitions: Any)
         growth=tuple([Growth(first, Stamp(zxid, time_ms)) for first, zxid, time_ms in growth]),
         assigned=Stamp(*assigned),
         configured=Stamp(*configured),
-        partitions=tuple([_partition(index, *fields) for index, fields in enumerate(partitions)]),
+        partitions=tuple([_partition(index, *fields) for index, fields in enumerate(stream.items())]),
     )

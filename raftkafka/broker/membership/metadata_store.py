@@ -72,7 +72,6 @@ def _applied(image: Image, index: RaftIndex, entry: bytes) -> Applied:
 
 def _restored(image: Image, state: bytes) -> tuple[Image, Changes]:
     restored = snapshot.decode(state)
-    restored.topic_index()
     return restored, Changes.between(image, restored)
 
 

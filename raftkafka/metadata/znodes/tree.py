@@ -16,6 +16,7 @@ from typing import Final
 from raftkafka.metadata.znodes.sorted_map import SortedMap
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId, RaftIndex
+from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper import paths
 from raftkafka.model.zookeeper.acl import OPEN_ACL, READ_ACL, Acl
 from raftkafka.model.zookeeper.modes import CONTAINER_OWNER
@@ -165,7 +166,7 @@ def indexed(nodes: SortedMap[str, Znode], sessions: SortedMap[int, Session]) -> 
     ephemerals: list[tuple[tuple[int, str], None]] = []
     reapable: list[tuple[str, None]] = []
     size = 0
-    for key, node in nodes.items():
+    for key, node in sliced(nodes.items()):
         path = path_of(key)
         size += size_of(path, node.data, node.acl)
         if node.ephemeral:

@@ -58,5 +58,5 @@ def test_a_large_image_comes_in_pieces_of_bounded_size_whatever_its_topics():
     )
     pieces = list(snapshot.pieces(image))
     assert snapshot.decode(b"".join(pieces)) == image
-    assert max(len(piece) for piece in pieces) < 2 * snapshot.PARTITIONS_PER_PIECE * 40
-    assert len(pieces) > (3 * 1_300 + 899) / (2 * snapshot.PARTITIONS_PER_PIECE)
+    assert max(len(piece) for piece in pieces) < 2 * snapshot.ROWS_PER_PIECE * 40
+    assert len(pieces) > (3 * 1_300 + 899) / (2 * snapshot.ROWS_PER_PIECE)
