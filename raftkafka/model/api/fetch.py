@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from dataclasses import field
 from typing import Annotated, ClassVar, Final
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.fetch_memory import Reserved
 from raftkafka.model.fields import COUNT, KAFKA_ONLY, Int8, OrNone
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import (
@@ -137,3 +139,5 @@ class FetchResponse(Response):
     error_code: ErrorCode = ErrorCode.NONE
     throttle_time_ms: int = 0
     session_id: int = 0
+    reserved: Annotated[Reserved | None, KAFKA_ONLY] = field(default=None, compare=False, repr=False)
+    """In no protocol: the node's memory for the records, which the connection releases when it has sent them."""

@@ -156,7 +156,7 @@ class Injection:
 
     def _failed_fetch(self, rule: Rule, partitions: set[TopicIdPartition], response: FetchResponse) -> FetchResponse:
         if rule.error in _SESSION_ERRORS:
-            return FetchResponse(error_code=rule.error, partitions=())
+            return FetchResponse(error_code=rule.error, partitions=(), reserved=response.reserved)
         rows = {TopicIdPartition(each.topic_id, each.partition): each for each in response.partitions}
         rows |= {each: refused_row(Fetch, each, rule.error) for each in partitions if self._error(rule, each)}
         return replace(response, partitions=tuple(rows.values()))

@@ -19,6 +19,7 @@ from raftkafka.model.api.fetch import (
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_EPOCH, NO_NODE, NO_OFFSET, LeaderEpoch, NodeId, Offset, PartitionIndex, TopicId
 from raftkafka.model.kafka_types import unsigned_varint
+from raftkafka.model.slices import sliced
 from raftkafka.model.topics import absent_name
 from raftkafka.wire.kafka.api import TopicNames
 from raftkafka.wire.kafka.cursor import Cursor
@@ -59,11 +60,11 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], F
     session_id, session_epoch = (given.int32(), given.int32()) if version >= SESSIONS_FROM else (0, NO_SESSION_EPOCH)
     topics: list[Asked] = []
     partitions: list[FetchPartition] = []
-    for _ in range(given.count()):
+    for _ in sliced(range(given.count())):
         # A topic that does not exist stays in the session, and may appear.
         key, topic_id, _ = given.topic(names, by_id=version >= BY_ID)
         indexes = []
-        for _ in range(given.count()):
+        for _ in sliced(range(given.count())):
             index = given.int32()
             epoch = given.int32() if version >= 9 else NO_EPOCH
             offset = given.int64()
@@ -108,7 +109,7 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], F
 def _tagged_replica_id(given: Cursor) -> int:
     """Read the tagged fields of the request. A follower names itself in one of them (KIP-903)."""
     replica_id = -1
-    for _ in range(given.varint()):
+    for _ in sliced(range(given.varint())):
         tag, value = given.varint(), given.take(given.varint())
         if tag == _REPLICA_STATE_TAG:
             replica_id = Cursor(value, 0, flexible=True, elements_max=0).int32()
@@ -117,9 +118,9 @@ def _tagged_replica_id(given: Cursor) -> int:
 
 def _forgotten(given: Cursor, version: int, names: TopicNames) -> tuple[ForgottenPartition, ...]:
     forgotten: list[ForgottenPartition] = []
-    for _ in range(given.count()):
+    for _ in sliced(range(given.count())):
         _, topic_id, _ = given.topic(names, by_id=version >= BY_ID)
-        indexes = [PartitionIndex(given.int32()) for _ in range(given.count())]
+        indexes = (PartitionIndex(given.int32()) for _ in sliced(range(given.count())))
         forgotten += [ForgottenPartition(topic_id=topic_id, partition=each) for each in indexes]
         given.tags()
     return tuple(forgotten)
@@ -146,11 +147,13 @@ def write(
     if response.error_code is not _NONE:
         # Older versions have no field for the error of the whole request, so each partition reports it.
         refused = topics if version < SESSIONS_FROM else []
-        groups = [(response.error_code, each.key, [(index, None) for index in each.partitions]) for each in refused]
+        groups = [
+            (response.error_code, each.key, [(index, None) for index in each.partitions]) for each in sliced(refused)
+        ]
     pieces.append(_count(len(groups), flexible))
-    for missing, key, partitions in groups:
+    for missing, key, partitions in sliced(groups):
         pieces += (key, _count(len(partitions), flexible))
-        for index, one in partitions:
+        for index, one in sliced(partitions):
             pieces.append(_partition(index, one, missing, version, committed=committed))
             size = 0 if one is None else len(one.records)
             pieces.append(unsigned_varint(size + 1) if flexible else size.to_bytes(4, "big"))
@@ -230,15 +233,15 @@ _Group = tuple[ErrorCode, bytes, list[tuple[int, FetchPartitionResponse | None]]
 
 def _whole(topics: list[Asked], response: FetchResponse, version: int, names: TopicNames) -> list[_Group]:
     found: dict[tuple[TopicId | None, int], FetchPartitionResponse] = {
-        (each.topic_id, each.partition): each for each in response.partitions
+        (each.topic_id, each.partition): each for each in sliced(response.partitions)
     }
     return [
         (
             _missing(topic.topic_id, version, names),
             topic.key,
-            [(index, found.get((topic.topic_id, index))) for index in topic.partitions],
+            [(index, found.get((topic.topic_id, index))) for index in sliced(topic.partitions)],
         )
-        for topic in topics
+        for topic in sliced(topics)
     ]
 
 
@@ -251,11 +254,11 @@ def _missing(topic_id: TopicId, version: int, names: TopicNames) -> ErrorCode:
 def _news(topics: list[Asked], response: FetchResponse, version: int, names: TopicNames) -> list[_Group]:
     """Group an incremental response by topic, including partitions of the session that the request omits."""
     groups: dict[TopicId, list[tuple[int, FetchPartitionResponse | None]]] = {}
-    for each in response.partitions:
+    for each in sliced(response.partitions):
         groups.setdefault(each.topic_id, []).append((each.partition, each))
     keys = {topic.topic_id: topic.key for topic in topics}
     named: list[_Group] = []
-    for topic_id, partitions in groups.items():
+    for topic_id, partitions in sliced(groups.items()):
         key = keys.get(topic_id)
         if key is None:
             name = names.topic_name(topic_id) or absent_name(topic_id)

@@ -33,6 +33,7 @@ from raftkafka.model.shape import (
     malformed,
     nullable,
 )
+from raftkafka.model.slices import sliced
 from raftkafka.record.committed import without_aborted
 from raftkafka.wire.native.codec import Api, Buffer, split_records
 
@@ -120,7 +121,7 @@ def decode_fetch(body: object, records: memoryview) -> Fetch:
         isolation_level=_ISOLATION.decode(isolation),
         session_id=session_id,
         session_epoch=session_epoch,
-        partitions=tuple([_decode_fetch_partition(item) for item in rows]),
+        partitions=tuple([_decode_fetch_partition(item) for item in sliced(rows)]),
         forgotten=() if gone == [] else _FORGOTTEN_ALL.decode(gone),
         rack_id="" if rack == "" else STRING.decode(rack),
     )
@@ -169,7 +170,7 @@ def encode_fetch_response(response: FetchResponse) -> tuple[object, list[Buffer]
         p.records
         if not p.aborted_transactions
         else without_aborted(p.records, [(each.producer_id, each.first_offset) for each in p.aborted_transactions])
-        for p in response.partitions
+        for p in sliced(response.partitions)
     ]
     partitions = [
         [
@@ -185,7 +186,7 @@ def encode_fetch_response(response: FetchResponse) -> tuple[object, list[Buffer]
             int(p.preferred_read_replica),
             len(its),
         ]
-        for p, its in zip(response.partitions, records, strict=True)
+        for p, its in sliced(zip(response.partitions, records, strict=True))
     ]
     body = [partitions, int(response.error_code), response.throttle_time_ms, response.session_id]
     return body, [its for its in records if len(its)]
