@@ -2,8 +2,10 @@
 
 Layer 3. Work is an ordinary function with the marks of `model.slices`. It runs in a greenlet, so it can pause at any
 depth, and on the loop's thread, so it needs no locks. Timers and sockets, and with them Raft and the broker's
-heartbeats, are served between two turns. New work goes before work that has already had a slice, which keeps half of
-each turn.
+heartbeats, are served between two turns.
+
+Work that has had the least time goes first: it sinks one level whenever it has used the share of its level, and each
+level has a larger share. Invariant: a quarter of each turn goes to the lower levels in rotation, so no work starves.
 """
 
 from __future__ import annotations
@@ -14,103 +16,173 @@ import time
 from collections import deque
 from collections.abc import Callable
 from functools import cached_property, partial
-from typing import Any, Final, Generic, ParamSpec, TypeVar
+from typing import Any, Final, ParamSpec, TypeVar
 from weakref import WeakKeyDictionary
 
-from greenlet import getcurrent, greenlet
+from greenlet import GreenletExit, getcurrent, greenlet
 
 from raftkafka.model.slices import PAUSE
 
 TURN_S: Final = 0.004
 """The time that all slices of one loop iteration may take together."""
-FIRST_SLICE_S: Final = 0.0005
-"""Enough for an ordinary request. A burst of large ones thus delays a small one only a little."""
+FIRST_SLICE_S: Final = 0.0002
+"""Enough for a small request. A burst of large ones thus delays a small one only a little."""
+SHARES_S: Final = (*[FIRST_SLICE_S * 4**level for level in range(7)], 1.0)
+"""The time that work gets at each level. In the last level it goes to the back of the queue instead of sinking."""
+IDLE_MAX: Final = 4
+"""Greenlets are reused, because creating one costs more than a small request."""
 
 _T = TypeVar("_T")
 _P = ParamSpec("_P")
 
 
-class _Work(greenlet, Generic[_T]):
-    """Cancelling `result` raises CancelledError at the mark where the work has paused."""
+class _Worker(greenlet):
+    """Runs one function after another. While idle it refers to nothing, because the collector cannot free a greenlet."""
 
-    def __init__(self, function: Callable[[], _T], now: Callable[[], float]) -> None:
-        super().__init__()
-        self.gr_context = contextvars.copy_context()
-        self.result: asyncio.Future[_T] = asyncio.get_running_loop().create_future()
-        self._function = function
-        self._now = now
-        self._until = 0.0
+    function: Callable[[], object] | None = None
+    """None once it has returned."""
+    raised: BaseException | None = None
+    caller: greenlet | None = None
 
-    def advance(self, until: float) -> None:
-        self._until = until
-        self.parent = getcurrent()
-        self.switch()
 
-    def run(self) -> None:
-        PAUSE.set(self._pause_if_due)
-        result = self.result
+def _work() -> None:
+    while True:
         try:
-            if not result.done():
-                value = self._function()
-                if not result.done():
-                    result.set_result(value)
-        except asyncio.CancelledError:
-            result.cancel()
-        except Exception as error:
-            if result.done():
-                raise
-            result.set_exception(error)
-        finally:
-            # The context refers to this greenlet, and tasks that the work has started keep a copy of it.
-            PAUSE.set(None)
-            del self._function, self.result
+            getcurrent().function()  # type: ignore[attr-defined]
+        except GreenletExit:
+            return
+        except BaseException as error:  # noqa: BLE001 - raised again in the caller's greenlet
+            getcurrent().raised = error  # type: ignore[attr-defined]
+        getcurrent().function = None  # type: ignore[attr-defined]
+        getcurrent().caller.switch()  # type: ignore[attr-defined]
 
-    def _pause_if_due(self) -> None:
-        # Tasks and callbacks inherit the context of the work that made them, but they do not run in its greenlet.
-        if self._now() >= self._until and getcurrent() is self:
-            assert self.parent is not None
-            self.parent.switch()
-            if self.result.cancelled():
-                raise asyncio.CancelledError
+
+class Job:
+    """The context of some work, and its place in a scheduler. It runs one function at a time, and may be reused."""
+
+    __slots__ = ("context", "function", "level", "result", "share_s", "worker")
+
+    def __init__(self, if_due: Callable[[], None]) -> None:
+        self.context = contextvars.copy_context()
+        self.context.run(PAUSE.set, if_due)
+        self.function: Callable[[], object] | None = None
+        """None unless the work is queued, running or paused."""
+        self.worker: _Worker | None = None
+        self.result: asyncio.Future[Any] | None = None
+        self.level = 0
+        self.share_s = 0.0
 
 
 class Turns:
-    """One per event loop; see `turns`. `now` is a clock in seconds that also advances while the loop is busy."""
+    """One per event loop; see `turns`. `now` is a clock in seconds that also advances while the loop is busy.
 
-    def __init__(self, *, now: Callable[[], float] = time.perf_counter) -> None:
+    `lone_slice_s` is the first slice of work that finds no other work waiting.
+    """
+
+    def __init__(self, *, now: Callable[[], float] = time.perf_counter, lone_slice_s: float = TURN_S / 8) -> None:
         self._now = now
-        self._new: deque[_Work[Any]] = deque()
-        self._begun: deque[_Work[Any]] = deque()
+        self._lone_slice_s = lone_slice_s
+        self._levels: list[deque[Job]] = [deque() for _ in SHARES_S]
+        self._waiting = 0
+        self._rotation = deque(self._levels[1:])
+        self._idle: list[_Worker] = []
+        self._running: Job | None = None
+        self._until = 0.0
         self._left_s = TURN_S
         self._is_scheduled = False
-        self._is_running = False
 
     @cached_property
     def reserved(self) -> Turns:
-        """A second scheduler with a budget of its own."""
-        return Turns(now=self._now)
+        """A second scheduler with a budget of its own, for metadata and the requests of nodes."""
+        return Turns(now=self._now, lone_slice_s=self._lone_slice_s)
+
+    def job(self) -> Job:
+        return Job(self._pause_if_due)
 
     def start(self, function: Callable[[], _T]) -> asyncio.Future[_T]:
-        """Run `function`, beginning at once if the turn has time left. The future of short work is then already done."""
-        work = _Work(function, self._now)
-        result = work.result
-        if self._new or self._left_s <= 0 or self._is_running:
-            self._new.append(work)
-        else:
-            self._advance(work, FIRST_SLICE_S)
-        self._schedule()
+        """Run `function`, beginning at once if the turn has time left. The future of short work is then already done.
+
+        Cancelling the future raises CancelledError at the mark where the work has paused.
+        """
+        job = self.job()
+        result = job.result = asyncio.get_running_loop().create_future()
+        self.run(job, partial(_settle, result, function))
         return result
 
-    def _advance(self, work: _Work[Any], slice_s: float) -> None:
-        began = self._now()
-        self._is_running = True
+    def run(self, job: Job, function: Callable[[], object]) -> bool:
+        """As `start`, without the cost of a future. True if the function has already returned.
+
+        Work that other work starts begins when that slice has ended.
+        """
+        job.function, job.level, job.share_s = function, 0, FIRST_SLICE_S
+        new = self._levels[0]
         try:
-            work.advance(began + slice_s)
+            if new or self._left_s <= 0 or self._running is not None:
+                new.append(job)
+                self._waiting += 1
+                return False
+            self._advance(job, FIRST_SLICE_S if self._waiting else min(self._lone_slice_s, self._left_s))
+            while new and self._left_s > 0:
+                self._advance_first(new)
+            return job.function is None
         finally:
-            self._is_running = False
-            self._left_s -= self._now() - began
-        if not work.dead:
-            self._begun.append(work)
+            # Small requests share a budget across iterations, which saves each of them a callback.
+            if self._waiting or self._left_s < TURN_S * 0.75:
+                self._schedule()
+
+    def is_due(self) -> bool:
+        """Whether the running slice is used up. Work that can simply end asks this instead of pausing."""
+        return self._now() >= self._until
+
+    def _pause_if_due(self) -> None:
+        if self._now() < self._until:
+            return
+        job = self._running
+        # Tasks and callbacks inherit the context of the work that made them, but they do not run in its greenlet.
+        if job is not None and job.worker is getcurrent():
+            job.worker.caller.switch()  # type: ignore[union-attr]
+            if job.result is not None and job.result.cancelled():
+                raise asyncio.CancelledError
+
+    def _advance_first(self, level: deque[Job]) -> None:
+        job = level.popleft()
+        self._waiting -= 1
+        self._advance(job, min(job.share_s, TURN_S / 4))
+
+    def _advance(self, job: Job, slice_s: float) -> None:
+        worker = job.worker
+        if worker is None:
+            worker = job.worker = self._idle.pop() if self._idle else _Worker(_work)
+            worker.function, worker.gr_context = job.function, job.context
+        worker.caller = getcurrent()
+        began = self._now()
+        self._running, self._until = job, began + slice_s
+        try:
+            worker.switch()
+        finally:
+            self._running = worker.caller = None
+        spent_s = self._now() - began
+        self._left_s -= spent_s
+        if worker.function is not None:
+            self._put_back(job, spent_s)
+            return
+        job.function = job.worker = job.result = worker.gr_context = None
+        if len(self._idle) < IDLE_MAX:
+            self._idle.append(worker)
+        if worker.raised is not None:
+            error, worker.raised = worker.raised, None
+            raise error
+
+    def _put_back(self, job: Job, spent_s: float) -> None:
+        """Work keeps its place until its share is used, so that few large responses are half built at a time."""
+        self._waiting += 1
+        job.share_s -= spent_s
+        if job.level and job.share_s > 0:
+            self._levels[job.level].appendleft(job)
+        else:
+            job.level = min(job.level + 1, len(SHARES_S) - 1)
+            job.share_s = SHARES_S[job.level]
+            self._levels[job.level].append(job)
 
     def _schedule(self) -> None:
         if not self._is_scheduled:
@@ -121,15 +193,32 @@ class Turns:
         self._is_scheduled = False
         self._left_s = TURN_S
         try:
-            while self._new and self._left_s > (TURN_S / 2 if self._begun else 0):
-                self._advance(self._new.popleft(), FIRST_SLICE_S)
-            if self._begun:
-                self._advance(self._begun.popleft(), TURN_S / 2)
-            while self._begun and self._left_s > FIRST_SLICE_S:
-                self._advance(self._begun.popleft(), self._left_s - FIRST_SLICE_S)
+            if self._levels[0]:
+                self._advance_first(self._levels[0])  # even if one step of the other work takes a whole turn
+            while self._left_s > TURN_S * 0.75 and any(self._rotation):
+                self._rotation.rotate(-1)
+                if self._rotation[-1]:
+                    self._advance_first(self._rotation[-1])
+            # Begun work leaves some time for the requests that arrive in this iteration.
+            while self._waiting and self._left_s > (0 if self._levels[0] else TURN_S / 4):
+                self._advance_first(next(filter(None, self._levels)))
         finally:
-            if self._left_s < TURN_S or self._new or self._begun:
+            if self._waiting or self._left_s < TURN_S * 0.75:
                 self._schedule()
+
+
+def _settle(result: asyncio.Future[_T], function: Callable[[], _T]) -> None:
+    try:
+        if not result.done():
+            value = function()
+            if not result.done():
+                result.set_result(value)
+    except asyncio.CancelledError:
+        result.cancel()
+    except Exception as error:
+        if result.done():
+            raise
+        result.set_exception(error)
 
 
 OF_LOOPS: Final[WeakKeyDictionary[asyncio.AbstractEventLoop, Turns]] = WeakKeyDictionary()
@@ -142,7 +231,7 @@ def turns() -> Turns:
     loop = asyncio.get_running_loop()
     found = OF_PROCESS.get() or OF_LOOPS.get(loop)
     if found is None:
-        found = OF_LOOPS[loop] = Turns()
+        found = OF_LOOPS[loop] = Turns(lone_slice_s=TURN_S / 2)
     return found
 
 

@@ -15,6 +15,7 @@ from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Final
 
+from raftkafka.broker.turns import in_slices
 from raftkafka.listeners.surroundings import ConnectionSurroundings
 from raftkafka.model.api import Response
 from raftkafka.model.api.cluster import ApiVersions
@@ -157,7 +158,7 @@ class ConnectionAuthentication:
             return SaslAuthenticateResponse(error_code=ErrorCode.ILLEGAL_SASL_STATE, error_message=text)
         try:
             state.check()
-            outcome = login.step(message)
+            outcome = login.step(message) if isinstance(login, _NodeLogin) else await in_slices(login.step, message)
             return self._answered(login, await outcome if isinstance(outcome, Awaitable) else outcome)
         except (LoginRefusedError, ProtocolError) as error:
             state.fail(str(error))

@@ -1,20 +1,24 @@
 """One client connection: it decodes requests, dispatches them and sends the responses.
 
 Layer 4. Invariants: a fault affects only its own connection. Requests in flight, received bytes and unsent bytes are
-bounded. Responses leave in request order, and those that are ready in one loop iteration leave in one `writelines`.
+bounded. Responses leave in request order. All work of a connection is one job of `broker.turns`, so it does one thing at
+a time: while a request is paused, no other request is read and no response is encoded.
 """
 
 from __future__ import annotations
 
 import asyncio
 import logging
+from collections import deque
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from raftkafka.broker.requests.pending import Pending
+from raftkafka.broker.turns import turns
 from raftkafka.listeners.authentication import SASL_APIS, ConnectionAuthentication
 from raftkafka.listeners.held_bytes import LIGHT_BYTES
 from raftkafka.listeners.hold import Hold
+from raftkafka.listeners.read_budget import READ_MIN_BYTES
 from raftkafka.listeners.receive_ring import ReceiveRing
 from raftkafka.listeners.request_order import WRITES, is_same_api
 from raftkafka.listeners.responses import ResponseQueue, Slot
@@ -24,6 +28,7 @@ from raftkafka.model.api.cluster import ApiVersions
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.hosts import host_of
+from raftkafka.model.slices import pause
 from raftkafka.wire.native.codec import Buffer
 from raftkafka.wire.native.versions import API_VERSIONS_RESPONSE
 from raftkafka.wire.opening import speaks_kafka
@@ -34,11 +39,11 @@ if TYPE_CHECKING:
 
 _LOG: Final = logging.getLogger("raftkafka.network")
 
-REQUESTS_PER_TURN: Final = 256
-"""A connection yields to the loop after this many requests. A request counts once for each of its partitions or topics."""
-
-SPENT_BYTES_PER_REQUEST: Final = 4 << 10
-"""Decompressing this many bytes on the loop counts as one more request of the turn."""
+WRITE_MAX_BYTES: Final = 1 << 20
+TLS_WRITE_MAX_BYTES: Final = 64 << 10
+"""The size of one write. TLS encrypts all of it at once, and its buffer never shrinks."""
+TRANSPORT_MAX_BYTES: Final = 64 << 10
+"""While the transport holds more, responses stay in the queue: what the transport sends later is outside the budget."""
 
 PARTS_WAITING_MAX: Final = 20_000
 """A connection stops reading when its unanswered requests have this many partitions and topics. Decoded, they take far
@@ -64,12 +69,19 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._hold = Hold(surroundings.gate, self._context, resume=self._schedule_turn, give_up=self.close)
         self._appending: asyncio.Future[object] | None = None  # see `RequestContext.appending`
         self._appending_bytes = 0
-        self._is_lost = False  # the client has left, but its last writes are not appended yet
+        self._is_lost = False  # the client has left, but its last requests are not dispatched or appended yet
         self._logging_in = False
         self._transport: asyncio.Transport | None = None
         self._address = ""
         self._complaint = ""
         self._responses = ResponseQueue()
+        self._answered: deque[Slot] = deque()  # their responses have arrived and are not encoded yet
+        self._turns = turns()
+        self._job = self._turns.job()
+        self._reads = surroundings.reads
+        self._is_tls = surroundings.principal_of is not None
+        self._write_max_bytes = TLS_WRITE_MAX_BYTES if self._is_tls else WRITE_MAX_BYTES
+        self._transport_max_bytes = min(TRANSPORT_MAX_BYTES, self._settings.unsent_max_bytes)
         self._merging: KafkaSession | None = None
         self._admitted = False
         self._speaks_kafka = False
@@ -77,8 +89,10 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._writing_paused = False
         self._muted: asyncio.TimerHandle | None = None  # reading resumes when it fires (KIP-219)
         self._muted_until = 0.0
-        self._closing = False
+        self._closing = False  # no more requests are dispatched
+        self._is_closed = False  # no more responses are sent
         self._turn_scheduled = False
+        self._is_turn_due = False  # something has happened since the job began
         self._established = False
         self._active_at = self._loop.time()
         self._timer: asyncio.TimerHandle | None = None
@@ -108,7 +122,7 @@ class ServerConnection(asyncio.BufferedProtocol):
             return
         self._admitted = True
         self._around.probe.connection_opened(self._around.listener)
-        transport.set_write_buffer_limits(high=self._settings.unsent_max_bytes)
+        transport.set_write_buffer_limits(high=self._transport_max_bytes)
         self._timer = self._loop.call_later(self._settings.handshake_timeout_ms / 1000, self._on_timer)
         if self._around.arrivals is not None:
             self._context.throttled_s = self._around.arrivals.delay_s(self._address)
@@ -116,18 +130,20 @@ class ServerConnection(asyncio.BufferedProtocol):
                 self._mute()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        if self._appending is not None:
+        self._is_closed = True
+        if self._appending is not None or self._job.function is not None or self._has_requests_left():
             # A producer with acks=0 may close right after its last request. The connection also keeps counting against
             # the limits, so that connecting again cannot queue more work.
             self._is_lost = True
             self._transport = None
+            self._schedule_turn()
             return
-        self._closing = True
+        self._closing, self._is_lost = True, False
         for timer in (self._timer, self._muted):
             if timer is not None:
                 timer.cancel()
         self._hold.cancel()
-        self._responses.drop()
+        self._drop_responses()
         self._around.held.forget(self)
         if self._around.on_closed is not None:
             self._around.on_closed(self._context, self._complaint)
@@ -138,16 +154,26 @@ class ServerConnection(asyncio.BufferedProtocol):
                 self._around.probe.kafka_connections(self._around.listener, -1)
             self._around.gone(self, self._address)
 
+    def eof_received(self) -> bool:
+        """A client that has only finished sending still gets the responses that are ready. TLS has no such state."""
+        if self._is_tls:
+            return False
+        self.close()
+        return True
+
     def get_buffer(self, sizehint: int) -> memoryview:
-        return self._ring.writable()
+        return self._ring.writable(self._reads.read_max_bytes, self._job.function is not None)
 
     def buffer_updated(self, nbytes: int) -> None:
         busy_poll = self._busy_poll
         if busy_poll is not None:
             busy_poll.woke()
         self._ring.written(nbytes)
-        if not self._stalled:
-            self._take()
+        if self._job.function is not None or (nbytes >= READ_MIN_BYTES and not self._reads.spend(nbytes)):
+            self._set_stalled(True)
+            self._schedule_turn()
+        elif not self._stalled and not self._turns.run(self._job, self._serve):
+            self._set_stalled(True)
         if busy_poll is not None and not self._responses.slots:
             busy_poll.rest()
         if self._ring.unread_bytes >= LIGHT_BYTES:
@@ -162,14 +188,22 @@ class ServerConnection(asyncio.BufferedProtocol):
 
     def close(self) -> None:
         """Send the responses that are ready, then close."""
-        if not self._closing and self._transport is not None:
-            self._closing = True
-            self._flush()
+        if self._closing:
+            return
+        self._set_stalled(True)
+        self._closing = True
+        if self._job.function is None and not self._answered and not self._responses.sendable_bytes:
+            self._close_transport()
+        else:
+            self._schedule_turn()
+
+    def _close_transport(self) -> None:
+        if not self._is_closed and self._transport is not None:
+            self._is_closed = True
             self._transport.close()
-        self._closing = self._closing or self._is_lost
 
     def abort(self) -> None:
-        self._closing = True
+        self._closing = self._is_closed = True
         if self._appending is not None:
             self._appending.cancel()
         if self._transport is not None:
@@ -184,9 +218,12 @@ class ServerConnection(asyncio.BufferedProtocol):
 
     def cut(self, reason: str) -> None:
         self._complain(logging.WARNING, reason)
-        self._closing = True
-        self._responses.drop()
         self.abort()
+        self._drop_responses()
+
+    def _drop_responses(self) -> None:
+        self._answered.clear()
+        self._responses.drop()
 
     def _report_held(self) -> None:
         self._around.held.report(self, self.held_bytes)
@@ -205,14 +242,14 @@ class ServerConnection(asyncio.BufferedProtocol):
 
     def _full(self) -> bool:
         return (
-            self._writing_paused
-            or self._muted is not None
+            self._muted is not None
             or self._logging_in
             or self._appending is not None
             or self._hold.waiting is not None
             or self._responses.requests >= self._settings.in_flight_max
             or self._responses.parts >= PARTS_WAITING_MAX
-            or self._responses.bytes >= self._settings.unsent_max_bytes
+            or self._responses.bytes + self._writing_paused * self._transport_max_bytes
+            >= self._settings.unsent_max_bytes
             or (
                 self._speaks_kafka
                 and len(self._responses.slots) > 0
@@ -221,16 +258,62 @@ class ServerConnection(asyncio.BufferedProtocol):
             )
         )
 
+    def _has_requests_left(self) -> bool:
+        """Whether received requests wait only for their turn."""
+        return self._stalled and not self._closing and not self._full()
+
+    def _schedule_turn(self) -> None:
+        if self._job.function is not None:
+            self._is_turn_due = True
+        elif not self._turn_scheduled:
+            self._turn_scheduled = True
+            self._loop.call_soon(self._turn)
+
+    def _turn(self) -> None:
+        self._turn_scheduled = False
+        if self._job.function is not None:
+            self._is_turn_due = True
+        elif self._is_lost and self._appending is None and not self._has_requests_left():
+            self.connection_lost(None)
+        elif self._admitted:
+            if self._context.is_node and self._turns is turns():
+                # Replication and heartbeats must not queue behind the work of clients.
+                self._turns = self._turns.reserved
+                self._job = self._turns.job()
+            self._turns.run(self._job, self._serve)
+
+    def _serve(self, takes_requests: bool = True) -> None:
+        """The job of the connection. It never raises, because its caller may also serve other connections."""
+        if takes_requests:
+            self._is_turn_due = False
+        try:
+            if self._answered:
+                self._encode_answers()
+            if takes_requests and not self._closing:
+                self._take()
+            if self._responses.sendable_bytes:
+                self._send()
+        except Exception:  # noqa: BLE001 - a bug is logged and closes only this connection
+            _LOG.exception("closing %s: its request failed by a fault of this node", self._context.client_address)
+            self.abort()
+        if self._closing and not self._answered and not self._responses.sendable_bytes:
+            self._close_transport()
+        is_lost = self._is_lost and self._appending is None
+        if (self._is_turn_due or is_lost or (self._stalled and self._has_requests_left())) and not self._turn_scheduled:
+            self._turn_scheduled = True
+            self._loop.call_soon(self._turn)
+
     def _take(self) -> None:
-        """Dispatch the received requests within the limits, send the ready responses, and pause or resume reading."""
-        stalled, left = False, REQUESTS_PER_TURN
+        """Dispatch the received requests within the limits and the slice, and pause or resume reading."""
+        stalled = has_begun = False
         ring, context = self._ring, self._context
         if not self._session.opened and ring.unread_bytes:
             self._choose_protocol()
         while ring.unread_bytes and not self._closing:
-            if left <= 0 or self._full():
+            if self._full() or (has_begun and self._turns.is_due()):
                 stalled = True
                 break
+            has_begun = True
             if self._merging is not None:
                 self._merging.merge_max = self._settings.in_flight_max - self._responses.requests
             try:
@@ -248,20 +331,15 @@ class ServerConnection(asyncio.BufferedProtocol):
                     stalled = True
                     break
                 # Dispatch before consuming the bytes: a Produce request holds views of them.
-                left -= incoming.parts
                 self._answer(incoming)
             if received.consumed:
                 ring.consume(received.consumed)
-            if context.spent_bytes:
-                left -= context.spent_bytes // SPENT_BYTES_PER_REQUEST
-                context.spent_bytes = 0
             if context.appending is not None:
                 self._await_append(received.requests[0], received.consumed)
             if not received.requests and received.needed:
                 ring.reserve(received.needed)
             if not received.consumed:
                 break
-        self._flush()
         if stalled or self._stalled:
             self._set_stalled(stalled)
 
@@ -283,17 +361,8 @@ class ServerConnection(asyncio.BufferedProtocol):
             self._on_bug(incoming, error)
         elif unanswered is not ErrorCode.NONE and self._session.must_close(incoming, unanswered):
             self.close()
-        if self._is_lost:
-            self._take_rest()
-        elif self._stalled:
+        if self._stalled or self._is_lost:
             self._schedule_turn()
-
-    def _take_rest(self) -> None:
-        """Dispatch what a client has sent before it left, as far as the limits allow."""
-        self._take()
-        if self._appending is None:
-            self._is_lost = False
-            self.connection_lost(None)
 
     def _choose_protocol(self) -> None:
         names, request_max_bytes = self._around.names, self._session.request_max_bytes
@@ -313,29 +382,15 @@ class ServerConnection(asyncio.BufferedProtocol):
             self._around.probe.kafka_connections(self._around.listener, 1)
 
     def _set_stalled(self, stalled: bool) -> None:
-        if self._closing or self._transport is None:
+        if stalled == self._stalled or self._closing:
             return
-        if stalled != self._stalled:
-            self._stalled = stalled
-            if stalled:
-                self._transport.pause_reading()
-            else:
-                self._transport.resume_reading()
-        if stalled and not self._full():
-            self._schedule_turn()
-
-    def _schedule_turn(self) -> None:
-        if not self._turn_scheduled and not self._closing:
-            self._turn_scheduled = True
-            self._loop.call_soon(self._turn)
-
-    def _turn(self) -> None:
-        self._turn_scheduled = False
-        if self._closing:
+        self._stalled = stalled
+        if self._transport is None or self._transport.is_closing():
             return
-        self._flush()
-        if self._stalled and not self._full():
-            self._take()
+        if stalled:
+            self._transport.pause_reading()
+        else:
+            self._transport.resume_reading()
 
     def _refuse(self, error: ProtocolError) -> None:
         self._around.probe.malformed_frame(self._around.listener)
@@ -436,34 +491,56 @@ class ServerConnection(asyncio.BufferedProtocol):
             return None
 
     def _on_answer(self, slot: Slot, pending: Pending[Response]) -> None:
-        """It never raises, because its caller also serves other connections."""
+        """It dispatches no request, because its caller may be in the middle of changing a partition."""
         if pending.cancelled():
             self.close()  # if the node is stopping, this notifies the client
             return
-        try:
+        self._answered.append(slot)
+        if self._job.function is not None or self._stalled or len(self._responses.slots) > 1:
+            self._schedule_turn()  # other responses may share the send
+            return
+        self._turns.run(self._job, partial(self._serve, False))
+        if self._busy_poll is not None:
+            self._busy_poll.rest()
+
+    def _encode_answers(self) -> None:
+        answered, responses = self._answered, self._responses
+        while answered:
+            slot = answered.popleft()
+            assert slot.pending is not None
             response: Response | ApiError
             try:
-                response = pending.result()
+                response = slot.pending.result()
             except ApiError as error:
                 response = error
-            if self._closing:
-                return
-            if self._context.throttled_s:
+            except Exception as error:  # noqa: BLE001 - a bug in a handler is logged and closes only this connection
+                self._on_bug(slot.incoming, error)
+                continue
+            if self._context.throttled_s and not self._closing:
                 self._mute()
-            frame = self._session.encode_response(slot.incoming, response)
-            responses = self._responses
-            is_alone = len(responses.slots) == 1
-            is_sendable = responses.fill(slot, frame)
-            if is_alone and not self._stalled:
-                self._flush()  # no other response could share the send
-                if self._busy_poll is not None:
-                    self._busy_poll.rest()
-            elif is_sendable:
-                self._schedule_turn()
+            if (frame := self._encode(slot.incoming, response)) is not None:
+                responses.fill(slot, frame)
             if responses.bytes >= LIGHT_BYTES:
                 self._report_held()
-        except Exception as error:  # noqa: BLE001 - logged, and closes only this connection
-            self._on_bug(slot.incoming, error)
+            if answered:
+                pause()
+
+    def _send(self) -> None:
+        """Responses that are ready together leave in one `writelines`, and large ones in pieces."""
+        responses, transport = self._responses, self._transport
+        is_heavy = responses.bytes >= LIGHT_BYTES
+        while responses.sendable_bytes and (self._is_closed or not self._writing_paused):
+            out = responses.take(self._write_max_bytes)
+            if transport is None or self._is_closed or transport.is_closing():
+                continue
+            if len(out) == 1:
+                transport.write(out[0])
+            else:
+                transport.writelines(out)
+            if responses.sendable_bytes:
+                pause()
+        if is_heavy:
+            self._report_held()
 
     def _on_bug(self, incoming: Incoming, error: BaseException | None = None) -> None:
         _LOG.error(
@@ -473,18 +550,6 @@ class ServerConnection(asyncio.BufferedProtocol):
             exc_info=error if error is not None else True,
         )
         self.close()
-
-    def _flush(self) -> None:
-        out_bytes = self._responses.bytes
-        if not out_bytes or self._transport is None:
-            return
-        out = self._responses.take(out_bytes)
-        if len(out) == 1:
-            self._transport.write(out[0])
-        elif out:
-            self._transport.writelines(out)
-        if out_bytes >= LIGHT_BYTES:
-            self._report_held()
 
     # Deadlines: one coarse timer per connection
 

@@ -11,7 +11,7 @@ import mmap
 
 
 class ReceiveRing:
-    """`unread()` is valid until the next `writable()`, which may move the tail to the front.
+    """`unread()` is valid until the next `writable()`, which may move the tail to the front unless it is pinned.
 
     `unread_bytes` is read-only. It is a plain attribute because every request reads it several times.
     """
@@ -28,11 +28,14 @@ class ReceiveRing:
     def unread(self) -> memoryview:
         return self._view[self._start : self._end]
 
-    def writable(self) -> memoryview:
+    def writable(self, max_bytes: int = 1 << 62, is_pinned: bool = False) -> memoryview:
         """The free space to receive into. It is empty only when the ring is full of unconsumed bytes."""
         if self._start and len(self._view) - self._end < len(self._view) >> 2:
-            self._to_front()
-        return self._view[self._end :]
+            if not is_pinned:
+                self._to_front()
+            elif self._end == len(self._view):
+                self._move_to_new(len(self._view))
+        return self._view[self._end : self._end + max_bytes]
 
     def written(self, count: int) -> None:
         self._end += count
@@ -49,12 +52,15 @@ class ReceiveRing:
     def reserve(self, frame_bytes: int) -> None:
         """Make room for a frame that begins with the unread bytes; its length has been checked against the limit."""
         if frame_bytes > len(self._view):
-            own = memoryview(mmap.mmap(-1, frame_bytes))
-            count = self.unread_bytes
-            own[:count] = self._view[self._start : self._end]
-            self._view, self._start, self._end = own, 0, count
+            self._move_to_new(frame_bytes)
         elif frame_bytes > len(self._view) - self._start:
             self._to_front()
+
+    def _move_to_new(self, size: int) -> None:
+        own = memoryview(mmap.mmap(-1, size))
+        count = self.unread_bytes
+        own[:count] = self._view[self._start : self._end]
+        self._view, self._start, self._end = own, 0, count
 
     def _to_front(self) -> None:
         count = self.unread_bytes

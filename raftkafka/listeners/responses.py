@@ -29,7 +29,7 @@ class Slot:
 class ResponseQueue:
     """The attributes are read-only. They are plain attributes because every request reads them."""
 
-    __slots__ = ("_sendable", "_sendable_bytes", "bytes", "parts", "requests", "slots")
+    __slots__ = ("_sendable", "bytes", "parts", "requests", "sendable_bytes", "slots")
 
     def __init__(self) -> None:
         self.slots: deque[Slot] = deque()
@@ -40,8 +40,8 @@ class ResponseQueue:
         """The partitions and topics of these requests."""
         self.bytes = 0
         """The size of all frames that have not been taken."""
+        self.sendable_bytes = 0
         self._sendable: list[Buffer] = []
-        self._sendable_bytes = 0
 
     def add(self, incoming: Incoming, frame: list[Buffer]) -> None:
         """Queue a response that is ready."""
@@ -50,7 +50,7 @@ class ResponseQueue:
         else:
             size = _size(frame)
             self.bytes += size
-            self._sendable_bytes += size
+            self.sendable_bytes += size
             self._sendable += frame
 
     def reserve(self, incoming: Incoming, pending: Pending[Any] | None) -> Slot:
@@ -61,23 +61,22 @@ class ResponseQueue:
         self.requests += incoming.requests
         return slot
 
-    def fill(self, slot: Slot, frame: list[Buffer]) -> bool:
-        """True if this makes frames sendable. The slot must not have been dropped."""
+    def fill(self, slot: Slot, frame: list[Buffer]) -> None:
+        if not self.slots:
+            return  # dropped while the response was encoded
         slot.pending, slot.frame, slot.bytes = None, frame, _size(frame)
         self.bytes += slot.bytes
         slots = self.slots
-        is_first = slots[0] is slot
         while slots and (ready := slots[0].frame) is not None:
             first = slots.popleft()
             self.parts -= first.parts
             self.requests -= first.incoming.requests
-            self._sendable_bytes += first.bytes
+            self.sendable_bytes += first.bytes
             self._sendable += ready
-        return is_first
 
     def take(self, max_bytes: int) -> list[Buffer]:
         """Remove and return the next sendable bytes, at most `max_bytes` of them."""
-        taken, size = self._sendable, self._sendable_bytes
+        taken, size = self._sendable, self.sendable_bytes
         if size <= max_bytes:
             if taken:
                 self._sendable = []
@@ -89,18 +88,14 @@ class ResponseQueue:
             split = memoryview(taken[count])
             self._sendable = [split[left:], *taken[count + 1 :]]
             taken = [*taken[:count], split[:left]] if left else taken[:count]
-        self._sendable_bytes -= size
+        self.sendable_bytes -= size
         self.bytes -= size
         return taken if size else []
-
-    @property
-    def has_sendable(self) -> bool:
-        return self._sendable_bytes > 0
 
     def drop(self) -> None:
         """Forget all responses, and cancel those that are pending."""
         slots, self.slots, self._sendable = self.slots, deque(), []
-        self.requests = self.parts = self.bytes = self._sendable_bytes = 0
+        self.requests = self.parts = self.bytes = self.sendable_bytes = 0
         for slot in slots:
             if slot.pending is not None:
                 slot.pending.cancel()

@@ -16,6 +16,7 @@ from raftkafka.listeners.held_bytes import HELD_MAX_BYTES, HeldBytes
 from raftkafka.listeners.hold import Gate
 from raftkafka.listeners.listening_socket import ListeningSocket
 from raftkafka.listeners.log_limit import LimitedLog
+from raftkafka.listeners.read_budget import ReadBudget
 from raftkafka.listeners.surroundings import ConnectionSurroundings, Dispatch
 from raftkafka.model.context import RequestContext
 from raftkafka.model.ids import NodeId
@@ -73,6 +74,7 @@ class BrokerServer:
             gone=self._socket.left,
             names=names,
             held=HeldBytes(held_max_bytes),
+            reads=ReadBudget(),
             complaints=LimitedLog(_LOG),
             busy_poll=busy_poll,
             principal_of=None if tls is None else tls.principal_of,

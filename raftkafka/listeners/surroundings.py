@@ -12,6 +12,7 @@ from raftkafka.listeners.arrivals import Arrivals
 from raftkafka.listeners.held_bytes import HeldBytes
 from raftkafka.listeners.hold import Gate
 from raftkafka.listeners.log_limit import LimitedLog
+from raftkafka.listeners.read_budget import ReadBudget
 from raftkafka.model.api import Request
 from raftkafka.model.context import RequestContext
 from raftkafka.model.frozen import frozen
@@ -26,7 +27,7 @@ from raftkafka.wire.kafka.api import TopicNames
 class Dispatch(Protocol):
     """The broker as the listeners see it. It must not keep views of a Produce request after it returns.
 
-    An `ApiError`, raised or pending, becomes an error response.
+    It runs in the slices of the connection, so it may pause at marks. An `ApiError`, raised or pending, becomes an error response.
     """
 
     def __call__(self, context: RequestContext, request: Request) -> Outcome: ...
@@ -49,6 +50,7 @@ class ConnectionSurroundings:
     names: TopicNames | None
     """For Kafka's protocol, which names topics; None where only the native protocol is spoken."""
     held: HeldBytes
+    reads: ReadBudget
     complaints: LimitedLog
     busy_poll: BusyPoll | None
     principal_of: Callable[[asyncio.Transport], str | None] | None

@@ -43,10 +43,6 @@ class RequestContext:
     """The task that finishes a Produce request whose handler has returned before the append. The connection resets the
     field, and dispatches no other request until the task is done.
     """
-    spent_bytes: int = 0
-    """The bytes that a handler has decompressed on the event loop. They shorten the connection's turn, which resets the
-    field.
-    """
     pace: ConsumerPace | None = None
     """Set while a librdkafka consumer reads a backlog."""
     why_not_read: Callable[[RequestContext, str], ErrorCode] | None = None

@@ -13,6 +13,7 @@ from struct import Struct, pack
 from typing import Final, NoReturn
 
 from raftkafka.model.errors import ProtocolError
+from raftkafka.model.slices import pause, sliced_rows
 
 _INT8: Final = Struct(">b")
 _UINT16: Final = Struct(">H")
@@ -23,6 +24,8 @@ _FLOAT64: Final = Struct(">d")
 UUID_BYTES: Final = 16
 NO_LIMIT: Final = 1 << 62
 STRING_MAX_BYTES: Final = (1 << 15) - 1
+PARTS_PER_PIECE: Final = 256
+PIECE_MAX_BYTES: Final = 1 << 20
 
 
 def _malformed(what: str) -> NoReturn:
@@ -32,11 +35,12 @@ def _malformed(what: str) -> NoReturn:
 class Writer:
     """Appends values; `done` returns the encoded bytes."""
 
-    __slots__ = ("_parts",)
+    __slots__ = ("_parts", "_pieces")
 
     def __init__(self, version: int | None = None) -> None:
         """A record begins with its version, an int16."""
         self._parts: list[bytes] = [] if version is None else [_INT16.pack(version)]
+        self._pieces: list[bytes] = []
 
     def int8(self, value: int) -> None:
         self._parts.append(_INT8.pack(value))
@@ -99,8 +103,21 @@ class Writer:
     def tagged(self, fields: dict[int, bytes]) -> None:
         """The tagged fields at the end of a structure, encoded, by their tags. Classic versions have none."""
 
+    def mark(self) -> None:
+        """Join the latest values once there are many, and then pause if that is due."""
+        if len(self._parts) >= PARTS_PER_PIECE:
+            self.pieces()
+            pause()
+
+    def pieces(self) -> list[bytes]:
+        """The encoded bytes, without copying a large message once more."""
+        parts = self._parts
+        self._pieces += parts if sum(map(len, parts)) > PIECE_MAX_BYTES else [b"".join(parts)]
+        parts.clear()
+        return self._pieces
+
     def done(self) -> bytes:
-        return b"".join(self._parts)
+        return b"".join(self._pieces + self._parts if self._pieces else self._parts)
 
 
 class FlexibleWriter(Writer):
@@ -153,7 +170,7 @@ class Reader:
 
     def __init__(self, raw: bytes, version: int | None = None, *, elements_max: int = NO_LIMIT) -> None:
         """A record begins with its version; a request has it in its header. `elements_max` limits the total length of
-        all arrays in the message.
+        all arrays and lists of tagged fields in the message.
         """
         self._elements_left = self._elements_max = elements_max
         self._raw = raw
@@ -235,10 +252,13 @@ class Reader:
             return None
         if count < 0 or count * element_min_bytes > len(self._raw) - self._at:
             _malformed("an array announces more than is there")
+        self._note_elements(count)
+        return count
+
+    def _note_elements(self, count: int) -> None:
         self._elements_left -= count
         if self._elements_left < 0:
             raise ProtocolError(f"more than {self._elements_max} topics, partitions, groups or keys in one request")
-        return count
 
     def count(self, element_min_bytes: int) -> int:
         count = self.nullable_count(element_min_bytes)
@@ -250,7 +270,7 @@ class Reader:
         return self.int32()
 
     def int32s(self) -> tuple[int, ...]:
-        return tuple([self.int32() for _ in range(self.count(4))])
+        return tuple([self.int32() for _ in sliced_rows(range(self.count(4)))])
 
     def end_of_structure(self) -> dict[int, bytes]:
         """The tagged fields that a flexible version has here, by their tags."""
@@ -289,6 +309,9 @@ class FlexibleReader(Reader):
 
     def end_of_structure(self) -> dict[int, bytes]:
         count = self._varint()
+        if not count:
+            return {}
         if count * 2 > self.left:
             _malformed("the number of tagged fields exceeds the remaining bytes")
-        return {self._varint(): self._take(self._varint()) for _ in range(count)}
+        self._note_elements(count)
+        return {self._varint(): self._take(self._varint()) for _ in sliced_rows(range(count))}

@@ -18,6 +18,7 @@ from raftkafka.model import fields
 from raftkafka.model.errors import ErrorCode, ProtocolError
 from raftkafka.model.fields import RANGES, Length, Range
 from raftkafka.model.ids import GroupId, MemberId
+from raftkafka.model.slices import sliced_rows
 
 T = TypeVar("T")
 
@@ -142,12 +143,15 @@ def nullable(field: Field) -> Field:
 def array(field: Field) -> Field:
     encode_one, decode_one = field.encode, field.decode
 
+    def encode(values: Any) -> list[Any]:
+        return [encode_one(value) for value in sliced_rows(values)]
+
     def decode(value: object) -> tuple[Any, ...]:
         if type(value) is not list:
             malformed(f"expected array of {field.text}")
-        return tuple([decode_one(item) for item in value])
+        return tuple([decode_one(item) for item in sliced_rows(value)])
 
-    return Field(f"array of {field.text}", lambda values: [encode_one(value) for value in values], decode)
+    return Field(f"array of {field.text}", encode, decode)
 
 
 def mapping(key: Field, item: Field) -> Field:

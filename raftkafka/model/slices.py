@@ -7,11 +7,13 @@ over values, such as a request or an image, or over a copy.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextvars import ContextVar
 from typing import Final, TypeVar
 
 _T = TypeVar("_T")
+
+FEW_ROWS: Final = 16
 
 PAUSE: Final[ContextVar[Callable[[], None] | None]] = ContextVar("pause", default=None)
 """Set by the scheduler. The function returns at once while the slice has time left."""
@@ -27,6 +29,11 @@ def sliced(items: Iterable[_T]) -> Iterable[_T]:
     """The same items. The loop over them may pause between two of them."""
     if_due = PAUSE.get()
     return items if if_due is None else _with_pauses(items, if_due)
+
+
+def sliced_rows(rows: Sequence[_T]) -> Iterable[_T]:
+    """As `sliced`, for rows that take microseconds each. A few of them get no marks, which keeps small requests fast."""
+    return rows if len(rows) <= FEW_ROWS else sliced(rows)
 
 
 def _with_pauses(items: Iterable[_T], if_due: Callable[[], None]) -> Iterator[_T]:

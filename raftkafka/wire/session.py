@@ -16,13 +16,14 @@ from raftkafka.model.api import Request, Response, name_of, requests
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.frozen import frozen_tuple
 from raftkafka.model.shape import decode_error, malformed
+from raftkafka.model.slices import sliced_rows
 from raftkafka.wire.native.apis import APIS, by_key
 from raftkafka.wire.native.codec import Api, Buffer
 
 PREFACE: Final = b"\xafRK1"
 REQUEST_HEADER_MAX_BYTES: Final = 1 << 20
 ROWS_MAX: Final = 20_000
-"""Maximum topics, partitions, groups and keys in a client's request: each costs the event loop some microseconds, and
+"""Maximum topics, partitions, groups and keys in a client's request: decoded, each takes far more memory, and
 hundreds of thousands of them fit into a header.
 """
 FIELDS_MAX: Final = 32
@@ -124,13 +125,14 @@ def _out_of_bounds(length: int, header_bytes: int, *, frame_max: int, header_max
 
 
 def _frame(header: object, records: list[Buffer]) -> list[Buffer]:
-    encoded = cbor.encode(header)
-    size = 4 + len(encoded)
+    pieces = cbor.encode_in_pieces(header)
+    header_bytes = sum(map(len, pieces))
+    size = 4 + header_bytes
     for buffer in records:
         size += len(buffer)
     if size > _UINT32_MAX:
         raise ValueError("a frame must be smaller than 4 GiB")
-    return [_HEAD.pack(size, len(encoded)) + encoded, *records]
+    return [_HEAD.pack(size, header_bytes) + pieces[0], *pieces[1:], *records]
 
 
 class ServerSession:
@@ -291,10 +293,9 @@ def _rows(item: object) -> int:
     """Count the elements of all arrays in a body. Structures are lists too, but short ones with mixed types."""
     if type(item) is not list:
         return 0
-    count = len(item) if len(item) > 1 and len(set(map(type, item))) == 1 and type(item[0]) is not int else 0
-    if len(item) > FIELDS_MAX:
-        count = len(item)
-    return count + sum([_rows(each) for each in item if type(each) is list])
+    is_array = len(item) > FIELDS_MAX or (len(item) > 1 and len(set(map(type, item))) == 1 and type(item[0]) is not int)
+    count = len(item) if is_array else 0
+    return count + sum([_rows(each) for each in sliced_rows(item) if type(each) is list])
 
 
 @frozen_tuple

@@ -20,6 +20,7 @@ from raftkafka.model.api.configs import (
 )
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
+from raftkafka.model.slices import sliced_rows
 
 _CLIENT_METRICS: Final = 16
 _GROUP: Final = 32
@@ -58,14 +59,14 @@ def check_describe(access: Access, request: DescribeConfigs, proceed: Proceed) -
 
 
 def check_alter(access: Access, request: AlterConfigs | IncrementalAlterConfigs, proceed: Proceed) -> Outcome:
-    named = Counter((each.resource_type, each.resource_name) for each in request.resources)
+    named = Counter((each.resource_type, each.resource_name) for each in sliced_rows(request.resources))
 
     def fault(row: AlterConfigsResource) -> str | None:
         if named[row.resource_type, row.resource_name] > 1:
             return "Each resource must appear at most once."
-        if len({each.name for each in row.configs}) < len(row.configs):
+        if len({each.name for each in sliced_rows(row.configs)}) < len(row.configs):
             return "Each config must appear at most once."
-        if any(each.value is None and each.operation != AlterOperation.DELETE for each in row.configs):
+        if any(each.value is None and each.operation != AlterOperation.DELETE for each in sliced_rows(row.configs)):
             return "Only a config that is deleted may have no value."
         if row.resource_type == ResourceType.BROKER_LOGGER and isinstance(request, AlterConfigs):
             return "Only IncrementalAlterConfigs changes log levels."

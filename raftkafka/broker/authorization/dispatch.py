@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from asyncio.tasks import sleep
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
@@ -14,6 +15,7 @@ from raftkafka.broker.authorization.table import RULES
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.pending import Outcome, Pending
 from raftkafka.broker.requests.services import Routes
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.api import Request, Response, name_of
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.context import RequestContext
@@ -72,15 +74,15 @@ class AuthorizedDispatch:
         if isinstance(request, Produce):
             # The node leads nothing yet, and the records are valid only until this returns.
             raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, NOT_READY)
-        return Pending.of(self._once_current(context, request, context.kafka_version))
+        # A copy, because later requests change the context of the connection.
+        return Pending.of(self._once_current(replace(context), request))
 
-    async def _once_current(self, context: RequestContext, request: Request, kafka_version: int) -> Response:
+    async def _once_current(self, context: RequestContext, request: Request) -> Response:
         until = asyncio.get_running_loop().time() + METADATA_WAIT_S
         while not self._is_current():
             if asyncio.get_running_loop().time() >= until:
                 raise ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, NOT_READY)
             await sleep(LOOK_S)
-        context.kafka_version = kafka_version  # later requests have overwritten it
-        outcome = self(context, request)
+        outcome = await in_slices(self, context, request)
         assert outcome is not None, "only Produce has no answer"
         return await outcome if isinstance(outcome, Pending) else outcome

@@ -40,6 +40,7 @@ from raftkafka.model.api.transactions import TxnOffsetCommit, TxnOffsetCommitRes
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
+from raftkafka.model.slices import sliced_rows
 
 _GROUP: Final = AclResourceType.GROUP
 _TOPIC: Final = AclResourceType.TOPIC
@@ -81,7 +82,9 @@ def check_list(access: Access, request: ListGroups, proceed: Proceed) -> Outcome
         return proceed(request)
 
     def only_visible(response: ListGroupsResponse) -> Response:
-        groups = [each for each in response.groups if access.may(AclOperation.DESCRIBE, _GROUP, each.group_id)]
+        groups = [
+            each for each in sliced_rows(response.groups) if access.may(AclOperation.DESCRIBE, _GROUP, each.group_id)
+        ]
         return replace(response, groups=tuple(groups))
 
     return after(proceed(request), only_visible)
@@ -99,13 +102,14 @@ def check_commit(
 
     def refusal(topic: OffsetCommitTopic, code: ErrorCode) -> OffsetCommitTopicResponse:
         partitions = [
-            OffsetCommitPartitionResponse(partition=each.partition, error_code=code) for each in topic.partitions
+            OffsetCommitPartitionResponse(partition=each.partition, error_code=code)
+            for each in sliced_rows(topic.partitions)
         ]
         return OffsetCommitTopicResponse(name=topic.name, partitions=tuple(partitions))
 
     code = code or access.why_not(AclOperation.READ, _GROUP, request.group_id)
     if code is not _NONE:
-        told = tuple([refusal(topic, code) for topic in request.topics])
+        told = tuple([refusal(topic, code) for topic in sliced_rows(request.topics)])
         return (OffsetCommitResponse if isinstance(request, OffsetCommit) else TxnOffsetCommitResponse)(topics=told)
     return on_each("topics", "topics", _why_not_commit, refusal)(access, request, proceed)
 
@@ -121,15 +125,17 @@ def check_offset_delete(access: Access, request: OffsetDelete, proceed: Proceed)
     if code is not _NONE:
         return OffsetDeleteResponse(error_code=code)
     refused = []
-    for topic in request.topics:
+    for topic in sliced_rows(request.topics):
         code = access.why_not(AclOperation.READ, _TOPIC, topic.name)
         if code is not _NONE:
-            partitions = [OffsetDeletePartitionResponse(partition=each, error_code=code) for each in topic.partitions]
+            partitions = [
+                OffsetDeletePartitionResponse(partition=each, error_code=code) for each in sliced_rows(topic.partitions)
+            ]
             refused.append(OffsetDeleteTopicResponse(name=topic.name, partitions=tuple(partitions)))
     if not refused:
         return proceed(request)
     names = {each.name for each in refused}
-    left = tuple([topic for topic in request.topics if topic.name not in names])
+    left = tuple([topic for topic in sliced_rows(request.topics) if topic.name not in names])
     return after(
         proceed(replace(request, topics=left)),
         # An error of the whole group replaces the errors of its topics.
@@ -141,29 +147,31 @@ def check_offset_fetch(access: Access, request: OffsetFetch, proceed: Proceed) -
     """Unauthorized topics are omitted from a request for all offsets, and refused if the request names them."""
     refused: dict[int, list[OffsetFetchTopicResponse]] = {}
     groups = []
-    for at, group in enumerate(request.groups):
+    for at, group in enumerate(sliced_rows(request.groups)):
         refused[at] = []
         if group.topics is None:
             groups.append(group)
             continue
         passed = []
-        for topic in group.topics:
+        for topic in sliced_rows(group.topics):
             code = access.why_not(AclOperation.DESCRIBE, _TOPIC, topic.name)
             if code is _NONE:
                 passed.append(topic)
                 continue
-            partitions = [OffsetFetchPartitionResponse(partition=each, error_code=code) for each in topic.partitions]
+            partitions = [
+                OffsetFetchPartitionResponse(partition=each, error_code=code) for each in sliced_rows(topic.partitions)
+            ]
             refused[at].append(OffsetFetchTopicResponse(name=topic.name, partitions=tuple(partitions)))
         groups.append(replace(group, topics=tuple(passed)))
 
     def visible(at: int, group: OffsetFetchGroupResponse) -> OffsetFetchGroupResponse:
         if group.error_code is not _NONE:
             return group
-        topics = [each for each in group.topics if access.may(AclOperation.DESCRIBE, _TOPIC, each.name)]
+        topics = [each for each in sliced_rows(group.topics) if access.may(AclOperation.DESCRIBE, _TOPIC, each.name)]
         return replace(group, topics=(*topics, *refused[at]))
 
     def told(response: OffsetFetchResponse) -> Response:
-        return replace(response, groups=tuple([visible(*each) for each in enumerate(response.groups)]))
+        return replace(response, groups=tuple([visible(*each) for each in enumerate(sliced_rows(response.groups))]))
 
     by_group = on_each(
         "groups",

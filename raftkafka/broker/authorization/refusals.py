@@ -15,6 +15,7 @@ from raftkafka.model.api.scram import (
     DescribeUserScramCredentialsResponse,
 )
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.slices import sliced_rows
 
 
 def refused_election(request: ElectLeaders, code: ErrorCode, text: str) -> ElectLeadersResponse:
@@ -22,10 +23,13 @@ def refused_election(request: ElectLeaders, code: ErrorCode, text: str) -> Elect
         ElectedTopic(
             name=topic.name,
             partitions=tuple(
-                [ElectedPartition(partition=each, error_code=code, error_message=text) for each in topic.partitions]
+                [
+                    ElectedPartition(partition=each, error_code=code, error_message=text)
+                    for each in sliced_rows(topic.partitions)
+                ]
             ),
         )
-        for topic in request.topics or ()
+        for topic in sliced_rows(request.topics or ())
     ]
     return ElectLeadersResponse(error_code=code, error_message=text, topics=tuple(topics))
 
@@ -39,11 +43,11 @@ def refused_reassignment(
             partitions=tuple(
                 [
                     ReassignedPartition(partition=each.partition, error_code=code, error_message=text)
-                    for each in topic.partitions
+                    for each in sliced_rows(topic.partitions)
                 ]
             ),
         )
-        for topic in request.topics
+        for topic in sliced_rows(request.topics)
     ]
     return AlterPartitionReassignmentsResponse(error_code=code, error_message=text, topics=tuple(topics))
 
@@ -51,5 +55,5 @@ def refused_reassignment(
 def refused_users(
     request: DescribeUserScramCredentials, code: ErrorCode, text: str
 ) -> DescribeUserScramCredentialsResponse:
-    users = [DescribedUser(user=each, error_code=code, error_message=text) for each in request.users or ()]
+    users = [DescribedUser(user=each, error_code=code, error_message=text) for each in sliced_rows(request.users or ())]
     return DescribeUserScramCredentialsResponse(error_code=code, error_message=text, results=tuple(users))

@@ -27,6 +27,7 @@ from raftkafka.model.api.topics import (
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
+from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.model.topics import INTERNAL_TOPICS, collision_key
 
 _TOPIC: Final = AclResourceType.TOPIC
@@ -69,16 +70,18 @@ def check_create(access: Access, request: CreateTopics, proceed: Proceed) -> Out
 
     def without_hidden_names(response: CreateTopicsResponse) -> Response:
         invalid = ErrorCode.INVALID_TOPIC_EXCEPTION
-        keys = {collision_key(each.name) for each in response.topics if each.error_code is invalid}
+        keys = {collision_key(each.name) for each in sliced_rows(response.topics) if each.error_code is invalid}
         if not keys:
             return response
-        taken = [name for name in access.image.topic_ids if collision_key(name) in keys]
-        hidden = {collision_key(name) for name in taken if not access.may(AclOperation.DESCRIBE, _TOPIC, name)}
+        taken = [name for name in sliced(access.image.topic_ids) if collision_key(name) in keys]
+        hidden = {
+            collision_key(name) for name in sliced_rows(taken) if not access.may(AclOperation.DESCRIBE, _TOPIC, name)
+        }
         topics = [
             replace(each, error_message=f"Topic '{each.name}' collides with an existing topic.")
             if each.error_code is invalid and collision_key(each.name) in hidden
             else each
-            for each in response.topics
+            for each in sliced_rows(response.topics)
         ]
         return replace(response, topics=tuple(topics))
 
@@ -98,7 +101,7 @@ def check_created(access: Access, request: CreateTopics, proceed: Proceed) -> Ou
         return replace(topic, configs=None, num_partitions=-1, replication_factor=-1, topic_config_error_code=_REFUSED)
 
     outcome = _by_name(request, proceed, why_not, CreatedTopic)
-    return after(outcome, lambda response: replace(response, topics=tuple(map(told, response.topics))))
+    return after(outcome, lambda response: replace(response, topics=tuple(map(told, sliced_rows(response.topics)))))
 
 
 def check_delete(access: Access, request: DeleteTopics, proceed: Proceed) -> Outcome:

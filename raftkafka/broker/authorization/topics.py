@@ -20,6 +20,7 @@ from raftkafka.model.api.producers import InitProducerId, InitProducerIdResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
+from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.record.framing import has_transactional_batch
 
 _READ: Final = AclOperation.READ
@@ -37,7 +38,7 @@ def check_produce(access: Access, request: Produce, proceed: Proceed) -> Outcome
     """One transactional batch without the right to a transactional id refuses the whole request."""
     name = request.transactional_id
     if name is None or not access.may(_WRITE, _TRANSACTIONAL_ID, name):
-        for row in request.partitions:
+        for row in sliced_rows(request.partitions):
             if has_transactional_batch(row.records):
                 access.authorizer.refused(access.context, _WRITE, _TRANSACTIONAL_ID, name or "", api=access.api)
                 # Each row of a merged request was a request of its own, so the handler refuses them one by one.
@@ -46,7 +47,7 @@ def check_produce(access: Access, request: Produce, proceed: Proceed) -> Outcome
         if name is not None:
             # Without the id, the handler refuses the transactional rows of a merged request.
             request = replace(request, transactional_id=None, adds_partitions=False)
-    for row in request.partitions:
+    for row in sliced_rows(request.partitions):
         topic = access.image.topics.get(row.topic_id)
         if topic is None or not access.authorizer.allows(access.context, _WRITE, _TOPIC, topic.name):
             return _produce_partly(access, request, proceed)
@@ -56,7 +57,9 @@ def check_produce(access: Access, request: Produce, proceed: Proceed) -> Outcome
 def _produce_partly(access: Access, request: Produce, proceed: Proceed) -> Outcome:
     if request.acks:
         return _produce_rows(access, request, proceed)
-    allowed = tuple([each for each in request.partitions if access.why_not_topic(_WRITE, each.topic_id) is _NONE])
+    allowed = tuple(
+        [each for each in sliced_rows(request.partitions) if access.why_not_topic(_WRITE, each.topic_id) is _NONE]
+    )
     if len(allowed) == len(request.partitions):
         return proceed(request)
     if allowed:
@@ -74,7 +77,7 @@ def _refused_transaction(access: Access, request: Produce) -> Outcome:
         partitions=tuple(
             [
                 ProducePartitionResponse(topic_id=each.topic_id, partition=each.partition, error_code=code)
-                for each in request.partitions
+                for each in sliced_rows(request.partitions)
             ]
         )
     )
@@ -108,29 +111,30 @@ def check_init_producer_id(access: Access, request: InitProducerId, proceed: Pro
 def check_metadata(access: Access, request: Metadata, proceed: Proceed) -> Outcome:
     """Unauthorized topics are omitted from a request for all topics. A named one is refused whether or not it exists."""
 
-    def visible(name: str) -> bool:
-        return access.may(AclOperation.DESCRIBE, _TOPIC, name)
-
     if request.topics is None:
 
         def only_visible(response: MetadataResponse) -> Response:
-            return replace(response, topics=tuple([each for each in response.topics if visible(each.name)]))
+            return replace(response, topics=access.authorizer.visible_topics(access.context, response.topics))
 
         return after(proceed(request), only_visible)
-    refused = {name for name in request.topics if access.why_not(AclOperation.DESCRIBE, _TOPIC, name) is not _NONE}
+    refused = {
+        name for name in sliced_rows(request.topics) if access.why_not(AclOperation.DESCRIBE, _TOPIC, name) is not _NONE
+    }
     if request.allow_auto_topic_creation and access.settings.auto_create_topics_enable:
         # The controller checks CREATE again, also for a topic that disappears before the handler runs.
-        missing = [name for name in request.topics if name not in access.image.topic_ids and name not in refused]
-        refused |= {name for name in missing if why_not_create(access, name) is not _NONE}
+        missing = [
+            name for name in sliced_rows(request.topics) if name not in access.image.topic_ids and name not in refused
+        ]
+        refused |= {name for name in sliced_rows(missing) if why_not_create(access, name) is not _NONE}
     if not refused:
         return proceed(request)
 
     def with_refused(response: MetadataResponse) -> Response:
-        found = {each.name: each for each in response.topics}
-        found |= {name: TopicMetadata(name=name, error_code=_REFUSED) for name in refused}
+        found = {each.name: each for each in sliced_rows(response.topics)}
+        found |= {name: TopicMetadata(name=name, error_code=_REFUSED) for name in sliced(refused)}
         return replace(response, topics=tuple([found[name] for name in dict.fromkeys(request.topics or ())]))
 
-    left = tuple([name for name in request.topics if name not in refused])
+    left = tuple([name for name in sliced_rows(request.topics) if name not in refused])
     return after(proceed(replace(request, topics=left)), with_refused)
 
 

@@ -26,6 +26,7 @@ from raftkafka.model.api.transactions import (
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import PartitionIndex
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
+from raftkafka.model.slices import sliced_rows
 from raftkafka.model.topics import INTERNAL_TOPICS
 
 _NONE = ErrorCode.NONE
@@ -38,7 +39,7 @@ def _why_not(access: Access, transactional_id: str) -> ErrorCode:
 def check_add_partitions(access: Access, request: AddPartitionsToTxn, proceed: Proceed) -> Outcome:
     """One unauthorized topic fails the whole request."""
     code = _why_not(access, request.transactional_id)
-    refused = {} if code else {each.name: _why_not_add(access, each.name) for each in request.topics}
+    refused = {} if code else {each.name: _why_not_add(access, each.name) for each in sliced_rows(request.topics)}
     if code is _NONE and not any(refused.values()):
         return proceed(request)
 
@@ -56,11 +57,11 @@ def check_add_partitions(access: Access, request: AddPartitionsToTxn, proceed: P
                     partitions=tuple(
                         [
                             TxnPartitionResult(partition=each, error_code=why(topic.name, each))
-                            for each in topic.partitions
+                            for each in sliced_rows(topic.partitions)
                         ]
                     ),
                 )
-                for topic in request.topics
+                for topic in sliced_rows(request.topics)
             ]
         )
     )
@@ -87,7 +88,7 @@ def check_list(access: Access, request: ListTransactions, proceed: Proceed) -> O
     def visible(response: ListTransactionsResponse) -> ListTransactionsResponse:
         seen = [
             each
-            for each in response.transactions
+            for each in sliced_rows(response.transactions)
             if access.may(AclOperation.DESCRIBE, AclResourceType.TRANSACTIONAL_ID, each.transactional_id)
         ]
         return replace(response, transactions=tuple(seen))
@@ -107,12 +108,16 @@ def check_describe(access: Access, request: DescribeTransactions, proceed: Proce
     """Topics that the client may not describe are left out."""
 
     def visible(found: DescribedTransaction) -> DescribedTransaction:
-        topics = [each for each in found.topics if access.may(AclOperation.DESCRIBE, AclResourceType.TOPIC, each.name)]
+        topics = [
+            each
+            for each in sliced_rows(found.topics)
+            if access.may(AclOperation.DESCRIBE, AclResourceType.TOPIC, each.name)
+        ]
         return replace(found, topics=tuple(topics))
 
     return after(
         _described_ids(access, request, proceed),
-        lambda response: replace(response, transactions=tuple(map(visible, response.transactions))),
+        lambda response: replace(response, transactions=tuple(map(visible, sliced_rows(response.transactions)))),
     )
 
 

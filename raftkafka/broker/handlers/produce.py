@@ -19,10 +19,12 @@ from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.requests.pending import Pending
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.transactions.producing import TransactionalProduce
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.produce import Produce, ProducePartition, ProducePartitionResponse, ProduceResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import Offset, TopicIdPartition
+from raftkafka.model.slices import sliced_rows
 from raftkafka.ports.clock import Clock
 
 ALL: Final = -1
@@ -55,12 +57,12 @@ class ProduceHandler:
                         error_code=ErrorCode.INVALID_REQUIRED_ACKS,
                         error_message=f"acks must be -1, 0 or 1, not {acks}",
                     )
-                    for wanted in request.partitions
+                    for wanted in sliced_rows(request.partitions)
                 )
             )
         responses: list[ProducePartitionResponse] = []
-        uncommitted: list[tuple[int, Partition, Offset]] = []
-        for position, wanted in enumerate(request.partitions):
+        pending = None
+        for position, wanted in enumerate(sliced_rows(request.partitions)):
             try:
                 partition = self._replicas.require(wanted.topic_id, wanted.partition)
                 responses.append(self._append(partition, wanted, acks))
@@ -68,15 +70,14 @@ class ProduceHandler:
                 responses.append(self._refusal(TopicIdPartition(wanted.topic_id, wanted.partition), error))
                 continue
             if acks == ALL and partition.high_watermark < partition.log.log_end_offset:
-                uncommitted.append((position, partition, partition.log.log_end_offset))
+                # Before the next mark: during a pause the batch may be committed, or truncated by a new leader.
+                pending = pending or PendingProduce(responses, self._has_lease)
+                pending.await_commit(partition, position, partition.log.log_end_offset)
         if acks == 0:
             context.unanswered = next((each.error_code for each in responses if each.error_code), ErrorCode.NONE)
             return None
-        if not uncommitted:
+        if pending is None:
             return ProduceResponse(partitions=tuple(responses))
-        pending = PendingProduce(responses, self._has_lease)
-        for position, partition, end in uncommitted:
-            pending.await_commit(partition, position, end)
         return pending.start(max(0, request.timeout_ms) / 1000)
 
     def _append(self, partition: Partition, wanted: ProducePartition, acks: int) -> ProducePartitionResponse:
@@ -145,10 +146,12 @@ class PendingProduce:
         self._open[position] = (partition, wait)
         partition.waiting_commits.add(wait)
 
-    def start(self, timeout_s: float) -> Pending[ProduceResponse]:
+    def start(self, timeout_s: float) -> ProduceResponse | Pending[ProduceResponse]:
+        if not self._open:
+            return ProduceResponse(partitions=tuple(self._responses))
         loop = asyncio.get_running_loop()
         self._answer = Pending()
-        self._timer = loop.call_later(min(timeout_s, WAIT_MAX_S), self._expire)
+        self._timer = loop.call_later(min(timeout_s, WAIT_MAX_S), in_slices, self._expire)
         return self._answer
 
     def _done(self, position: int, code: ErrorCode) -> None:
@@ -173,12 +176,11 @@ class PendingProduce:
         """Time out the request. The batches stay in the log and may still be committed, so the outcome is unknown
         (I18).
         """
-        for position, (partition, wait) in self._open.items():
-            partition.waiting_commits.discard(wait)
-            self._fail(position, ErrorCode.REQUEST_TIMED_OUT)
-        self._open.clear()
-        if self._answer is not None:
-            self._answer.set_result(ProduceResponse(partitions=tuple(self._responses)))
+        for position in sliced_rows(list(self._open)):
+            if position in self._open:
+                partition, wait = self._open[position]
+                partition.waiting_commits.discard(wait)
+                self._done(position, ErrorCode.REQUEST_TIMED_OUT)
 
 
 def routes(services: Services) -> Routes:

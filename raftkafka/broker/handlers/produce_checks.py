@@ -19,11 +19,13 @@ from typing import Any, Final, NamedTuple
 
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.requests.pending import Outcome, Pending
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.produce import Produce, ProducePartition, ProduceResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import TopicIdPartition
+from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.ports.clock import Clock
 from raftkafka.record.compression import Workspace, WorkspaceFullError
 from raftkafka.record.framing import only_batch
@@ -110,7 +112,7 @@ class CheckingProduce:
 
     def __call__(self, context: RequestContext, request: Produce) -> Outcome:
         unusual = COMPRESSION_MASK if request.transactional_id is not None else COMPRESSION_MASK | TRANSACTIONAL
-        for row in request.partitions:
+        for row in sliced_rows(request.partitions):
             try:
                 base_offset, length, magic, attributes = _start(row.records)
             except struct.error:
@@ -136,22 +138,23 @@ class CheckingProduce:
     def _checked(self, context: RequestContext, request: Produce) -> Outcome:
         given = self._clock.now_ms(), context.kafka_version >= 0, request.transactional_id is not None
         workspace = self._on_loop
-        workspace.spent_bytes = 0
+        spent_bytes = 0
         rows: list[ProducePartition] = []
-        for row in request.partitions:
-            if self._is_heavy(row) or workspace.spent_bytes >= ON_LOOP_BYTES:
+        for row in sliced_rows(request.partitions):
+            if self._is_heavy(row) or spent_bytes >= ON_LOOP_BYTES:
                 break
+            workspace.spent_bytes = spent_bytes  # other requests use the workspace during a pause
             try:
                 rows.append(_Check(row, self._rules(row), *given).run(workspace))
             except WorkspaceFullError:
                 break
-        context.spent_bytes += workspace.spent_bytes
+            spent_bytes = workspace.spent_bytes
         left = request.partitions[len(rows) :]
         if not left:
             return self._append(context, _with_rows(request, rows))
         # The views of the records are valid only until this returns.
-        checks = deque([_Check(_copied(row), None, *given) for row in rows])
-        checks += [_Check(_copied(row), self._rules(row), *given) for row in left]
+        checks = deque([_Check(_copied(row), None, *given) for row in sliced(rows)])
+        checks += [_Check(_copied(row), self._rules(row), *given) for row in sliced(left)]
         appending = asyncio.ensure_future(self._append_in_slices(context, _with_rows(request, ()), checks))
         context.appending = appending
         return Pending.of(_answer(appending)) if request.acks else None
@@ -161,7 +164,7 @@ class CheckingProduce:
         outcomes: list[Any] = []
         unanswered = ErrorCode.NONE
         while checks:
-            outcome = self._append(context, _with_rows(request, await self._next_slice(checks)))
+            outcome = await in_slices(self._append, context, _with_rows(request, await self._next_slice(checks)))
             unanswered = unanswered or context.unanswered
             outcomes.append(outcome)
         context.unanswered = unanswered

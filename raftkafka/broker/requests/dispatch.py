@@ -14,6 +14,7 @@ from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.slices import sliced_rows
 from raftkafka.ports.probe import Probe
 
 _NONE: Final = ErrorCode.NONE
@@ -101,7 +102,7 @@ def error_of(response: object) -> ErrorCode:
     own = getattr(response, "error_code", none)
     if own is not none:
         return ErrorCode(own)
-    for part in _parts(response):
+    for part in sliced_rows(_parts(response)):
         try:
             code = part.error_code
         except AttributeError:

@@ -10,6 +10,7 @@ from raftkafka.broker.requests.pending import Outcome, mapped
 from raftkafka.metadata.decide import Decision
 from raftkafka.model.api import Response, response_of
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.slices import sliced_rows
 
 _NONE: Final = ErrorCode.NONE
 
@@ -35,14 +36,17 @@ def refuse_rows(
     """`fields` names the rows of the request and their answers in the response. The answers keep the order of the rows."""
     rows, answers = fields
     asked = getattr(request, rows)
-    refused = {at: code for at, row in enumerate(asked) if (code := why_not(row)) is not _NONE}
+    refused = {at: code for at, row in enumerate(sliced_rows(asked)) if (code := why_not(row)) is not _NONE}
     if not refused:
         return proceed(request)
-    left = tuple([row for at, row in enumerate(asked) if at not in refused])
+    left = tuple([row for at, row in enumerate(sliced_rows(asked)) if at not in refused])
 
     def merged(response: Any) -> Response:
         passed = iter(getattr(response, answers))
-        every = [refusal(row, refused[at]) if at in refused else next(passed, None) for at, row in enumerate(asked)]
+        every = [
+            refusal(row, refused[at]) if at in refused else next(passed, None)
+            for at, row in enumerate(sliced_rows(asked))
+        ]
         whole: Response = replace(response, **{answers: tuple([each for each in every if each is not None])})
         return whole
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Callable, Coroutine
 from typing import Any, Final
 
 from raftkafka.broker.coordinators.internal_topic import InternalTopic
@@ -37,6 +37,7 @@ from raftkafka.model.api.sasl import CLUSTER_SECRET, SaslAuthenticate, SaslHands
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId, TopicIdPartition
+from raftkafka.model.slices import sliced_rows
 
 START_WAIT_S: Final = 8.0
 """Then the connection is closed and the client tries another node. Clients allow 10 s for their first request."""
@@ -95,7 +96,7 @@ class Readiness:
         self._coordinated: dict[type[Request], Callable[[Any], list[TopicIdPartition | None]]] = {
             JoinGroup: lambda request: [groups.partition_of(request.group_id)],
             OffsetCommit: lambda request: [groups.partition_of(request.group_id)],
-            OffsetFetch: lambda request: [groups.partition_of(each.group_id) for each in request.groups],
+            OffsetFetch: lambda request: [groups.partition_of(each.group_id) for each in sliced_rows(request.groups)],
             InitProducerId: lambda request: (
                 [transactions.partition_of(request.transactional_id)] if request.transactional_id else []
             ),
@@ -130,15 +131,15 @@ class Readiness:
             return self._for_configs(request) if passed < _CAUGHT_UP and self._catch_up.may_help else None
         places: list[TopicIdPartition | None] = []
         if kind in _FOR_LEADERS:
-            places = [TopicIdPartition(each.topic_id, each.partition) for each in request.partitions]
+            places = [TopicIdPartition(each.topic_id, each.partition) for each in sliced_rows(request.partitions)]
         elif kind in self._coordinated:
             places = self._coordinated[kind](request)
-        own = [each for each in places if each is not None and self._is_to_lead(each)]
+        own = [each for each in sliced_rows(places) if each is not None and self._is_to_lead(each)]
         if passed < _CAUGHT_UP and self._catch_up.may_help:
             reads_follower = kind is Fetch and request.rack_id and self._are_replicas(places)
             if names_unknown or (len(own) < len(places) and not reads_follower):
                 return self._caught_up()
-        pending = [each for each in own if self._reconciler.is_pending(each)]
+        pending = [each for each in sliced_rows(own) if self._reconciler.is_pending(each)]
         if pending and passed < _OPENED and self._now() >= self._logs_rest_until:
             return self._opened(pending)
         return None
@@ -188,8 +189,8 @@ class Readiness:
         state = self._store.image.partition(key)
         return state is not None and state.leader == self._node_id
 
-    def _are_replicas(self, places: Iterable[TopicIdPartition | None]) -> bool:
-        states = [None if each is None else self._store.image.partition(each) for each in places]
+    def _are_replicas(self, places: list[TopicIdPartition | None]) -> bool:
+        states = [None if each is None else self._store.image.partition(each) for each in sliced_rows(places)]
         return all(each is not None and self._node_id in each.replicas for each in states)
 
     # The waits

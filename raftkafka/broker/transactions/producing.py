@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from raftkafka.broker import background
@@ -16,10 +17,12 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.requests.pending import Outcome, Pending
 from raftkafka.broker.transactions.verifying import Verifier
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.produce import Produce, ProducePartitionResponse, ProduceResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import CorruptionError, ErrorCode
 from raftkafka.model.ids import TopicIdPartition
+from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.record.header import BatchHeader, read_header
 
 _NONE: Final = ErrorCode.NONE
@@ -30,6 +33,7 @@ _WHY: Final = {
     ErrorCode.INVALID_PRODUCER_ID_MAPPING: "the transactional id has another producer id, or the request mixes ids or epochs",
 }
 Appends = Callable[[RequestContext, Produce], Outcome]
+_Append = Callable[[], Awaitable[tuple[dict[int, ErrorCode], Outcome]]]
 
 
 class TransactionalProduce:
@@ -48,16 +52,21 @@ class TransactionalProduce:
         if name is None or not (name in self._last or self._is_mixed(request) or self._opening(request)):
             return self._append(context, request)
         # The views of the records are valid only until this returns.
-        kept = tuple([replace(each, records=memoryview(bytearray(each.records))) for each in request.partitions])
+        kept = tuple(
+            [replace(each, records=memoryview(bytearray(each.records))) for each in sliced(request.partitions)]
+        )
         request = replace(request, partitions=kept)
+        # The request takes its place now, because the next one may be dispatched before a task starts.
+        before, self._last[name] = self._last.get(name), asyncio.get_running_loop().create_future()
+        append = partial(self._in_turn, name, before, self._last[name], lambda: self._appended(context, request, name))
         if request.acks == 0:
-            self._tasks.start(self._in_turn(name, lambda: self._appended(context, request, name)))
+            self._tasks.start(append())
             return None
-        return Pending.of(self._verified(context, request, name))
+        return Pending.of(self._verified(request, append))
 
     def _transactional(self, request: Produce) -> Iterator[tuple[int, Partition, BatchHeader]]:
         """The transactional batches for partitions that this broker leads, with their indexes in the request."""
-        for at, wanted in enumerate(request.partitions):
+        for at, wanted in enumerate(sliced_rows(request.partitions)):
             partition = self._replicas.get(TopicIdPartition(wanted.topic_id, wanted.partition))
             try:
                 header = read_header(wanted.records)
@@ -88,9 +97,13 @@ class TransactionalProduce:
                 found.setdefault(producer, {})[at] = partition
         return found
 
-    async def _verified(self, context: RequestContext, request: Produce, name: str) -> ProduceResponse:
-        refused, outcome = await self._in_turn(name, lambda: self._appended(context, request, name))
+    async def _verified(self, request: Produce, append: _Append) -> ProduceResponse:
+        refused, outcome = await append()
         answer = await outcome if isinstance(outcome, Pending) else outcome
+        return await in_slices(self._merged, request, refused, answer)
+
+    @staticmethod
+    def _merged(request: Produce, refused: dict[int, ErrorCode], answer: object) -> ProduceResponse:
         passed = iter(answer.partitions if isinstance(answer, ProduceResponse) else ())
         return ProduceResponse(
             partitions=tuple(
@@ -103,7 +116,7 @@ class TransactionalProduce:
                         error_code=refused[at],
                         error_message=_WHY.get(refused[at]),
                     )
-                    for at, each in enumerate(request.partitions)
+                    for at, each in enumerate(sliced_rows(request.partitions))
                 ]
             )
         )
@@ -111,10 +124,10 @@ class TransactionalProduce:
     async def _appended(
         self, context: RequestContext, request: Produce, name: str
     ) -> tuple[dict[int, ErrorCode], Outcome]:
-        if self._is_mixed(request):
+        if await in_slices(self._is_mixed, request):
             return dict.fromkeys(range(len(request.partitions)), ErrorCode.INVALID_PRODUCER_ID_MAPPING), None
         refused: dict[int, ErrorCode] = {}
-        opening = self._opening(request)
+        opening = await in_slices(self._opening, request)
         try:
             for producer, places in opening.items():
                 code = await self._verifier.admit(list(places.values()), name, producer, adds=request.adds_partitions)
@@ -128,17 +141,14 @@ class TransactionalProduce:
                 elif code is not _NONE:
                     refused |= dict.fromkeys(places, code)
             left = tuple([each for at, each in enumerate(request.partitions) if at not in refused])
-            return refused, self._append(context, replace(request, partitions=left)) if left else None
+            return refused, await in_slices(self._append, context, replace(request, partitions=left)) if left else None
         finally:
             for (producer_id, _), places in opening.items():
                 self._verifier.dismiss(list(places.values()), producer_id)
 
     async def _in_turn(
-        self, name: str, append: Callable[[], Awaitable[tuple[dict[int, ErrorCode], Outcome]]]
+        self, name: str, before: asyncio.Future[None] | None, own: asyncio.Future[None], append: _Append
     ) -> tuple[dict[int, ErrorCode], Outcome]:
-        before = self._last.get(name)
-        own: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self._last[name] = own
         try:
             if before is not None:
                 await asyncio.shield(before)

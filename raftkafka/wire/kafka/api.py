@@ -16,6 +16,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId, TopicId
 from raftkafka.model.rights import CLUSTER_NAME, AclResourceType
+from raftkafka.model.slices import sliced
 from raftkafka.model.topics import absent_id
 from raftkafka.wire.kafka.layout import NEVER, Form, Read, Structure, Write, replaced_in
 
@@ -104,11 +105,13 @@ def resolve(topics: Iterable[dict[str, Any]], names: TopicNames) -> None:
     """Add an id to each requested topic, to match the response with it. A missing topic has an `absent_id`, so that the
     rights to its name are checked like those to any other.
     """
-    for topic in topics:
+    for topic in sliced(topics):
         topic["topic_id"] = names.topic_id(topic["name"]) or absent_id(topic["name"])
 
 
 def regroup(topics: Iterable[dict[str, Any]], answered: Iterable[Any]) -> tuple[dict[str, Any], ...]:
     """The partitions of a response, which has one for each of the request and in its order, topic by topic."""
     answers = iter(answered)
-    return tuple([{**topic, "partitions": tuple(islice(answers, len(topic["partitions"])))} for topic in topics])
+    return tuple(
+        [{**topic, "partitions": tuple(islice(answers, len(topic["partitions"])))} for topic in sliced(topics)]
+    )

@@ -11,6 +11,7 @@ from typing import Final, NoReturn
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.ids import TopicId
 from raftkafka.model.kafka_types import UUID_BYTES
+from raftkafka.model.slices import sliced_rows
 from raftkafka.model.topics import absent_id
 from raftkafka.wire.kafka.api import TopicNames
 
@@ -99,10 +100,13 @@ class Cursor:
         count = self.varint() - 1 if self._flexible else self.int32()
         if count > len(self._view) - self._at:
             _malformed("an array announces more than is there")
-        self._elements_left -= max(0, count)
+        return self._counted(max(0, count))
+
+    def _counted(self, count: int) -> int:
+        self._elements_left -= count
         if self._elements_left < 0:
             raise ProtocolError("too many topics and partitions in one request")
-        return max(0, count)
+        return count
 
     def records(self) -> memoryview:
         size = self.varint() - 1 if self._flexible else self.int32()
@@ -115,7 +119,7 @@ class Cursor:
         if self._at < len(self._view) and not self._view[self._at]:
             self._at += 1  # the usual case: no tagged fields
             return
-        for _ in range(self.varint()):
+        for _ in sliced_rows(range(self._counted(self.varint()))):
             self.varint()
             self.take(self.varint())
 

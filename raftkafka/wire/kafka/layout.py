@@ -14,6 +14,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer
 from raftkafka.model.shape import decode_error
+from raftkafka.model.slices import sliced
 
 NEVER: Final = 1 << 15
 """Above every version."""
@@ -78,7 +79,7 @@ def array(of: Kind, *, nullable: bool = False) -> Kind:
 
         def read(given: Reader) -> tuple[Any, ...] | None:
             count = given.nullable_count(of.least_bytes) if nullable else given.count(of.least_bytes)
-            return None if count is None else tuple([read_one(given) for _ in range(count)])
+            return None if count is None else tuple([read_one(given) for _ in sliced(range(count))])
 
         return read
 
@@ -89,6 +90,7 @@ def array(of: Kind, *, nullable: bool = False) -> Kind:
             out.count(None if values is None else len(values))
             for value in values or ():
                 write_one(out, value)
+                out.mark()
 
         return write
 

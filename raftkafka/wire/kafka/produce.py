@@ -16,6 +16,7 @@ from raftkafka.model.errors import ErrorCode, ProtocolError
 from raftkafka.model.frozen import frozen_tuple
 from raftkafka.model.ids import NO_EPOCH, NodeId, PartitionIndex, TopicId
 from raftkafka.model.kafka_types import FlexibleWriter, unsigned_varint
+from raftkafka.model.slices import sliced_rows
 from raftkafka.wire.kafka.api import TopicNames
 from raftkafka.wire.kafka.cursor import Cursor
 from raftkafka.wire.native.codec import Buffer
@@ -75,11 +76,11 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], P
     why_not = _NONE if -1 <= acks <= 1 else ErrorCode.INVALID_REQUIRED_ACKS
     topics: list[Asked] = []
     partitions: list[ProducePartition] = []
-    for _ in range(given.count()):
+    for _ in sliced_rows(range(given.count())):
         key, topic_id, exists = given.topic(names, by_id=version >= BY_ID)
         indexes = []
         refused: dict[int, ErrorCode] = {}
-        for _ in range(given.count()):
+        for _ in sliced_rows(range(given.count())):
             index = given.int32()
             indexes.append(index)
             records = given.records()
@@ -116,11 +117,11 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], P
 
 def write(topics: list[Asked], response: ProduceResponse, version: int, addresses: Addresses) -> bytes:
     flexible = version >= FLEXIBLE
-    found = {(each.topic_id, each.partition): each for each in response.partitions}
+    found = {(each.topic_id, each.partition): each for each in sliced_rows(response.partitions)}
     out = [_count(len(topics), flexible)]
-    for topic in topics:
+    for topic in sliced_rows(topics):
         out += (topic.key, _count(len(topic.partitions), flexible))
-        for index in topic.partitions:
+        for index in sliced_rows(topic.partitions):
             one = found.get((topic.topic_id, PartitionIndex(index)))
             is_stub = topic.missing or index in topic.refused
             if one is not None and is_stub and one.error_code and one.error_code not in _NO_RIGHT:
@@ -231,8 +232,8 @@ def refused(topics: Any, code: ErrorCode) -> ProduceResponse:
         partitions=tuple(
             [
                 ProducePartitionResponse(topic_id=topic.topic_id, partition=PartitionIndex(index), error_code=code)
-                for topic in topics
-                for index in topic.partitions
+                for topic in sliced_rows(topics)
+                for index in sliced_rows(topic.partitions)
             ]
         )
     )

@@ -8,6 +8,7 @@ protocol has no response for those cases.
 from __future__ import annotations
 
 import re
+from io import BytesIO
 from struct import Struct
 from typing import Final
 
@@ -26,6 +27,7 @@ from raftkafka.model.features import (
 )
 from raftkafka.model.ids import NodeId
 from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer
+from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.wire.kafka import fetch, produce
 from raftkafka.wire.kafka.api import TopicNames, request_reader, response_writer
 from raftkafka.wire.kafka.apis import API_VERSIONS, API_VERSIONS_HIGH, APIS, FETCH, PRODUCE, VERSIONS
@@ -42,7 +44,9 @@ HEADER_FLEXIBLE_FROM: Final = 3
 LEVEL_ZERO_FROM: Final = 4
 """The first version of ApiVersions in which a feature's lowest level may be 0. Older Java clients fail on that level."""
 ELEMENTS_MAX: Final = 20_000
-"""The limit on topics, partitions, groups and keys per request: each blocks the event loop for microseconds."""
+"""The limit on topics, partitions, groups, keys and tagged fields per request. Decoded, each takes far more memory."""
+COPY_MAX_BYTES: Final = 256 << 10
+"""The most that is copied in one step."""
 
 _FRAME: Final = Struct(">ihhih")  # size, API key, version, correlation id, length of the client id
 _RESPONSE: Final = Struct(">ii")
@@ -164,8 +168,8 @@ class KafkaSession:
 
     def _reader(self, frame: memoryview, at: int, version: int, *, flexible: bool) -> Reader:
         if not flexible:
-            return Reader(bytes(frame[at:]), version, elements_max=self.rows_max)
-        given = FlexibleReader(bytes(frame[at:]), version, elements_max=self.rows_max)
+            return Reader(_copied(frame[at:]), version, elements_max=self.rows_max)
+        given = FlexibleReader(_copied(frame[at:]), version, elements_max=self.rows_max)
         given.end_of_structure()  # tagged fields of the header
         return given
 
@@ -187,7 +191,7 @@ class KafkaSession:
         assert isinstance(response, ProduceResponse)
         tags = b"\0" if version >= produce.FLEXIBLE else b""
         frames: list[Buffer] = []
-        for correlation_id, row in zip(incoming.correlation_ids, response.partitions, strict=True):
+        for correlation_id, row in zip(sliced_rows(incoming.correlation_ids), response.partitions, strict=True):
             one = ProduceResponse(partitions=(row,), throttle_time_ms=response.throttle_time_ms)
             frames += produce.write_one(correlation_id, asked, one, version, None) or _frame(
                 correlation_id, tags, [produce.write(asked, one, version, self._address)]
@@ -250,8 +254,17 @@ class KafkaSession:
             )
             out = FlexibleWriter() if flexible else Writer()
             response_writer(api, version)(out, told)
-            body = [out.done()]
+            body = [*out.pieces()]
         return _frame(incoming.correlation_id, b"\0" if flexible else b"", body)
+
+
+def _copied(view: memoryview) -> bytes:
+    if len(view) <= COPY_MAX_BYTES:
+        return bytes(view)
+    copy = BytesIO()
+    for at in sliced(range(0, len(view), COPY_MAX_BYTES)):
+        copy.write(view[at : at + COPY_MAX_BYTES])
+    return copy.getvalue()  # this hands over the buffer
 
 
 def _frame(correlation_id: int, tags: bytes, body: list[Buffer]) -> list[Buffer]:
@@ -259,6 +272,8 @@ def _frame(correlation_id: int, tags: bytes, body: list[Buffer]) -> list[Buffer]
     for each in body:
         size += len(each)
     head = _RESPONSE.pack(size, correlation_id) + tags
+    if len(body[0]) > COPY_MAX_BYTES:
+        return [head, *body]
     if len(body) == 1:
         return [head + body[0]]
     return [head + body[0], *body[1:]]

@@ -12,6 +12,7 @@ from typing import Any
 from raftkafka.model.api import Request, Response
 from raftkafka.model.frozen import frozen
 from raftkafka.model.shape import Shape, malformed
+from raftkafka.model.slices import sliced_rows
 
 Buffer = bytes | bytearray | memoryview
 
@@ -60,7 +61,7 @@ def split_records(records: memoryview, counts: list[int]) -> list[memoryview]:
     if sum(counts) != len(records):
         malformed("byte counts do not add up to the records behind the header")
     views, start = [], 0
-    for count in counts:
+    for count in sliced_rows(counts):
         views.append(records[start : start + count])
         start += count
     return views

@@ -16,6 +16,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.fields import INT32_MAX, INT64_MAX
 from raftkafka.model.ids import LeaderEpoch, NodeId, Offset, PartitionIndex, TimestampMs, TopicId
 from raftkafka.model.shape import COUNT, STRING, UUID_BYTES, Shape, decode_error, malformed, nullable
+from raftkafka.model.slices import sliced_rows
 from raftkafka.wire.native.codec import Api, Buffer, split_records
 
 _NONE: Final = ErrorCode.NONE
@@ -89,7 +90,7 @@ def decode_produce(body: object, records: memoryview) -> Produce:
         malformed("acks of Produce must be -1, 0 or 1")
     if type(timeout_ms) is not int or not 0 <= timeout_ms <= INT32_MAX or type(items) is not list:
         malformed("expected Produce")
-    counts = [_check_partition(item) for item in items]
+    counts = [_check_partition(item) for item in sliced_rows(items)]
     views = (records,) if len(counts) == 1 and counts[0] == len(records) else split_records(records, counts)
     return Produce(
         acks=acks,
@@ -102,7 +103,7 @@ def decode_produce(body: object, records: memoryview) -> Produce:
                     leader_epoch=LeaderEpoch(item[2]),
                     records=view,
                 )
-                for item, view in zip(items, views, strict=True)
+                for item, view in zip(sliced_rows(items), views, strict=True)
             ]
         ),
         transactional_id=transactional_id,

@@ -75,7 +75,7 @@ async def test_a_stream_of_new_work_does_not_starve_begun_work(clock):
     while not large.done():
         small += [in_slices(clock.work, 2) for _ in range(50)]
         await asyncio.sleep(0)
-    assert clock.now <= 3 * 400 * ITEM_S
+    assert clock.now <= 5 * 400 * ITEM_S
     await asyncio.gather(*small)
 
 

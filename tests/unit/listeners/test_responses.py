@@ -19,10 +19,10 @@ def test_responses_leave_in_the_order_of_their_requests():
     queue.add(request(), [b"a"])
     second, third = queue.reserve(request(parts=5), None), queue.reserve(request(requests=3), None)
     queue.add(request(), [b"d", b"d"])
-    assert not queue.fill(third, [b"c"])
+    queue.fill(third, [b"c"])
     assert sent(queue) == b"a"
-    assert (queue.requests, queue.parts, queue.bytes, queue.has_sendable) == (5, 7, 3, False)
-    assert queue.fill(second, [b"b"])
+    assert (queue.requests, queue.parts, queue.bytes, queue.sendable_bytes) == (5, 7, 3, 0)
+    queue.fill(second, [b"b"])
     assert sent(queue) == b"bcdd"
     assert (queue.requests, queue.parts, queue.bytes, len(queue.slots)) == (0, 0, 0, 0)
 
@@ -33,7 +33,7 @@ def test_frames_are_taken_in_pieces_of_a_bounded_size(max_bytes):
     queue.add(request(), [b"012", b"", memoryview(b"3456")])
     queue.add(request(), [bytearray(b"789")])
     pieces = []
-    while queue.has_sendable:
+    while queue.sendable_bytes:
         pieces.append(sent(queue, max_bytes))
     assert pieces == [b"0123456789"[at : at + max_bytes] for at in range(0, 10, max_bytes)]
     assert queue.bytes == 0

@@ -144,6 +144,9 @@ class Wire:
     def writelines(self, parts):
         self.write(b"".join(parts))
 
+    def is_closing(self):
+        return self.closed
+
     def pause_reading(self):
         self.paused = True
 
