@@ -5,27 +5,32 @@ Each image inherits it from its predecessor, so that a small request scans nothi
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import TYPE_CHECKING
+from collections.abc import Mapping, Sized
+from typing import Final, Protocol
 
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import TopicId
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import collision_key
 
-if TYPE_CHECKING:
-    from raftkafka.metadata.image import Topic
+
+class _Topic(Protocol):
+    @property
+    def name(self) -> str: ...
+
+    @property
+    def partitions(self) -> Sized: ...
 
 
 @frozen
 class TopicIndex:
     """`names` has the names of `topics` by their `collision_key`."""
 
-    topics: Mapping[TopicId, Topic]
+    topics: Mapping[TopicId, _Topic]
     partition_count: int
     names: dict[str, tuple[str, ...]]
 
-    def after(self, topics: Mapping[TopicId, Topic], changed: Mapping[TopicId, object]) -> TopicIndex:
+    def after(self, topics: Mapping[TopicId, _Topic], changed: Mapping[TopicId, object]) -> TopicIndex:
         """The index of `topics`, in which only the keys of `changed` are new, gone or have grown. May pause."""
         count, names = self.partition_count, self.names.copy() if changed else self.names
         for topic_id in sliced(changed):
@@ -44,4 +49,4 @@ class TopicIndex:
         return TopicIndex(topics=topics, partition_count=count, names=names)
 
 
-NO_TOPICS = TopicIndex(topics={}, partition_count=0, names={})
+NO_TOPICS: Final = TopicIndex(topics={}, partition_count=0, names={})

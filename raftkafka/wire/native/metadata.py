@@ -19,6 +19,7 @@ from raftkafka.model.shape import Field, Shape, array, decode_error, malformed
 from raftkafka.wire.native.codec import Buffer, without_records
 from raftkafka.wire.native.shared_arrays import framed, packed_array
 
+_ARRAY: Final = struct.Struct(">BI")
 _PARTITION: Final = struct.Struct(">BBI")
 _TAILS_MAX: Final = 16_384
 
@@ -61,9 +62,14 @@ _PARTITION_METADATA: Final = Field("PartitionMetadata", Shape(PartitionMetadata)
 _TOPIC_METADATA: Final = Shape(TopicMetadata, partitions=array(_PARTITION_METADATA))
 
 
+def _array(count: int) -> bytes:
+    """CBOR's head of an array of `count` items that follow (RFC 8949, 3: major type 4, a length of four bytes)."""
+    return _ARRAY.pack(0x9A, count)
+
+
 def _pack_topic(topic: TopicMetadata) -> bytes:
     fields = (topic.name, bytes(topic.topic_id), int(topic.error_code), topic.is_internal)
-    return b"".join((b"\x85", cbor.encode(fields)[1:], *packed_array(topic.partitions, _pack_partition)))
+    return b"".join((b"\x85", cbor.encode(fields)[1:], *packed_array(topic.partitions, _pack_partition, _array)))
 
 
 def _pack_partition(each: PartitionMetadata) -> bytes:
@@ -89,7 +95,7 @@ def pack_metadata_response(correlation_id: int, response: MetadataResponse) -> l
     """Header `[correlation id, [brokers, cluster_id, controller_id, topics, throttle_time_ms]]`."""
     brokers = [_BROKER.encode(each) for each in response.brokers]
     start = (brokers, response.cluster_id, int(response.controller_id))
-    topics = packed_array(response.topics, _pack_topic)
+    topics = packed_array(response.topics, _pack_topic, _array)
     return framed(correlation_id, [b"\x85", *map(cbor.encode, start), *topics, cbor.encode(response.throttle_time_ms)])
 
 

@@ -7,18 +7,20 @@ from collections.abc import Callable, Sequence
 from typing import Final, TypeVar
 
 from raftkafka.model import cbor
+from raftkafka.model.cbor_stream import array_head
 from raftkafka.model.shared import Shared, map_once
 from raftkafka.model.slices import sliced
 from raftkafka.wire.native.codec import Buffer
 
 _FRAME: Final = struct.Struct(">II")
-_ARRAY: Final = struct.Struct(">BI")
 _T = TypeVar("_T")
 
 
-def packed_array(values: Sequence[_T], pack: Callable[[_T], bytes]) -> list[bytes]:
-    """The parts of a CBOR array (RFC 8949, 3: major type 4, a length of four bytes). May pause."""
-    head = _ARRAY.pack(0x9A, len(values))
+def packed_array(
+    values: Sequence[_T], pack: Callable[[_T], bytes], head_of: Callable[[int], bytes] = array_head
+) -> list[bytes]:
+    """The parts of a CBOR array. May pause."""
+    head = head_of(len(values))
     if type(values) is Shared:
         return [head, map_once(values.memo, pack, values, pack, b"".join)]
     return [head, *map(pack, sliced(values))]

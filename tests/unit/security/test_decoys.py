@@ -15,6 +15,7 @@ from raftkafka.broker.access import passwords
 from raftkafka.broker.access.passwords import Passwords
 from raftkafka.model.errors import LoginRefusedError
 from raftkafka.model.rights import CredentialKey, ScramCredential, ScramMechanism
+from raftkafka.security import decoys as decoys_module
 from raftkafka.security.decoys import Decoys
 from raftkafka.security.scram import ScramClient, ScramServer, salted_password
 
@@ -142,3 +143,15 @@ def test_a_password_that_changes_between_the_scram_messages_is_refused():
     client = ScramClient(SHA_256, user="alice", password="right", nonce="client")
     with pytest.raises(LoginRefusedError):
         server.final(client.final(server.first(client.first())))
+
+
+def test_decoys_that_follow_changes_equal_new_ones_and_profile_only_the_changed_users(monkeypatch):
+    java, own = users(40, java_salt), users(9, lambda rng: rng.randbytes(16), name="own", mechanisms=(SHA_256,))
+    after = dict(list(java.items())[61:]) | own
+    followed, fresh, profiled = Decoys(java, b"cover"), Decoys(after, b"cover"), []
+    profile_of = decoys_module._profile_of
+    monkeypatch.setattr(decoys_module, "_profile_of", lambda *given: profiled.append(given) or profile_of(*given))
+    followed.follow(after)
+    assert len(profiled) == 31 + 9
+    for name in (*NAMES, "user-0", "user-30", "own-1"):
+        assert followed.credential(name, SHA_256) == fresh.credential(name, SHA_256)

@@ -184,3 +184,13 @@ async def test_a_command_that_the_feature_level_does_not_allow_is_refused(leadin
     refused, *_ = await submit(leading, create(1))
     assert (refused.code, leading.consensus.proposed) == (ErrorCode.UNSUPPORTED_VERSION, [])
     assert "needs feature level 2, the cluster's metadata has 1" in refused.message
+
+
+async def test_a_decision_that_outlasts_its_term_is_not_proposed(leading):
+    def decide(image):
+        leading.consensus.term += 1
+        return create(1)(image)
+
+    (refused,) = await submit(leading, decide)
+    assert refused.code is ErrorCode.NOT_CONTROLLER
+    assert not leading.consensus.proposed
