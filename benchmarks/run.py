@@ -31,6 +31,7 @@ SCENARIOS: Final = (
     "failover",
     "metadata",
     "partitions",
+    "large_cluster",
     "backlog",
     "watches",
     "scrape",

@@ -31,8 +31,7 @@ def thawed() -> Iterator[None]:
     gc.unfreeze()
 
 
-async def test_what_a_long_collection_leaves_is_set_aside(monkeypatch):
-    monkeypatch.setattr(module, "THAW_INTERVAL_S", 0.05)
+async def test_what_a_long_collection_leaves_is_set_aside():
     clock = Clock()
     collector = Collector(now=clock)
     collector.start()
@@ -48,21 +47,31 @@ async def test_what_a_long_collection_leaves_is_set_aside(monkeypatch):
         assert gc.get_freeze_count() == set_aside, "nor one of the young"
         gc.collect()
         assert gc.get_freeze_count() >= set_aside + len(kept)
-        async with asyncio.timeout(10):
-            while gc.get_freeze_count():
-                await asyncio.sleep(0.01)
+    finally:
+        collector.stop()
+
+
+async def test_frozen_objects_are_examined_again_and_again(monkeypatch):
+    runs = asyncio.Queue()
+    monkeypatch.setattr(module, "THAW_INTERVAL_S", 0)
+    monkeypatch.setattr(module, "collect_frozen", runs.put_nowait)
+    collector = Collector()
+    collector.start()
+    try:
+        for _ in range(2):
+            assert asyncio.current_task() in await runs.get()
     finally:
         collector.stop()
 
 
 async def test_when_it_is_stopped_it_is_out_of_the_way():
-    before = list(gc.callbacks)
+    before = list(gc.callbacks), gc.get_threshold()
     clock = Clock()
     collector = Collector(now=clock)
     collector.start()
     collector.stop()
     collector.stop()
-    assert gc.callbacks == before
+    assert (gc.callbacks, gc.get_threshold()) == before
     gc.unfreeze()
     clock.step_s = 2 * LONG_S
     gc.collect()
