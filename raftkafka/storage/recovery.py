@@ -13,13 +13,16 @@ and the caller, which knows the other replicas, decides what to do.
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import pairwise
 from typing import Final
 
 from raftkafka.model.errors import CorruptionError, DiskFullError
 from raftkafka.model.ids import LeaderEpoch, Offset
+from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Disk
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.replica.aborted import AbortedTransactions
@@ -48,6 +51,13 @@ SPARSE_FILE: Final = "sparse-offsets"
 """Exists if compaction, here or on a leader, has removed batches. Offset gaps are then valid under any policy."""
 
 _NOWHERE: Final = 1 << 63
+
+RunsSteps = Callable[[Callable[[], None]], Awaitable[None]]
+"""Runs a step that goes through all segments and has marks. A broker passes its scheduler."""
+
+
+async def at_once(step: Callable[[], None]) -> None:
+    step()
 
 
 @dataclass(slots=True, kw_only=True)
@@ -82,6 +92,7 @@ async def recover(
     log_start_offset: Offset,
     now_ms: int,
     cleaned_until: Offset,
+    run: RunsSteps = at_once,
 ) -> Recovered:
     """See `Log.open`."""
     found = await _recover(
@@ -92,6 +103,7 @@ async def recover(
         recovery_point=recovery_point,
         log_start_offset=log_start_offset,
         now_ms=now_ms,
+        run=run,
     )
     limits = [Offset(found.segments[-1].next_offset)]
     if found.has_recovery_limit:
@@ -110,6 +122,7 @@ async def _recover(
     recovery_point: Offset,
     log_start_offset: Offset,
     now_ms: int,
+    run: RunsSteps,
 ) -> Recovered:
     disk.make_dir(directory)
     names = disk.list_dir(directory)
@@ -122,7 +135,8 @@ async def _recover(
     if any(name.endswith((swap.CLEANED_SUFFIX, swap.SWAP_SUFFIX)) for name in names):
         swapped = await swap.finish_swaps(disk, directory, names)
         names = disk.list_dir(directory)
-    segments = _find_segments(disk, directory, names, config, clean=clean)
+    segments: list[Segment] = []
+    await run(lambda: segments.extend(_find_segments(disk, directory, names, config, clean=clean)))
     epochs = load_epochs(disk, directory, names)
     if not segments:
         segments.append(_create(disk, directory, log_start_offset, config))
@@ -146,11 +160,11 @@ async def _recover(
     for at, segment in enumerate(segments):
         segment.next_offset = segments[at + 1].base_offset if at + 1 < len(segments) else segment.base_offset
         segment.created_ms = now_ms
-        segment.last_append_ms = disk.modified_ms(segment.path)
-    for segment in segments[:first]:
-        if not segment.load_indexes():
-            await load_indexes(disk, segment, rebuild=True)
-            _write_indexes(segment)
+    unindexed: list[Segment] = []
+    await run(lambda: unindexed.extend(_without_indexes(segments[:first])))
+    for segment in unindexed:
+        await load_indexes(disk, segment, rebuild=True)
+        _write_indexes(segment)
         segment.unload()
     history = epochs if epochs is not None else EpochHistory()
     saved_epochs = EpochHistory(history.entries())
@@ -174,16 +188,10 @@ async def _recover(
         has_sparse_mark=has_sparse_mark,
     )
     # The other segments are rescanned, which rebuilds their aborted transactions.
-    for segment in segments if clean else segments[:first]:
-        try:
-            abort_index.load(disk, directory, names, segment.base_offset, found.aborted)
-        except CorruptionError as error:
-            found.corruption, found.corrupt_from = error, segment.base_offset
+    await run(partial(_load_aborted, disk, directory, names, found, segments if clean else segments[:first]))
     await _walk_from(disk, found, first, began, recovery_point=trusted_from)
     if not clean and found.corruption is None:
-        for segment, following in pairwise(segments[first:]):
-            bounds = {"base_offset": segment.base_offset, "next_offset": following.base_offset}
-            abort_index.correct(disk, directory, found.aborted, **bounds)
+        await run(partial(_correct_aborted, disk, directory, found.aborted, segments[first:]))
     active = segments[-1]
     end = active.next_offset
     if clean:
@@ -258,26 +266,48 @@ def _find_segments(disk: Disk, directory: str, names: list[str], config: LogConf
     After a clean shutdown, also remove the files that the previous recovery set aside.
     """
     bases = base_offsets(names)
-    stems = {file_name(base, "") for base in bases}
-    for name in names:
+    stems = {file_name(base, "") for base in sliced(bases)}
+    for name in sliced(names):
         stem, dot, suffix = name.partition(".")
         orphan = dot + suffix in (INDEX_SUFFIX, TIME_INDEX_SUFFIX, ABORT_INDEX_SUFFIX) and stem not in stems
         if name.endswith((DELETED_SUFFIX, ".tmp")) or orphan or (clean and name.endswith(ASIDE_SUFFIX)):
             disk.remove(f"{directory}/{name}")
-    if not clean:
-        # If the node stopped because a sync failed, the page cache may hold records that are not on disk (I1).
-        for base in bases:
-            disk.drop_cached(f"{directory}/{file_name(base)}")
-    return [
-        Segment(
-            disk,
-            directory,
-            base,
-            index_interval_bytes=config.index_interval_bytes,
-            size=disk.file_size(f"{directory}/{file_name(base)}"),
+    segments = []
+    for base in sliced(bases):
+        path = f"{directory}/{file_name(base)}"
+        if not clean:
+            # If the node stopped because a sync failed, the page cache may hold records that are not on disk (I1).
+            disk.drop_cached(path)
+        size = disk.file_size(path)
+        segment = Segment(disk, directory, base, index_interval_bytes=config.index_interval_bytes, size=size)
+        segment.last_append_ms = disk.modified_ms(path)
+        segments.append(segment)
+    return segments
+
+
+def _without_indexes(closed: list[Segment]) -> Iterator[Segment]:
+    """Read the largest timestamp of each segment from its indexes. Yield the segments whose indexes are unusable."""
+    for segment in sliced(closed):
+        if segment.load_indexes():
+            segment.unload()
+        else:
+            yield segment
+
+
+def _load_aborted(disk: Disk, directory: str, names: list[str], found: Recovered, segments: list[Segment]) -> None:
+    present = frozenset(names)
+    for segment in sliced(segments):
+        try:
+            abort_index.load(disk, directory, present, segment.base_offset, found.aborted)
+        except CorruptionError as error:
+            found.corruption, found.corrupt_from = error, segment.base_offset
+
+
+def _correct_aborted(disk: Disk, directory: str, aborted: AbortedTransactions, rescanned: list[Segment]) -> None:
+    for segment, following in sliced(pairwise(rescanned)):
+        abort_index.correct(
+            disk, directory, aborted, base_offset=segment.base_offset, next_offset=following.base_offset
         )
-        for base in bases
-    ]
 
 
 def _drop_snapshots(disk: Disk, directory: str, names: list[str], *, above: int) -> list[int]:
