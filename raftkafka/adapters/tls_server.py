@@ -2,6 +2,7 @@
 
 This module accepts connections itself, because the event loop neither limits handshakes nor reports why one failed.
 Invariant: an address has at most HANDSHAKES_PER_ADDRESS_MAX handshakes in progress, so one host cannot lock out others.
+Further connections wait. The event loop does the cryptography, so only a few handshakes begin in each iteration.
 """
 
 from __future__ import annotations
@@ -21,7 +22,16 @@ _log = logging.getLogger("raftkafka.network")
 
 HANDSHAKES_MAX: Final = 1_024
 HANDSHAKES_PER_ADDRESS_MAX: Final = 128
+CONNECTIONS_MAX: Final = 8_192
+CONNECTIONS_PER_ADDRESS_MAX: Final = 4_096
+"""Connections that wait for their handshake or are in it. Each takes a descriptor, so further ones are closed."""
+WAIT_TIMEOUTS: Final = 3
+"""A connection waits at most this many handshake timeouts for its handshake to begin."""
 ACCEPTS_PER_TURN: Final = 64
+STARTS_MAX: Final = 8
+"""Handshakes that begin in one loop iteration. The answer to a client's first message takes 0.3 ms with an ECDSA key,
+and several times that with an RSA key.
+"""
 _PAUSE_S: Final = 0.1
 """The pause after a failed accept, which means that the process is out of descriptors."""
 
@@ -79,6 +89,9 @@ class TlsServer:
         self._loop = asyncio.get_running_loop()
         self._handshakes: set[asyncio.Task[None]] = set()
         self._addresses: Counter[str] = Counter()
+        self._places = asyncio.Semaphore(HANDSHAKES_MAX)
+        self._places_of: dict[str, asyncio.Semaphore] = {}
+        self._starts = asyncio.Semaphore(STARTS_MAX)
         for each in sockets:
             self._loop.add_reader(each, self._accept, each)
 
@@ -94,12 +107,16 @@ class TlsServer:
                 self._loop.call_later(_PAUSE_S, self._go_on, listening)
                 return
             address = str(peer[0])
-            if len(self._handshakes) >= HANDSHAKES_MAX or self._addresses[address] >= HANDSHAKES_PER_ADDRESS_MAX:
+            if len(self._handshakes) >= CONNECTIONS_MAX or self._addresses[address] >= CONNECTIONS_PER_ADDRESS_MAX:
                 connection.close()
-                self._refused(address, f"{self._addresses[address]} TLS handshakes from this address are in progress")
+                self._refused(
+                    address, f"{self._addresses[address]} connections from this address wait for a TLS handshake"
+                )
                 continue
             connection.setblocking(False)
             self._addresses[address] += 1
+            if address not in self._places_of:
+                self._places_of[address] = asyncio.Semaphore(HANDSHAKES_PER_ADDRESS_MAX)
             task = self._loop.create_task(self._shake_hands(connection, address))
             self._handshakes.add(task)
             task.add_done_callback(self._handshakes.discard)
@@ -114,12 +131,22 @@ class TlsServer:
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             if (delay_s := self._delay_s(address)) > 0:
                 await sleep(delay_s)
-            await self._loop.connect_accepted_socket(
-                lambda: _Handshake(self._factory, partial(self._refused, address)),
-                connection,
-                ssl=self._context(),
-                ssl_handshake_timeout=self._timeout_s,
-            )
+            async with (
+                asyncio.timeout(WAIT_TIMEOUTS * self._timeout_s) as limit,
+                self._places_of[address],
+                self._places,
+            ):
+                limit.reschedule(self._loop.time() + self._timeout_s)
+                await self._readable(connection)
+                limit.reschedule(None)
+                await self._starts.acquire()
+                self._loop.call_soon(self._starts.release)
+                await self._loop.connect_accepted_socket(
+                    lambda: _Handshake(self._factory, partial(self._refused, address)),
+                    connection,
+                    ssl=self._context(),
+                    ssl_handshake_timeout=self._timeout_s,
+                )
         except (OSError, TimeoutError) as error:
             connection.close()
             self._refused(address, why_failed(error))
@@ -129,7 +156,16 @@ class TlsServer:
         finally:
             self._addresses[address] -= 1
             if not self._addresses[address]:
-                del self._addresses[address]
+                del self._addresses[address], self._places_of[address]
+
+    async def _readable(self, connection: socket.socket) -> None:
+        """Wait for the first message. Otherwise the messages of all begun handshakes could arrive in one iteration."""
+        readable = asyncio.Event()
+        self._loop.add_reader(connection.fileno(), readable.set)
+        try:
+            await readable.wait()
+        finally:
+            self._loop.remove_reader(connection.fileno())
 
     def close(self) -> None:
         """Stop listening and abort pending handshakes. Established connections stay open."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import select
 import socket
 import ssl
 
@@ -22,20 +23,82 @@ def test_both_ends_require_tls_1_2():
         assert context.minimum_version is ssl.TLSVersion.TLSv1_2
 
 
+@contextlib.asynccontextmanager
+async def listening(refusals, timeout_s=600):
+    server = await ListenerTls("SSL", TlsSettings(keystore=certify("kafka-1").keystore)).serve(
+        asyncio.Protocol,
+        "127.0.0.1",
+        0,
+        backlog=64,
+        timeout_s=timeout_s,
+        refused=lambda _, why: refusals.put_nowait(why),
+    )
+    try:
+        yield server
+    finally:
+        server.close()
+        await server.wait_closed()
+
+
+def hello():
+    context, out = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), ssl.MemoryBIO()
+    with contextlib.suppress(ssl.SSLWantReadError):
+        context.wrap_bio(ssl.MemoryBIO(), out, server_hostname="kafka-1").do_handshake()
+    return out.read()
+
+
+def answered(clients):
+    return len(select.select(clients, [], [], 0)[0])
+
+
+def connect(server, stack, count, first=b""):
+    clients = [stack.enter_context(socket.create_connection(server.sockets[0].getsockname())) for _ in range(count)]
+    for each in clients:
+        each.sendall(first)
+    return clients
+
+
 @pytest.mark.parametrize("limit", ["HANDSHAKES_MAX", "HANDSHAKES_PER_ADDRESS_MAX"])
-async def test_a_handshake_above_the_limit_is_refused(limit, monkeypatch):
+async def test_a_handshake_above_the_limit_waits(limit, monkeypatch):
     monkeypatch.setattr(tls_server, limit, 2)
     refusals = asyncio.Queue()
-    server = await ListenerTls("SSL", TlsSettings(keystore=certify("kafka-1").keystore)).serve(
-        asyncio.Protocol, "127.0.0.1", 0, backlog=8, timeout_s=600, refused=lambda _, why: refusals.put_nowait(why)
-    )
-    with contextlib.ExitStack() as silent:
-        for _ in range(3):
-            silent.enter_context(socket.create_connection(server.sockets[0].getsockname()))
-        try:
-            assert await asyncio.wait_for(refusals.get(), 20) == "2 TLS handshakes from this address are in progress"
+    with contextlib.ExitStack() as stack:
+        async with listening(refusals) as server, asyncio.timeout(20):
+            silent, waiting = connect(server, stack, 2), connect(server, stack, 1, hello())
+            for _ in range(100):
+                await asyncio.sleep(0)
+            assert (answered(waiting), refusals.qsize()) == (0, 0)
+            silent[0].close()
+            while not answered(waiting):
+                await asyncio.sleep(0)
+            assert waiting[0].recv(1) == b"\x16"  # a handshake record
+
+
+@pytest.mark.parametrize("limit", ["CONNECTIONS_MAX", "CONNECTIONS_PER_ADDRESS_MAX"])
+async def test_the_number_of_waiting_connections_is_limited(limit, monkeypatch):
+    monkeypatch.setattr(tls_server, limit, 2)
+    refusals = asyncio.Queue()
+    with contextlib.ExitStack() as stack:
+        async with listening(refusals) as server, asyncio.timeout(20):
+            connect(server, stack, 3)
+            assert await refusals.get() == "2 connections from this address wait for a TLS handshake"
             assert refusals.empty()
             await asyncio.sleep(0)
-        finally:
-            server.close()
-            await server.wait_closed()
+
+
+async def test_a_silent_client_times_out():
+    refusals = asyncio.Queue()
+    with contextlib.ExitStack() as stack:
+        async with listening(refusals, timeout_s=0.01) as server, asyncio.timeout(20):
+            connect(server, stack, 1)
+            assert await refusals.get() == "no TLS handshake in time"
+
+
+async def test_a_burst_of_handshakes_is_spread_over_loop_iterations():
+    with contextlib.ExitStack() as stack:
+        async with listening(asyncio.Queue()) as server, asyncio.timeout(20):
+            clients, before = connect(server, stack, 40, hello()), 0
+            while before < len(clients):
+                await asyncio.sleep(0)
+                assert answered(clients) - before <= 2 * tls_server.STARTS_MAX
+                before = answered(clients)
