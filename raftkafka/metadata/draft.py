@@ -229,7 +229,8 @@ class Draft:
         if not changes:
             return self._base, changes
         image = self._image(self.topics if self._topics is None else MappingProxyType(self._topics), znodes)
-        return replace(image, known_index=self._topic_index.after(image.topics, self._resized)), changes
+        image.indexed_by(self._topic_index.after(image.topics, self._resized))
+        return image, changes
 
     def look(self) -> Image:
         """The current state in the middle of an entry, except for the counts of rendered children."""

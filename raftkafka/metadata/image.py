@@ -190,8 +190,14 @@ class Topic:
         return self.partitions[index] if 0 <= index < len(self.partitions) else None
 
 
+class _Derived:
+    """Room for what follows from the fields of an image. It is not compared, copied or stored."""
+
+    __slots__ = ("_topic_index",)
+
+
 @frozen
-class Image:
+class Image(_Derived):
     """`cluster_id` is empty until the first controller has initialized the cluster.
 
     `defaults` are the effective rules: `configured_defaults` from the controller's file, overridden by the cluster-wide
@@ -221,8 +227,6 @@ class Image:
     credentials: Mapping[CredentialKey, ScramCredential] = field(default_factory=lambda: _NO_CREDENTIALS)
     ip_rates: Mapping[str, float] = field(default_factory=lambda: _NO_RATES)
     """Connections per second by address; the empty address holds the default."""
-    known_index: TopicIndex = field(default=NO_TOPICS, compare=False, repr=False)
-    """The cache of `topic_index`."""
 
     @staticmethod
     def empty() -> Image:
@@ -231,9 +235,12 @@ class Image:
 
     def topic_index(self) -> TopicIndex:
         """Computed by a scan, which may pause, unless `apply` has passed it on."""
-        if self.known_index.topics is not self.topics:
-            object.__setattr__(self, "known_index", NO_TOPICS.after(self.topics, self.topics))
-        return self.known_index
+        known: TopicIndex | None = getattr(self, "_topic_index", None)
+        return known or self.indexed_by(NO_TOPICS.after(self.topics, self.topics))
+
+    def indexed_by(self, index: TopicIndex) -> TopicIndex:
+        object.__setattr__(self, "_topic_index", index)
+        return index
 
     def topic_by_name(self, name: str) -> Topic | None:
         topic_id = self.topic_ids.get(name)

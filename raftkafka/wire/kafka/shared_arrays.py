@@ -12,7 +12,7 @@ from raftkafka.wire.kafka.layout import Form, Kind, Write, array
 
 
 def shared_array(of: Kind, *, nullable: bool = False) -> Kind:
-    """As `array`. Elements are joined one by one, so a large response does not end with a join of millions of fields."""
+    """As `array`, but a `Shared` value is encoded only once."""
 
     def writer(form: Form) -> Write:
         write_one = of.writer(form)
@@ -29,7 +29,8 @@ def shared_array(of: Kind, *, nullable: bool = False) -> Kind:
                 out.raw(map_once(values.memo, encoded, values, encoded, b"".join))
             else:
                 for value in sliced(values or ()):
-                    out.raw(encoded(value))
+                    write_one(out, value)
+                    out.mark()
 
         return write
 

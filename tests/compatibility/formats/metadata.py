@@ -29,8 +29,7 @@ def _images() -> dict[str, Any]:
 def _image(variant: int) -> image.Image:
     """Maps are keyed by a field of their values, partitions numbered by position. The rest is generated from fields."""
     own = {"brokers": image.Broker, "topics": image.Topic, "topic_ids": tree.Session, "znodes": tree.Znode}
-    stored = {name: kind for name, kind in get_type_hints(image.Image).items() if name != "known_index"}
-    made = samples.parts({**stored, **own}, variant)
+    made = samples.parts({**get_type_hints(image.Image), **own}, variant)
     broker, topic, session, node = [made.pop(name) for name in own]
     topic = replace(
         topic, partitions=tuple([replace(each, index=PartitionIndex(at)) for at, each in enumerate(topic.partitions)])
