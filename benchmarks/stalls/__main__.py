@@ -11,8 +11,8 @@ import uvloop
 
 from benchmarks.stalls.row import Row
 from benchmarks.stalls.rows import ROWS
-from benchmarks.stalls.table import HEADING, SIZE, Reading, Result, play
-from raftkafka.node.descriptors import raise_limit
+from benchmarks.stalls.scene import SIZE
+from benchmarks.stalls.table import HEADING, Reading, Result, play
 
 
 def main() -> int:
@@ -32,7 +32,6 @@ def main() -> int:
     if arguments.list:
         print("\n".join(row.name for row in rows))
         return 0
-    raise_limit()
     tenths: dict[str, Reading] = {}
     if not arguments.no_tenth:
         readings = uvloop.run(play(rows, max(10, arguments.size // 10), arguments.directory))

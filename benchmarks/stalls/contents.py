@@ -2,27 +2,32 @@
 
 from __future__ import annotations
 
+import asyncio
 import hashlib
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from typing import Any, Final
 
-from benchmarks.stalls.links import RowFailedError
-from benchmarks.stalls.scene import PASSWORD, PATIENCE_MS, USER, Scene, until
+from benchmarks.stalls.links import Link, RowFailedError
+from benchmarks.stalls.scene import PASSWORD, PATIENCE_MS, PATIENCE_S, SIZE, USER, Scene, until
 from raftkafka.model.api.acls import CreateAcls, DeleteAcls
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetCommitPartition, OffsetCommitTopic
+from raftkafka.model.api.elections import ElectionType, ElectLeaders, TopicToElect
 from raftkafka.model.api.groups import FindCoordinator
 from raftkafka.model.api.offsets import ListOffsets, ListOffsetsPartition
 from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.api.producers import InitProducerId
+from raftkafka.model.api.reassignments import AlterPartitionReassignments, ReassignablePartition, ReassignableTopic
 from raftkafka.model.api.scram import AlterUserScramCredentials, ScramDeletion, ScramUpsertion
 from raftkafka.model.api.topics import CreateTopics, DeleteTopics, NewTopic, TopicToDelete
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import CLUSTER_NAME, AclBinding, AclFilter, AclOperation, AclResourceType, PatternType
+from raftkafka.node.descriptors import files_within, raise_limit
 from raftkafka.record.build import encode_records
 
 PREFIX: Final = "s"
 """The user has all rights to the names that begin with it."""
+WIDE_TOPIC: Final = "swide"
 LOADING: Final = (
     ErrorCode.COORDINATOR_NOT_AVAILABLE,
     ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
@@ -45,6 +50,21 @@ def batch(scene: Scene, records: int = 1, value_bytes: int = 100, **producer: in
 def produce(partitions: Iterable[dict[str, Any]], records: memoryview) -> Produce:
     rows = tuple([ProducePartition(**each, records=records) for each in partitions])
     return Produce(acks=-1, timeout_ms=PATIENCE_MS, partitions=rows)
+
+
+def writable(scene: Scene) -> list[dict[str, Any]]:
+    """The partitions that one request can write to: each needs a descriptor until it is synced.
+
+    The share is the same at every size, so that ratios stay comparable.
+    """
+    share = min(1.0, 0.9 * files_within(raise_limit()) / max(SIZE, scene.size))
+    return scene.partitions()[: round(share * scene.size)]
+
+
+async def write_all(scene: Scene, **producer: int) -> None:
+    partitions, step = scene.partitions(), len(writable(scene))
+    for at in range(0, len(partitions), step):
+        await scene.operator.ask(produce(partitions[at : at + step], batch(scene, **producer)))
 
 
 def list_offsets(partitions: Iterable[dict[str, Any]], timestamp: int = -1) -> ListOffsets:
@@ -96,12 +116,12 @@ def delete_users(scene: Scene) -> AlterUserScramCredentials:
     return AlterUserScramCredentials(deletions=deletions, timeout_ms=PATIENCE_MS)
 
 
-async def once_loaded(scene: Scene, requests: Sequence[Any]) -> list[Any]:
+async def once_loaded(scene: Scene, requests: Sequence[Any], link: Link | None = None) -> list[Any]:
     """The operator's requests, repeated while logs are opened or coordinators load."""
 
     async def attempt() -> list[Any] | None:
         try:
-            return await scene.operator.ask_all(requests)
+            return await (link or scene.operator).ask_all(requests)
         except RowFailedError as error:
             if any(code.name in str(error) for code in LOADING):
                 return None
@@ -121,7 +141,7 @@ async def adopt_topics(scene: Scene, topics: dict[str, int]) -> list[dict[str, A
 
 def layout(scene: Scene) -> dict[str, int]:
     if "wide" in scene.present:
-        return {f"{PREFIX}wide": scene.size}
+        return {WIDE_TOPIC: scene.size}
     return dict.fromkeys(names("t", scene.size), 1)
 
 
@@ -158,22 +178,62 @@ async def _transactions(scene: Scene) -> None:
     await once_loaded(scene, [InitProducerId(transactional_id=name, transaction_timeout_ms=60_000) for name in ids])
 
 
+async def start_second(scene: Scene) -> None:
+    if not scene.second.is_running:
+        scene.second.start()
+    await scene.second.ready(PATIENCE_S)
+
+
+def reassign(scene: Scene, replicas: tuple[int, ...] | None) -> AlterPartitionReassignments:
+    rows = tuple([ReassignablePartition(partition=index, replicas=replicas) for index in range(scene.size)])
+    topics = tuple([ReassignableTopic(name=name, partitions=rows[:number]) for name, number in scene.topics.items()])
+    return AlterPartitionReassignments(topics=topics, timeout_ms=PATIENCE_MS)
+
+
+def elect(topics: dict[str, int]) -> ElectLeaders:
+    wanted = tuple([TopicToElect(name=name, partitions=tuple(range(number))) for name, number in topics.items()])
+    return ElectLeaders(election_type=ElectionType.PREFERRED, topics=wanted, timeout_ms=PATIENCE_MS)
+
+
+async def all_have(scene: Scene, *, leader: int, isr: list[int]) -> bool:
+    """For the wide topic."""
+    return await scene.node.order("all_have", WIDE_TOPIC, leader, isr)
+
+
+async def place(scene: Scene, *replicas: int) -> None:
+    """Put the wide topic on these brokers, in sync and led by the first."""
+    await scene.operator.ask(reassign(scene, replicas))
+
+    async def is_placed() -> bool:
+        if await all_have(scene, leader=replicas[0], isr=sorted(replicas)):
+            return True
+        not_now = [ErrorCode.ELECTION_NOT_NEEDED, ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE]
+        await scene.operator.ask(elect(scene.topics), allowed=not_now)
+        return False
+
+    await until(is_placed)
+
+
 Step = Callable[[Scene], Awaitable[object]]
 
 FILL: Final[dict[str, Step]] = {
     "login": _login,
     "topics": _topics,
-    "records": lambda scene: scene.operator.ask(produce(scene.partitions(), batch(scene))),
+    "records": write_all,
     "groups": _groups,
     "acls": lambda scene: scene.operator.ask(CreateAcls(creations=acls(scene), timeout_ms=PATIENCE_MS)),
     "users": lambda scene: scene.operator.ask(create_users(users(scene))),
     "transactions": _transactions,
+    "second": start_second,
+    "replicas": lambda scene: place(scene, 1, 2),
 }
 """In the order in which they are filled. Filling twice does no harm."""
 CLEAR: Final[dict[str, Step]] = {
     "topics": _no_topics,
     "acls": lambda scene: scene.operator.ask(delete_acls(scene)),
     "users": lambda scene: scene.operator.ask(delete_users(scene)),
+    "second": lambda scene: asyncio.to_thread(scene.second.stop, PATIENCE_S),
+    "replicas": lambda scene: place(scene, 1),
 }
 USUAL: Final = frozenset({"login", "topics", "records", "groups", "acls", "users"})
 

@@ -31,6 +31,7 @@ IDLE_S: Final = 0.0002
 QUIET_TICKS: Final = 30
 SAMPLE_S: Final = 0.004
 PORT_FILE: Final = "probe.port"
+CLOCK_FILE: Final = "clock.ahead.ms"
 
 
 class Meter:
@@ -72,7 +73,8 @@ class Meter:
     def end(self) -> dict[str, Any]:
         self._timer.cancel()
         signal.setitimer(signal.ITIMER_PROF, 0)
-        gc.callbacks.remove(self._on_collection)
+        if self._on_collection in gc.callbacks:
+            gc.callbacks.remove(self._on_collection)
         return {
             "turn_ms": 1000 * self._longest_s,
             "collecting_ms": 1000 * self._collected_s,
@@ -113,10 +115,14 @@ def _status_mb(name: str) -> float:
 
 
 class ShiftedClock(SystemClock):
-    ahead_ms = 0
+    def __init__(self) -> None:
+        self.shift()
+
+    def shift(self) -> None:
+        self._ahead_ms = int((Path(sys.argv[2]).parent.parent / CLOCK_FILE).read_text())
 
     def now_ms(self) -> TimestampMs:
-        return TimestampMs(super().now_ms() + self.ahead_ms)
+        return TimestampMs(super().now_ms() + self._ahead_ms)
 
 
 class ProbedNode(Node):
@@ -131,6 +137,7 @@ class ProbedNode(Node):
         Path(sys.argv[2]).with_name(PORT_FILE).write_text(str(self._orders.sockets[0].getsockname()[1]))
         await super().start()
         await self.parts.housekeeping.stop()
+        self._meter = Meter()
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
@@ -140,6 +147,8 @@ class ProbedNode(Node):
             writer.close()
 
     async def order_begin(self) -> None:
+        """A measurement also begins when the node has opened its ports."""
+        self._meter.end()
         self._meter = Meter()
 
     async def order_settle(self) -> None:
@@ -159,11 +168,11 @@ class ProbedNode(Node):
     async def order_end(self) -> dict[str, Any]:
         return self._meter.end()
 
-    async def order_shift_clock(self, ahead_ms: int) -> None:
-        self._shifted.ahead_ms = ahead_ms
+    async def order_shift_clock(self) -> None:
+        self._shifted.shift()
 
-    async def order_duties(self) -> list[str]:
-        return [duty.name for duty, _ in self.parts.housekeeping._duties]
+    async def order_flush(self) -> None:
+        await self.parts.log_dirs.flush_all()
 
     async def order_duty(self, name: str) -> None:
         [duty] = [duty for duty, _ in self.parts.housekeeping._duties if duty.name == name]
@@ -182,11 +191,16 @@ class ProbedNode(Node):
     async def order_broker_epoch(self) -> int:
         return self.image.brokers[self.settings.node_id].epoch
 
-    async def order_partition_epochs(self) -> list[tuple[str, int, int, int]]:
-        return [
-            (key.topic_id.hex(), key.partition, state.leader_epoch, state.partition_epoch)
-            for key, state in self.image.partitions()
-        ]
+    async def order_epochs(self, topic: str) -> list[tuple[int, int]]:
+        return [(each.leader_epoch, each.partition_epoch) for each in self.image.topic_by_name(topic).partitions]
+
+    async def order_all_have(self, topic: str, leader: int, isr: list[int]) -> bool:
+        """Whether all partitions of a topic have this leader and ISR, and none is being reassigned."""
+        self._meter.read()
+        partitions = self.image.topic_by_name(topic).partitions
+        found = all(at.leader == leader and sorted(at.isr) == isr and not at.adding + at.removing for at in partitions)
+        self._meter.skip()
+        return found
 
 
 if __name__ == "__main__":

@@ -30,7 +30,13 @@ class Row:
 
 
 def in_protocols(
-    api: Any, play: Callable[[Scene, str], Awaitable[object]], variant: str = "", *, only: str = "", **row: Any
+    api: Any,
+    play: Callable[[Scene, str], Awaitable[object]],
+    variant: str = "",
+    *,
+    only: str = "",
+    jobs: tuple[str, ...] = (),
+    **row: Any,
 ) -> list[Row]:
     """A row for each protocol that has the API. `api` is a request class, or a `Kafka`."""
     offered = {"kafka": api.api_key in VERSIONS, "native": isinstance(api, type)}
@@ -38,7 +44,7 @@ def in_protocols(
         Row(
             f"{protocol} {api.__name__}{variant and ', '}{variant}",
             partial(_with_protocol, play, protocol),
-            covers=((protocol, int(api.api_key)),),
+            covers=((protocol, int(api.api_key)), *jobs),
             **row,
         )
         for protocol, is_offered in offered.items()
@@ -56,6 +62,11 @@ class Kafka:
     def __init__(self, name: str, api_key: int) -> None:
         self.__name__ = name
         self.api_key = api_key
+
+
+def job(name: str, play: Callable[[Scene], Awaitable[object]], *jobs: str, **row: Any) -> Row:
+    """`jobs` are the names that the node gives to the tasks which do the work, if they differ from `name`."""
+    return Row(f"job {name}", play, covers=jobs or (name,), **row)
 
 
 def whole(scene: Scene) -> int:
@@ -76,12 +87,13 @@ def ask(
     clients: int = 1,
     as_node: int | None = None,
     check: Callable[[Scene, list[Any]], object] | None = None,
+    done: Callable[[Scene], Awaitable[object]] | None = None,
     **row: Any,
 ) -> list[Row]:
     """Rows in which each of `clients` connections sends what `build` returns: a request, or a list of them.
 
     The responses of a connection must have no error except `allowed`, hold `items` items, and pass `check`. `build` and
-    `check` may be asynchronous.
+    `check` may be asynchronous. The measurement goes on until `done` is true.
     """
 
     async def play(scene: Scene, protocol: str) -> None:
@@ -89,7 +101,7 @@ def ask(
         requests = built if isinstance(built, list) else [built]
         demand(all(each.api_key == api.api_key for each in requests), "the row sends another API")
         links = [await scene.as_node(as_node)] if as_node else await scene.links(protocol, min(clients, scene.crowd))
-        responses = await scene.measure([(link, requests) for link in links], allowed)
+        responses = await scene.measure([(link, requests) for link in links], allowed, done and partial(done, scene))
         found = breadth(responses[-len(requests) :])
         demand(found >= items(scene), f"the responses have {found} items instead of {items(scene)}")
         demand(check is None or await _result(check(scene, responses)), "the result is not the expected one")

@@ -7,7 +7,7 @@ import json
 import secrets
 import sys
 import time
-from collections.abc import AsyncIterator, Callable, Iterable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from contextlib import asynccontextmanager
 from itertools import count
 from pathlib import Path
@@ -15,15 +15,18 @@ from typing import Any, Final
 
 from benchmarks.nodes import NodeProcess, free_ports
 from benchmarks.stalls.links import LINKS, Link, NativeLink, checked, demand
-from benchmarks.stalls.probe import PORT_FILE
+from benchmarks.stalls.probe import CLOCK_FILE, PORT_FILE
 from raftkafka.client.connection.login import Login
 
+SIZE: Final = 10_000
 USER: Final = "bench"
 PASSWORD: Final = "not-a-secret"
 LOGIN: Final = Login(mechanism="SCRAM-SHA-256", user=USER, password=PASSWORD)
 PATIENCE_S: Final = 300
 PATIENCE_MS: Final = 1000 * PATIENCE_S
 LOGINS_AT_ONCE: Final = 50
+
+Condition = Callable[[], Awaitable[Any]]
 
 
 class ProbedProcess(NodeProcess):
@@ -50,6 +53,7 @@ class ProbedProcess(NodeProcess):
             "super.users": "User:ANONYMOUS",
             "auto.leader.rebalance.enable": "false",
             "group.initial.rebalance.delay.ms": 0,
+            "group.min.session.timeout.ms": 1,
             "connections.max.idle.ms": 3_600_000,
         }
         self.properties.write_text("".join(f"{key}={value}\n" for key, value in (lines | settings).items()))
@@ -91,7 +95,9 @@ class Scene:
         self.topic_ids: dict[str, bytes] = {}
         self.topics: dict[str, int] = {}
         """The topics that hold the `size` partitions, with their numbers of partitions."""
-        self.ahead_ms = 0
+        self._ahead_ms = 0
+        self._clock_file = directory / CLOCK_FILE
+        self._clock_file.write_text("0")
         self.reading: dict[str, Any] | None = None
         self._links: dict[str, list[Link]] = {protocol: [] for protocol in LINKS}
         self._temporary: list[Any] = []
@@ -122,13 +128,14 @@ class Scene:
         return f"{prefix}-new{next(self._numbers)}"
 
     def now_ms(self) -> int:
-        return time.time_ns() // 1_000_000 + self.ahead_ms
+        return time.time_ns() // 1_000_000 + self._ahead_ms
 
     async def pass_days(self, days: int) -> None:
         """Move the wall clock of the nodes forward."""
-        self.ahead_ms += days * 86_400_000
+        self._ahead_ms += days * 86_400_000
+        self._clock_file.write_text(str(self._ahead_ms))
         for node in self.running():
-            await node.order("shift_clock", self.ahead_ms)
+            await node.order("shift_clock")
 
     async def connect(self, protocol: str) -> Link:
         """A connection that has not logged in, and that is closed after the row."""
@@ -159,38 +166,43 @@ class Scene:
         while self._temporary:
             self._temporary.pop().close()
 
-    def disconnect(self) -> None:
+    def close_links(self) -> None:
         for links in self._links.values():
-            self._temporary += links
-            links.clear()
-        if hasattr(self, "operator"):
-            self._temporary.append(self.operator)
+            while links:
+                links.pop().close()
+
+    def disconnect(self) -> None:
+        self.close_links()
         self.end_row()
+        if hasattr(self, "operator"):
+            self.operator.close()
 
     @asynccontextmanager
     async def measured(self) -> AsyncIterator[None]:
         """Sets `reading` to that of the node with the longest turn, with the largest time and memory of any node."""
-        nodes = self.running()
-        for order in ("begin", "settle", "end", "begin"):
-            await asyncio.gather(*[node.order(order) for node in nodes])
-        try:
-            yield
-            for node in self.running():
-                if node in nodes:
-                    await node.order("settle")
-        finally:
-            readings = [await node.order("end") for node in nodes if node.is_running]
+        for order in ("begin", "settle", "begin"):
+            await asyncio.gather(*[node.order(order) for node in self.running()])
+        yield
+        await asyncio.gather(*[node.order("settle") for node in self.running()])
+        readings = [await node.order("end") for node in self.running()]
         largest = {name: max(each[name] for each in readings) for name in ("total_ms", "memory_mb")}
         self.reading = max(readings, key=lambda each: each["turn_ms"]) | largest
 
-    async def measure(self, work: Sequence[tuple[Link, Sequence[Any]]], allowed: Iterable[int] = ()) -> list[Any]:
-        """Measure how the connections send their requests, all at once. Returns the checked responses."""
+    async def measure(
+        self, work: Sequence[tuple[Link, Sequence[Any]]], allowed: Iterable[int] = (), done: Condition | None = None
+    ) -> list[Any]:
+        """Measure how the connections send their requests, all at once, and what follows until `done`.
+
+        Returns the checked responses.
+        """
         frames: dict[int, bytes] = {}
         for link, requests in work:
             frames |= {id(each): link.encode(each) for each in requests if id(each) not in frames}
         encoded = [(link, [frames[id(each)] for each in requests]) for link, requests in work]
         async with self.measured():
             received = await asyncio.gather(*[link.exchange(sent) for link, sent in encoded])
+            if done is not None:
+                await until(done)
         decoded: dict[bytes, Any] = {}
         for (link, requests), answers in zip(work, received, strict=True):
             for request, frame in zip(requests, answers, strict=True):
@@ -199,8 +211,8 @@ class Scene:
         return [decoded[frame] for answers in received for frame in answers]
 
 
-async def until(condition: Callable[[], Any], pause_s: float = 0.1) -> Any:
+async def until(condition: Condition) -> Any:
     """Repeat an asynchronous call until its result is true. The row's time limit ends the wait."""
     while not (result := await condition()):
-        await asyncio.sleep(pause_s)
+        await asyncio.sleep(0.1)
     return result

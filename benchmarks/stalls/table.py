@@ -15,8 +15,8 @@ from benchmarks.stalls.contents import arrange, forget
 from benchmarks.stalls.links import RowFailedError, demand
 from benchmarks.stalls.row import Row
 from benchmarks.stalls.scene import PATIENCE_S, Scene
+from raftkafka.node.descriptors import raise_limit
 
-SIZE: Final = 10_000
 TURN_MAX_MS: Final = 50
 GROWTH_MAX: Final = 15
 FLOORS: Final = {"total_ms": 20.0, "memory_mb": 4.0}
@@ -30,6 +30,7 @@ async def play(
     rows: Sequence[Row], size: int, parent: Path | None, told: Callable[[Row, Reading], None] = lambda *_: None
 ) -> list[Reading]:
     """One reading per row. After a row has failed, the next one gets a new node."""
+    raise_limit()
     readings: list[Reading] = []
     while len(readings) < len(rows):
         with tempfile.TemporaryDirectory(prefix="raftkafka-stalls-", dir=parent) as directory:
@@ -50,7 +51,7 @@ async def _play(row: Row, scene: Scene) -> Reading:
     began = time.monotonic()
     scene.reading = None
     try:
-        async with asyncio.timeout(min(PATIENCE_S, 60 + scene.size / 20)):
+        async with asyncio.timeout(min(PATIENCE_S, 15 + scene.size / 20)):
             await arrange(scene, needs=row.needs, without=row.without)
             await row.play(scene)
         demand(scene.reading, "the row has measured nothing")

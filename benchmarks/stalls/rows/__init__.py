@@ -4,7 +4,22 @@ from __future__ import annotations
 
 from typing import Final
 
-from benchmarks.stalls.rows import admin, groups, records, topics, transactions
+from benchmarks.stalls.rows import (
+    admin,
+    groups,
+    http,
+    jobs,
+    nodes,
+    records,
+    replication,
+    topics,
+    transactions,
+    zookeeper,
+)
 
-_ROWS: Final = [*records.ROWS, *admin.ROWS, *groups.ROWS, *transactions.ROWS, *topics.ROWS]
+_ROWS: Final = [
+    row
+    for module in (records, admin, groups, transactions, zookeeper, nodes, http, jobs, topics, replication)
+    for row in module.ROWS
+]
 ROWS: Final = sorted(_ROWS, key=lambda row: "wide" in row.needs)

@@ -37,18 +37,18 @@ def _commit(scene: Scene) -> OffsetCommit:
     return OffsetCommit(group_id=scene.fresh("sg"), topics=offsets(scene.topics))
 
 
-async def _reader_of_all(scene: Scene) -> str:
+async def reader_of_all(scene: Scene) -> str:
     await scene.operator.ask(request := _commit(scene))
     return request.group_id
 
 
 async def _fetch_offsets(scene: Scene) -> OffsetFetch:
-    group = OffsetFetchGroup(group_id=await _reader_of_all(scene), topics=by_topic(scene, OffsetFetchTopic))
+    group = OffsetFetchGroup(group_id=await reader_of_all(scene), topics=by_topic(scene, OffsetFetchTopic))
     return OffsetFetch(groups=(group,))
 
 
 async def _delete_offsets(scene: Scene) -> OffsetDelete:
-    return OffsetDelete(group_id=await _reader_of_all(scene), topics=by_topic(scene, OffsetDeleteTopic))
+    return OffsetDelete(group_id=await reader_of_all(scene), topics=by_topic(scene, OffsetDeleteTopic))
 
 
 def _are_committed(scene: Scene, responses: Any) -> bool:

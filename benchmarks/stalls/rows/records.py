@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from benchmarks.stalls.contents import adopt_topics, batch, create_topics, list_offsets, produce
+from benchmarks.stalls.contents import adopt_topics, batch, create_topics, list_offsets, produce, writable
 from benchmarks.stalls.links import levels
 from benchmarks.stalls.row import Row, ask, nothing
 from benchmarks.stalls.scene import PATIENCE_MS, Scene
@@ -19,6 +19,10 @@ def each(scene: Scene, kind: type, **fields: Any) -> tuple[Any, ...]:
     return tuple([kind(**partition, **fields) for partition in scene.partitions()])
 
 
+def written(scene: Scene) -> int:
+    return len(writable(scene))
+
+
 def values(responses: Any, field: str) -> list[Any]:
     """The values of a field at any depth."""
     return [each[field] for level in levels(responses) for each in level if type(each) is dict and field in each]
@@ -30,13 +34,17 @@ async def new_partition(scene: Scene, *configs: tuple[str, str]) -> dict[str, An
     return (await adopt_topics(scene, topic))[0]
 
 
-async def _fetch(scene: Scene, timestamp: int = -2, **fields: int) -> Fetch:
+async def fetch(scene: Scene, timestamp: int = -2, **fields: int) -> Fetch:
     """From the start of each log, or from its end with `timestamp` -1."""
     found = (await scene.operator.ask(list_offsets(scene.partitions(), timestamp)))["partitions"]
     rows = [
         FetchPartition(topic_id=at["topic_id"], partition=at["partition"], fetch_offset=at["offset"]) for at in found
     ]
     return Fetch(partitions=tuple(rows), **fields)
+
+
+def delete_records(scene: Scene) -> DeleteRecords:
+    return DeleteRecords(partitions=each(scene, DeleteRecordsPartition, offset=-1), timeout_ms=PATIENCE_MS)
 
 
 async def _backlog(scene: Scene) -> Fetch:
@@ -65,10 +73,10 @@ def _per_partition(variant: str, **row: Any) -> list[Row]:
         return ", ".join(filter(None, [text, variant]))
 
     return [
-        *ask(Produce, lambda s: produce(s.partitions(), batch(s)), variant, **row),
-        *ask(Fetch, _fetch, variant, check=lambda s, got: all(values(got, "records")), **row),
-        *ask(Fetch, lambda s: _fetch(s, session_epoch=0), named("new session"), **row),
-        *ask(Fetch, lambda s: _fetch(s, -1, max_wait_ms=100), named("waits in vain"), **row),
+        *ask(Produce, lambda s: produce(writable(s), batch(s)), variant, items=written, **row),
+        *ask(Fetch, fetch, variant, check=lambda s, got: all(values(got, "records")), **row),
+        *ask(Fetch, lambda s: fetch(s, session_epoch=0), named("new session"), **row),
+        *ask(Fetch, lambda s: fetch(s, -1, max_wait_ms=100), named("waits in vain"), **row),
         *ask(ListOffsets, lambda s: list_offsets(s.partitions()), variant, **row),
         *ask(
             ListOffsets,
@@ -86,7 +94,7 @@ def _per_partition(variant: str, **row: Any) -> list[Row]:
         *ask(DescribeProducers, lambda s: DescribeProducers(partitions=each(s, ProducersPartition)), variant, **row),
         *ask(
             DeleteRecords,
-            lambda s: DeleteRecords(partitions=each(s, DeleteRecordsPartition, offset=-1), timeout_ms=PATIENCE_MS),
+            delete_records,
             variant,
             check=lambda s, got: min(values(got, "low_watermark")) > 0,
             spends=("records",),

@@ -20,7 +20,7 @@ from raftkafka.model.api.configs import (
     ListConfigResources,
     ResourceType,
 )
-from raftkafka.model.api.elections import ElectLeaders, TopicToElect
+from raftkafka.model.api.elections import ElectLeaders
 from raftkafka.model.api.history import DescribePartitionHistory
 from raftkafka.model.api.log_dirs import DescribeLogDirs
 from raftkafka.model.api.partitions import CreatePartitions, NewPartitions
@@ -40,7 +40,7 @@ def _describe_configs(scene: Scene) -> DescribeConfigs:
     return DescribeConfigs(resources=tuple(resources))
 
 
-def _alter(scene: Scene, kind: Any, resource_type: int = ResourceType.TOPIC, key: str = "retention.bytes") -> Any:
+def alter(scene: Scene, kind: Any, resource_type: int = ResourceType.TOPIC, key: str = "retention.bytes") -> Any:
     change = (AlterableConfig(name=key, value=str(scene.now_ms())),)
     names = scene.topics if resource_type == ResourceType.TOPIC else [""]
     resources = [
@@ -81,7 +81,11 @@ def _delete(scene: Scene) -> DeleteTopics:
     return contents.delete_topics(scene.topics)
 
 
-_CREATING = {"without": "topics", "check": _all_open}
+_CREATING = {
+    "without": "topics",
+    "check": _all_open,
+    "jobs": ("reconciler", "controller queue", "log of partition events"),
+}
 _DELETED = ask(DeleteTopics, _delete, spends=("topics",))
 _CREATED = ask(CreateTopics, _create, **_CREATING)
 
@@ -97,25 +101,25 @@ ROWS = [
     ),
     *ask(ListConfigResources, lambda s: ListConfigResources(resource_types=(ResourceType.TOPIC,))),
     *ask(DescribeConfigs, _describe_configs),
-    *ask(AlterConfigs, lambda s: _alter(s, AlterConfigs)),
-    *ask(IncrementalAlterConfigs, lambda s: _alter(s, IncrementalAlterConfigs)),
+    *ask(AlterConfigs, lambda s: alter(s, AlterConfigs)),
+    *ask(IncrementalAlterConfigs, lambda s: alter(s, IncrementalAlterConfigs)),
     *ask(
         IncrementalAlterConfigs,
-        lambda s: _alter(s, IncrementalAlterConfigs, ResourceType.BROKER, "log.retention.bytes"),
+        lambda s: alter(s, IncrementalAlterConfigs, ResourceType.BROKER, "log.retention.bytes"),
         "a default of all logs",
         items=nothing,
         only="kafka",
     ),
     *ask(
         ElectLeaders,
-        lambda s: ElectLeaders(election_type=0, topics=by_topic(s, TopicToElect)),
+        lambda s: contents.elect(s.topics),
         "not needed",
         allowed=[ErrorCode.ELECTION_NOT_NEEDED],
     ),
     *ask(CreatePartitions, _check_growth, "only validated"),
     *[row for pair in zip(_DELETED, _CREATED, strict=True) for row in pair],
     *ask(Metadata, lambda s: Metadata(), "one topic", **WIDE),
-    *ask(IncrementalAlterConfigs, lambda s: _alter(s, IncrementalAlterConfigs), "one topic", items=nothing, **WIDE),
+    *ask(IncrementalAlterConfigs, lambda s: alter(s, IncrementalAlterConfigs), "one topic", items=nothing, **WIDE),
     *ask(DeleteTopics, _delete, "one topic", items=nothing, spends=("topics",), **WIDE),
     *ask(CreatePartitions, _grow, "one topic", items=nothing, **_CREATING, **WIDE),
 ]

@@ -1,0 +1,79 @@
+"""The HTTP routes whose work grows with the node, each with its largest page."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from base64 import b64encode
+from collections.abc import Callable
+from typing import Any
+
+from benchmarks.stalls.contents import WIDE_TOPIC
+from benchmarks.stalls.links import breadth, demand
+from benchmarks.stalls.row import Row, nothing, whole
+from benchmarks.stalls.rows.groups import reader_of_all
+from benchmarks.stalls.scene import PASSWORD, USER, Scene
+
+_LOGIN = b64encode(f"{USER}:{PASSWORD}".encode()).decode()
+
+
+async def _call(scene: Scene, target: str, body: object = None) -> bytes:
+    """Measure a GET, or a POST if there is a body. Returns the body of the response."""
+    sent = "" if body is None else json.dumps(body)
+    head = [
+        f"{'GET' if body is None else 'POST'} {target} HTTP/1.0",
+        f"Host: 127.0.0.1:{scene.node.http_port}",
+        f"Authorization: Basic {_LOGIN}",
+        "Content-Type: application/json",
+        f"Content-Length: {len(sent)}",
+    ]
+    async with scene.measured():
+        reader, writer = await asyncio.open_connection("127.0.0.1", scene.node.http_port)
+        scene.closed_after_row(writer).write("\r\n".join([*head, "", sent]).encode())
+        received = await reader.read()
+    demand(received[9:12] == b"200", f"the response is {received[:12]!r} ... {received[-300:]!r}")
+    return received.partition(b"\r\n\r\n")[2]
+
+
+def _route(
+    target: str, items: Callable[[Scene], int] = nothing, body: Callable[[Scene], object] | None = None, **row: Any
+) -> Row:
+    async def play(scene: Scene) -> None:
+        group = await reader_of_all(scene) if "{group}" in target else ""
+        path = target.format(group=group, topic=WIDE_TOPIC, now=scene.now_ms())
+        found = breadth(json.loads(await _call(scene, f"/api/v1{path}", body and body(scene))))
+        demand(found >= items(scene), f"the response has {found} items instead of {items(scene)}")
+
+    return Row(f"http {'POST' if body else 'GET'} {target.partition('?')[0]}", play, **row)
+
+
+def _page(limit: int) -> Callable[[Scene], int]:
+    return lambda scene: min(limit, scene.size)
+
+
+async def _scrape(scene: Scene) -> None:
+    demand((await _call(scene, "/metrics")).count(b"\n") > scene.size, "the metrics lack partitions")
+
+
+_WIDE = {"needs": ("wide",)}
+
+ROWS = [
+    Row("http GET /metrics", _scrape),
+    _route("/cluster"),
+    _route("/brokers/1"),
+    _route("/topics?limit=1000", _page(1_000)),
+    _route("/partition-map?limit=1000", _page(1_000)),
+    _route("/groups?limit=500", _page(500)),
+    _route("/groups/{group}", whole),
+    _route("/transactions?limit=500", _page(500), needs=("transactions",)),
+    _route("/transactions/hanging"),
+    _route("/reassignments"),
+    _route("/reassignments/plan", body=lambda s: {"topics": [*s.topics][:1_000], "brokers": [1]}),
+    _route("/elections/preferred", body=lambda s: {}),
+    _route("/timeline?limit=2000"),
+    _route("/timeline/state?limit=1000&at_ms={now}", _page(1_000)),
+    _route("/rights", whole),
+    _route("/users", whole),
+    _route("/topics/{topic}", whole, **_WIDE),
+    _route("/topics/{topic}/messages?limit=500&from=earliest", _page(500), **_WIDE),
+]
