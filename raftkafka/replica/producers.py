@@ -35,6 +35,12 @@ PRODUCERS_MAX: Final = 10_000
 UNDO_MAX: Final = 128
 """The number of appends that can be undone without reading the log. A leader change rarely truncates more."""
 
+CHECKPOINT_BATCHES_MIN: Final = 1024
+"""The table is copied after this many batches, or two for each producer. A deeper truncation replays from such a copy."""
+
+CHECKPOINT_ENTRIES_MAX: Final = 30_000
+"""The most entries in all copies of one table. The oldest copies are dropped first."""
+
 
 class BatchHeader(Protocol):
     """The fields of `record.header.BatchHeader` that this module reads."""
@@ -116,7 +122,19 @@ def sequence_after(sequence: int, records: int) -> int:
 class ProducerTable:
     """The producers of one log, by id. All batches below the offset `end` have been applied."""
 
-    __slots__ = ("_decided", "_first", "_heard_from", "_may_open", "_open", "_undo", "_undo_from", "end", "entries")
+    __slots__ = (
+        "_checkpoints",
+        "_decided",
+        "_first",
+        "_heard_from",
+        "_may_open",
+        "_open",
+        "_undo",
+        "_undo_from",
+        "_until_checkpoint",
+        "end",
+        "entries",
+    )
 
     def __init__(self, end: int, entries: Iterable[tuple[int, ProducerEntry]] = ()) -> None:
         """`entries` in the order of their last batches, as of `end`."""
@@ -124,6 +142,9 @@ class ProducerTable:
         self.entries: dict[int, ProducerEntry] = dict(entries)
         self._undo: deque[_Undo] = deque()
         self._undo_from = end
+        self._checkpoints: tuple[tuple[int, dict[int, ProducerEntry]], ...] = ()
+        """Earlier values of `end` and `entries`, oldest first."""
+        self._until_checkpoint = CHECKPOINT_BATCHES_MIN
         self._open: dict[int, int] = {}
         """First offsets of open transactions by producer id, in ascending order."""
         self._decided: deque[tuple[int, int]] = deque()
@@ -228,12 +249,12 @@ class ProducerTable:
             self._first.pop(producer_id, None)
         if before is None or before.epoch != epoch:
             entries[producer_id] = ProducerEntry(epoch, (written,), coordinator_epoch, open_from)
-            if len(entries) > PRODUCERS_MAX:
-                self._forget_one()
         else:
             batches = (*before.batches[1 - BATCHES_REMEMBERED :], written)
             entries[producer_id] = ProducerEntry(epoch, batches, coordinator_epoch, open_from)
         self._noted(base_offset, last_offset, producer_id, before)
+        if before is None and len(entries) > PRODUCERS_MAX:
+            self._forget_one(base_offset)
 
     def note_marker(
         self, producer_id: int, epoch: int, offset: int, timestamp_ms: int, *, commits: bool, coordinator_epoch: int
@@ -251,17 +272,39 @@ class ProducerTable:
         return None if commits else Aborted(producer_id, first, offset, next(iter(self._open.values()), offset + 1))
 
     def _noted(self, base_offset: int, last_offset: int, producer_id: int, before: ProducerEntry | None) -> None:
+        if self._until_checkpoint <= 0:
+            self._take_checkpoint(producer_id, before)
+        self._until_checkpoint -= 1
         undo = self._undo
-        if len(undo) >= UNDO_MAX:
+        while len(undo) >= UNDO_MAX:
             self._undo_from = undo.popleft().base_offset + 1
         undo.append(_Undo(base_offset, producer_id, before))
         self.end = last_offset + 1
 
-    def _forget_one(self) -> None:
-        """Evict the longest-idle producer that has no open transaction."""
+    def _take_checkpoint(self, producer_id: int, before: ProducerEntry | None) -> None:
+        """Copy the table as it was before the current batch.
+
+        The copies thin out with their age, so a replay is at most a few times as long as the truncation is deep.
+        """
+        entries = self.entries.copy()
+        if before is None:
+            del entries[producer_id]
+        else:
+            entries[producer_id] = before
+        kept = [*self._checkpoints, (self.end, entries)]
+        for at in range(len(kept) - 2, 0, -1):
+            if kept[at + 1][0] - kept[at - 1][0] <= 3 * (self.end - kept[at + 1][0]):
+                del kept[at]
+        while len(kept) > 1 and sum([len(each) for _, each in kept]) > CHECKPOINT_ENTRIES_MAX:
+            del kept[0]
+        self._checkpoints = tuple(kept)
+        self._until_checkpoint = max(CHECKPOINT_BATCHES_MIN, 2 * len(entries))
+
+    def _forget_one(self, base_offset: int) -> None:
+        """Evict the longest-idle producer that has no open transaction, for the batch at `base_offset`."""
         oldest = next((key for key, entry in self.entries.items() if entry.open_from < 0), None)
         if oldest is not None:
-            del self.entries[oldest]
+            self._undo.append(_Undo(base_offset, oldest, self.entries.pop(oldest)))
 
     def _find_open(self) -> None:
         found = sorted((entry.open_from, key) for key, entry in self.entries.items() if entry.open_from >= 0)
@@ -357,10 +400,21 @@ class ProducerTable:
                 f"producer {producer_id} has epoch {entry.epoch} here, not the older epoch {epoch}",
             )
 
+    def can_undo(self, end: int) -> bool:
+        return end >= self._undo_from
+
+    def checkpoint(self, start: int, end: int) -> ProducerTable | None:
+        """A new table as of the latest checkpoint from `start` to `end`, if there is one."""
+        for offset, entries in reversed(self._checkpoints):
+            if start <= offset <= end:
+                return ProducerTable(offset, entries.items())
+        return None
+
     def truncate(self, end: int) -> bool:
         """Undo the batches from `end` on. Return False if that is too far back, and the caller must rebuild the table."""
         undo = self._undo
-        if end < self._undo_from:
+        self._checkpoints = tuple([each for each in self._checkpoints if each[0] <= end])
+        if not self.can_undo(end):
             return False
         while undo and undo[-1].base_offset >= end:
             last = undo.pop()
@@ -376,13 +430,19 @@ class ProducerTable:
 
     def clear(self, end: int) -> None:
         """Reset the table for an empty log that starts at `end`."""
+        self._checkpoints = ()
+        self._decided.clear()
         self.restore(ProducerTable(end))
 
     def restore(self, other: ProducerTable) -> None:
-        """Replace the state of this table with that of `other`."""
+        """Replace the state of this table with that of `other`, which was rebuilt for a truncated log."""
         self.end, self.entries = other.end, other.entries
         self._undo, self._undo_from = other._undo, other._undo_from
-        self._open, self._decided = other._open, other._decided
+        self._open = other._open
+        self._decided = deque([each for each in self._decided if each[1] < other.end])
+        if other._checkpoints:
+            earlier = [each for each in self._checkpoints if each[0] < other._checkpoints[0][0]]
+            self._checkpoints = (*earlier, *other._checkpoints)
         self._heard_from = min(self._heard_from, other.end)
 
     def expire(self, *, now_ms: int, expiration_ms: int) -> int:
@@ -395,7 +455,7 @@ class ProducerTable:
         old = [
             key
             for key, entry in self.entries.items()
-            if entry.open_from < 0 and entry.last_offset < heard_from and now_ms - entry.timestamp_ms >= expiration_ms
+            if now_ms - entry.timestamp_ms >= expiration_ms and entry.open_from < 0 and entry.last_offset < heard_from
         ]
         for producer_id in old:
             del self.entries[producer_id]

@@ -122,6 +122,11 @@ class TimeIndex:
         below = bisect_left(self._timestamps, timestamp_ms)
         return self._relatives[below - 1] if below else 0
 
+    def ceiling(self, timestamp_ms: int) -> tuple[int, int] | None:
+        """The first entry at or after `timestamp_ms`."""
+        at = bisect_left(self._timestamps, timestamp_ms)
+        return (self._timestamps[at], self._relatives[at]) if at < len(self._timestamps) else None
+
     def floor(self, relative: int) -> tuple[int, int] | None:
         """The last entry at or before the offset `relative`: (largest timestamp so far, its offset)."""
         above = bisect_right(self._relatives, relative)

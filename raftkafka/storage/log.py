@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
+from functools import partial
 from typing import Final
 
 from raftkafka.model.errors import (
@@ -22,16 +23,17 @@ from raftkafka.model.errors import (
     StorageError,
 )
 from raftkafka.model.ids import NO_OFFSET, NO_TIMESTAMP, LeaderEpoch, Offset, TimestampMs, TopicIdPartition
+from raftkafka.model.slices import pause
 from raftkafka.ports.disk import Bytes, Disk, File
 from raftkafka.record.build import encode_records
-from raftkafka.record.header import CONTROL, TRANSACTIONAL, BatchHeader, read_header, set_attributes
+from raftkafka.record.header import TRANSACTIONAL, BatchHeader, read_header, set_attributes
 from raftkafka.record.layout import RecordFields
 from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.record.produced import check_produced
 from raftkafka.replica.aborted import AbortedTransactions
 from raftkafka.replica.epochs import EpochHistory
 from raftkafka.replica.producers import ProducerTable
-from raftkafka.storage import abort_index, lookup, retention, times
+from raftkafka.storage import abort_index, lookup, producer_replay, retention, times
 from raftkafka.storage.appending import Appended, check_fetched, stamp_produced
 from raftkafka.storage.batches import StoredBatch
 from raftkafka.storage.cleanable import Cleanable
@@ -40,7 +42,7 @@ from raftkafka.storage.compaction import Cleaned, Compactor
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.epoch_file import EpochFile
 from raftkafka.storage.open_segments import OpenSegments
-from raftkafka.storage.producer_state import ProducerState, note_batch
+from raftkafka.storage.producer_state import ProducerState
 from raftkafka.storage.reading import LogReader, ReadResult
 from raftkafka.storage.recovery import (
     Recovered,
@@ -52,13 +54,17 @@ from raftkafka.storage.recovery import (
 from raftkafka.storage.segment import Segment
 from raftkafka.storage.segments import Segments
 
-__all__ = ["Appended", "Log", "ReadResult"]
+__all__ = ["Appended", "Log", "LogChangedError", "ReadResult"]
 
 _NO_LIMIT: Final = 1 << 63
 
 
+class LogChangedError(Exception):
+    """Segments were truncated, replaced or removed while a search had paused. The caller starts again."""
+
+
 class Log:
-    """All methods run on the event loop; only `open` and `read_cold` wait for a device."""
+    """All methods run on the event loop; only the asynchronous ones wait for a device."""
 
     def __init__(
         self,
@@ -95,6 +101,8 @@ class Log:
         self._failure: StorageError | None = None
         self._half_cut = False
         self._is_closed = False
+        self._prepared: tuple[Offset, ProducerTable] | None = None
+        """The offset of the next truncation, and the producers below it."""
         self._reader = LogReader(disk, self._segments, self.epochs)
         self._segments.on_replaced = self._reader.forget
         self.compactor = Compactor(
@@ -181,8 +189,11 @@ class Log:
     @property
     def recovery_point(self) -> Offset:
         """The value for `recovery-point-offset-checkpoint`. All records and epochs below it are durable."""
-        bounds = (self.flushed_offset, self._epoch_file.unsaved_from, self._segments.uncertain_from)
-        return Offset(min(bound for bound in bounds if bound is not None))
+        point: int = self.flushed_offset
+        for bound in (self._epoch_file.unsaved_from, self._segments.uncertain_from):
+            if bound is not None and bound < point:
+                point = bound
+        return Offset(point)
 
     @property
     def is_saved(self) -> bool:
@@ -443,14 +454,26 @@ class Log:
 
         Raises:
             CorruptionError, StorageError: as `read`.
+            LogChangedError: the search may pause (`model.slices`), and the log has changed meanwhile.
+            ApiError: NOT_LEADER_OR_FOLLOWER if it was closed meanwhile.
         """
-        return times.first_since(
-            self._segments, timestamp_ms, start=self.log_start_offset, end=min(end, self.log_end_offset)
-        )
+        with lookup.pausing(partial(self._pause_search, self._reader.changes)):
+            return times.first_since(
+                self._segments, timestamp_ms, start=self.log_start_offset, end=min(end, self.log_end_offset)
+            )
 
     def max_timestamp_offset(self, end: Offset) -> lookup.Found | None:
-        """The first record below `end` with the largest timestamp (KIP-734), or None."""
-        return times.newest(self._segments, start=self.log_start_offset, end=min(end, self.log_end_offset))
+        """The first record below `end` with the largest timestamp (KIP-734), or None. Raises as `offset_for_timestamp`."""
+        with lookup.pausing(partial(self._pause_search, self._reader.changes)):
+            return times.newest(self._segments, start=self.log_start_offset, end=min(end, self.log_end_offset))
+
+    def _pause_search(self, changes: int, segment: Segment) -> None:
+        pause()
+        if self._is_closed:
+            raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, f"{self} is closed")
+        if changes != self._reader.changes:
+            raise LogChangedError
+        self._segments.touch(segment)
 
     # Durability
 
@@ -503,6 +526,38 @@ class Log:
 
     # Truncation
 
+    def is_ready_to_truncate(self, offset: Offset) -> bool:
+        """Whether `truncate_to` can restore the producer state without reading the log. See `prepare_truncation`."""
+        if not self.log_start_offset < offset < self.log_end_offset:
+            return True
+        return self.producers.can_undo(offset) or (self._prepared is not None and self._prepared[0] == offset)
+
+    async def prepare_truncation(self, offset: Offset, in_slices: producer_replay.InSlices) -> None:
+        """Rebuild the producer state below `offset` for `truncate_to`. Give up if segments change meanwhile.
+
+        Raises:
+            CorruptionError, StorageError: as `read`.
+        """
+        changes = self._reader.changes
+
+        def is_stale() -> bool:
+            return self._is_closed or changes != self._reader.changes
+
+        if is_stale() or self.is_ready_to_truncate(offset):
+            return
+        try:
+            table = await in_slices(partial(self._producers.newest_table, offset, may_pause=True))
+            if not is_stale():
+                await producer_replay.replay_in_slices(
+                    self._disk, self._segments, table, offset, in_slices=in_slices, is_stale=is_stale
+                )
+        except (CorruptionError, StorageError):
+            # If the log changed during a read, the error does not indicate a disk failure.
+            if not is_stale():
+                raise
+        if not is_stale():
+            self._prepared = offset, table
+
     def truncate_to(self, offset: Offset) -> None:
         """Remove everything from `offset` on; the log end becomes `offset`, or the start of the batch it lies in.
 
@@ -533,6 +588,7 @@ class Log:
     def _cut(self, offset: int) -> None:
         self.compactor.stop()
         self._reader.forget()
+        prepared, self._prepared = self._prepared, None
         segment = self._segments.covering(offset)
         lookup.require_indexes(segment)
         found = lookup.locate(segment, offset)
@@ -547,7 +603,7 @@ class Log:
         self._segments.cut(segment, position, end)
         self.log_end_offset = Offset(end)
         if not self._producers.table.truncate(end):
-            self._rebuild_producers()
+            self._rebuild_producers(prepared[1] if prepared is not None and prepared[1].end <= end else None)
         self.aborted.truncate(end)
         self.flushed_offset = Offset(min(self.flushed_offset, end))
         self._sync_limit = min(self._sync_limit, end)
@@ -555,17 +611,10 @@ class Log:
         if end <= self._corrupt_from:
             self.corruption = None
 
-    def _rebuild_producers(self) -> None:
-        """After a deep truncation, replay the headers since the newest snapshot.
-
-        This runs on the event loop because the next append needs the result.
-        """
-        table = self._producers.newest_table(self.log_end_offset)
-        for segment in self._segments:
-            if segment.next_offset > table.end:
-                for position, batch in lookup.headers_from(segment, 0):
-                    content = segment.opened().read(position, batch.size) if batch.attributes & CONTROL else b""
-                    note_batch(table, batch._replace(position=0), content)
+    def _rebuild_producers(self, prepared: ProducerTable | None) -> None:
+        """After a deep truncation, replay the headers that `prepare_truncation` has not read. The next append needs them."""
+        table = prepared or self._producers.newest_table(self.log_end_offset)
+        producer_replay.replay(self._segments, table, self.log_end_offset)
         table.end = self.log_end_offset
         self._producers.table.restore(table)
 
@@ -577,6 +626,7 @@ class Log:
         """Remove all records; the log then starts and ends at `offset` (a follower behind the leader's log start)."""
         self.compactor.stop()
         self._reader.forget()
+        self._prepared = None
         with self._changing_whole():
             self._limit_recovery(min(offset, self.log_start_offset))
             self._epoch_file.clear()
@@ -600,8 +650,8 @@ class Log:
         self._epoch_file.truncate_from_start(offset)
         return True
 
-    def delete_old_segments(self, *, now_ms: TimestampMs, high_watermark: Offset) -> int:
-        """Remove whole segments that are past retention, oldest first. Return their number.
+    def delete_old_segments(self, *, now_ms: TimestampMs, high_watermark: Offset, most: int | None = None) -> int:
+        """Remove whole segments that are past retention, oldest first and at most `most`. Return their number.
 
         Only segments below `high_watermark` qualify, because a follower may still need uncommitted records.
 
@@ -612,7 +662,12 @@ class Log:
         if self.compactor.is_running:
             return 0  # left to the next retention check
         count = retention.removable(
-            segments, config, now_ms=now_ms, high_watermark=high_watermark, log_start_offset=self.log_start_offset
+            segments,
+            config,
+            now_ms=now_ms,
+            high_watermark=high_watermark,
+            log_start_offset=self.log_start_offset,
+            most=most,
         )
         if count == len(segments):
             count -= 1

@@ -1,24 +1,55 @@
 """Finding one batch in a segment: by offset for a truncation, by timestamp for ListOffsets.
 
-Layer 2. These are rare and read little (an index entry, then headers), so they read on the loop, in bounded steps.
+Layer 2. Most searches read little (an index entry, then headers), so they read on the loop. A long one pauses between
+two reads if its caller allows that (`pausing`).
 Invariant (I15): only a wrong checksum or header is damage. Records that cannot be decoded were sent that way.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from operator import itemgetter
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 from typing import Final
 
 from raftkafka.model.errors import ApiError, CorruptionError
 from raftkafka.model.ids import LeaderEpoch, Offset, TimestampMs
-from raftkafka.record.header import HEADER_BYTES
+from raftkafka.ports.disk import Disk
+from raftkafka.record.header import HEADER_BYTES, read_header
 from raftkafka.record.iterate import decode_records
+from raftkafka.record.rewrite import section_of
 from raftkafka.record.scanning import TIME_MAX, TIME_MIN
-from raftkafka.storage.batches import StoredBatch, content_ok, shape_at
+from raftkafka.record.sifting import find_time
+from raftkafka.storage.batches import StoredBatch, content_ok, shape_at, walk
+from raftkafka.storage.index import RELATIVE_MAX
 from raftkafka.storage.segment import Segment
 
 HEADERS_CHUNK_BYTES: Final = 64 << 10
+REBUILD_CHUNK_BYTES: Final = 256 << 10
+
+_PAUSE: Final[ContextVar[Callable[[Segment], None] | None]] = ContextVar("pause of a search", default=None)
+
+
+@contextmanager
+def pausing(pause: Callable[[Segment], None]) -> Iterator[None]:
+    """Searches call `pause` between two reads. It raises if the segment is no longer what it was, except for appends.
+
+    Truncation and retention use the same searches, and must stay atomic.
+    """
+    token = _PAUSE.set(pause)
+    try:
+        yield
+    finally:
+        _PAUSE.reset(token)
+
+
+def between_reads(segment: Segment) -> None:
+    """Pause if that is allowed. Indexes that others have unloaded meanwhile are loaded again."""
+    if (pause := _PAUSE.get()) is not None:
+        was_loaded = segment.index is not None
+        pause(segment)
+        if was_loaded:
+            require_indexes(segment)
 
 
 def headers_from(segment: Segment, position: int) -> Iterator[tuple[int, StoredBatch]]:
@@ -27,9 +58,9 @@ def headers_from(segment: Segment, position: int) -> Iterator[tuple[int, StoredB
     Raises:
         CorruptionError: a batch header is invalid.
     """
-    file, end = segment.opened(), segment.size
+    end = segment.size
     while position < end:
-        chunk = file.read(position, min(HEADERS_CHUNK_BYTES, end - position))
+        chunk = segment.opened().read(position, min(HEADERS_CHUNK_BYTES, end - position))
         within = 0
         while within + HEADER_BYTES <= len(chunk):
             batch = shape_at(chunk, within)
@@ -40,6 +71,7 @@ def headers_from(segment: Segment, position: int) -> Iterator[tuple[int, StoredB
         if within == 0:
             raise CorruptionError(f"{segment.path} is damaged at position {position}")
         position += within
+        between_reads(segment)
 
 
 def require_indexes(segment: Segment) -> None:
@@ -49,11 +81,51 @@ def require_indexes(segment: Segment) -> None:
 
 
 def rebuild_indexes(segment: Segment) -> None:
-    """Rebuild the indexes from the batch headers. This rare repair runs on the event loop."""
-    rebuilt = segment.without_indexes()
-    for position, batch in headers_from(segment, 0):
-        rebuilt.note(batch, position)
+    """Rebuild the indexes from the batch headers, reading on the event loop.
+
+    Raises:
+        CorruptionError: a batch header is invalid.
+    """
+    rebuilt = segment.rebuilding = segment.rebuilding or segment.without_indexes()
+    while (position := rebuilt.size) < segment.size:
+        chunk = segment.opened().read(position, min(HEADERS_CHUNK_BYTES, segment.size - position))
+        if not _note_headers(rebuilt, chunk, segment.size):
+            segment.rebuilding = None
+            raise CorruptionError(f"{segment.path} is damaged at position {position}")
+        between_reads(segment)
+        if segment.rebuilding is not rebuilt:
+            require_indexes(segment)  # another reader has finished
+            return
     segment.adopt_indexes(rebuilt)
+
+
+async def load_indexes(disk: Disk, segment: Segment, *, rebuild: bool) -> None:
+    """Load the indexes of `segment`, or rebuild them off the loop if the files are unusable.
+
+    A rebuild stops at the first damaged batch. The read that reaches that batch reports the damage. After a truncation
+    the indexes may still be missing.
+    """
+    if not rebuild and segment.load_indexes():
+        return
+    rebuilt = segment.rebuilding = segment.rebuilding or segment.without_indexes()
+    while (position := rebuilt.size) < segment.size:
+        chunk = await disk.read_cold(segment.opened(), position, min(REBUILD_CHUNK_BYTES, segment.size - position))
+        if segment.rebuilding is not rebuilt:
+            return
+        if rebuilt.size == position and not _note_headers(rebuilt, chunk, segment.size):
+            break
+    segment.adopt_indexes(rebuilt)
+
+
+def _note_headers(rebuilt: Segment, chunk: bytes, size: int) -> bool:
+    """Index the batches of `chunk`, which begins at the end of `rebuilt`. Return False if the first one is damaged."""
+    position = rebuilt.size
+    for batch in walk(chunk):
+        # The checksum does not cover the offset, and the index cannot hold a damaged one.
+        if rebuilt.size + batch.size > size or not 0 <= batch.last_offset - rebuilt.base_offset <= RELATIVE_MAX:
+            break
+        rebuilt.note(batch, rebuilt.size)
+    return rebuilt.size > position
 
 
 def first_timestamp(segment: Segment) -> int:
@@ -93,14 +165,40 @@ def offset_for_timestamp(segment: Segment, timestamp_ms: int, *, start: int, end
         return None
     require_indexes(segment)
     relative = max(_before(segment, timestamp_ms), start - segment.base_offset)
-    for position, batch in headers_from(segment, search_from(segment, segment.base_offset + relative)):
+    begin = search_from(segment, segment.base_offset + relative)
+    for position, batch in headers_from(segment, _past_older(segment, timestamp_ms, begin)):
         if batch.base_offset >= end:
             return None
         if batch.max_timestamp >= timestamp_ms and batch.last_offset >= start:
-            for found in records_from(segment, position, batch, start):
-                if found[0] >= timestamp_ms:
-                    return found if found[1] < end else None
+            found = _find_in(segment, position, batch, start, timestamp_ms)
+            if found is not None and found[0] >= timestamp_ms:
+                return found if found[1] < end else None
     return None
+
+
+def _past_older(segment: Segment, timestamp_ms: int, begin: int) -> int:
+    """Skip a long run of batches from `begin` on that did not raise the largest timestamp, and so have no time entries.
+
+    The next entry was written together with an offset entry. All batches up to the offset entry before it are older.
+    """
+    assert segment.time_index is not None
+    newer_ms, relative = segment.time_index.ceiling(timestamp_ms) or (
+        segment.max_timestamp,
+        segment.max_timestamp_offset - segment.base_offset,
+    )
+    offset = segment.base_offset + relative
+    if (segment.position_for(offset - 1) or (0,))[0] <= begin + HEADERS_CHUNK_BYTES or not _carries(
+        segment, offset, newer_ms
+    ):
+        return begin
+    position = search_from(segment, offset - 1)
+    return position if next(headers_from(segment, position))[1].max_timestamp < timestamp_ms else begin
+
+
+def _carries(segment: Segment, offset: int, timestamp_ms: int) -> bool:
+    """Whether the batch at `offset` has this largest timestamp, as an entry of the time index says."""
+    found = locate(segment, offset)
+    return found is not None and next(headers_from(segment, found[0]))[1].max_timestamp == timestamp_ms
 
 
 def max_timestamp_offset(segment: Segment, *, start: int, end: int) -> Found | None:
@@ -123,7 +221,7 @@ def max_timestamp_offset(segment: Segment, *, start: int, end: int) -> Found | N
     if best < 0 or found is None:
         return None
     position, batch = next(headers_from(segment, found[0]))
-    own = max(records_from(segment, position, batch, start), key=itemgetter(0), default=None)
+    own = _find_in(segment, position, batch, start, TIME_MAX)
     if batch.base_offset >= start:
         return own
     # The log starts inside this batch, so the batch's largest timestamp may belong to a deleted record.
@@ -140,8 +238,7 @@ def newest_is_true(segment: Segment) -> bool:
     require_indexes(segment)
     if segment.max_timestamp < 0:
         return True  # no record has a timestamp, so the time of the last append applies
-    found = locate(segment, segment.max_timestamp_offset)
-    if found is not None and next(headers_from(segment, found[0]))[1].max_timestamp == segment.max_timestamp:
+    if _carries(segment, segment.max_timestamp_offset, segment.max_timestamp):
         return True
     rebuild_indexes(segment)
     return False
@@ -166,21 +263,43 @@ def _before(segment: Segment, timestamp_ms: int) -> int:
     assert segment.time_index is not None
     relative = segment.time_index.before(timestamp_ms)
     entry = segment.time_index.floor(relative) if relative else None
-    if entry is None:
-        return relative
-    found = locate(segment, segment.base_offset + relative)
-    if found is not None and next(headers_from(segment, found[0]))[1].max_timestamp == entry[0]:
+    if entry is None or _carries(segment, segment.base_offset + relative, entry[0]):
         return relative
     rebuild_indexes(segment)
     return segment.time_index.before(timestamp_ms)
 
 
-def records_from(segment: Segment, position: int, batch: StoredBatch, start: int) -> Iterator[Found]:
-    """The records of a batch from the offset `start` on. A batch that cannot be decoded counts as one record."""
+def _find_in(segment: Segment, position: int, batch: StoredBatch, start: int, since_ms: int) -> Found | None:
+    """The first of `records_from` with a timestamp >= `since_ms`, or else the first newest. No record is decoded."""
+    content = _content(segment, position, batch)
+    try:
+        header = read_header(content)
+        section = section_of(content, header) if header.compression else memoryview(content)[HEADER_BYTES:]
+        found = find_time(
+            header, section, start - batch.base_offset, TIME_MIN if header.has_log_append_time else since_ms
+        )
+    except (ApiError, CorruptionError):
+        found = None
+    if found is None:
+        time_ms, offset = batch.max_timestamp, min(max(batch.base_offset, start), batch.last_offset)
+    elif found[1] < 0:
+        return None
+    else:
+        time_ms, offset = batch.max_timestamp if header.has_log_append_time else found[0], batch.base_offset + found[1]
+    return (TimestampMs(time_ms), Offset(offset), LeaderEpoch(batch.leader_epoch)) if offset >= start else None
+
+
+def _content(segment: Segment, position: int, batch: StoredBatch) -> bytes:
     content = segment.opened().read(position, batch.size)
     whole = shape_at(content, 0) if len(content) == batch.size else None
     if whole is None or not content_ok(content, whole):
         raise CorruptionError(f"{segment.path} is damaged at position {position}")
+    return content
+
+
+def records_from(segment: Segment, position: int, batch: StoredBatch, start: int) -> Iterator[Found]:
+    """The records of a batch from the offset `start` on. A batch that cannot be decoded counts as one record."""
+    content = _content(segment, position, batch)
     try:
         records = [(each.timestamp_ms, each.offset) for each in decode_records(content, check_crc=False)]
     except (ApiError, CorruptionError):

@@ -16,6 +16,7 @@ one row with last offset -1.
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from struct import Struct
@@ -25,6 +26,7 @@ from crc32c import crc32c
 
 from raftkafka.model.errors import CorruptionError, DiskFullError, NoDescriptorError
 from raftkafka.model.frozen import frozen_tuple
+from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Disk, File
 from raftkafka.record.header import CONTROL, HEADER_BYTES, TRANSACTIONAL, Buffer
 from raftkafka.record.markers import read_marker
@@ -35,7 +37,8 @@ from raftkafka.storage.segment import NAME_DIGITS, Segment, file_name
 
 SNAPSHOT_SUFFIX: Final = ".snapshot"
 VERSION: Final = 1
-CHUNK_BYTES: Final = 1 << 20
+CHUNK_BYTES: Final = 128 << 10
+"""At most 2,000 batches, which are replayed in one turn of the event loop."""
 
 _HEAD: Final = Struct(">hI")
 _COUNT: Final = Struct(">i")
@@ -58,19 +61,11 @@ class Row(NamedTuple):
 
 def encode(table: ProducerTable) -> bytes:
     """The table as a snapshot."""
+    pack = _ROW.pack
     rows = [
-        _ROW.pack(
-            producer_id,
-            entry.epoch,
-            batch.last_sequence,
-            batch.last_offset,
-            batch.last_offset - batch.base_offset,
-            batch.timestamp_ms,
-            entry.coordinator_epoch,
-            entry.open_from,
-        )
-        for producer_id, entry in table.entries.items()
-        for batch in entry.batches or (Written(-1, -1, -1, -1, entry.marked_ms),)
+        pack(producer_id, epoch, sequence, last_offset, last_offset - base_offset, timestamp_ms, marked_by, open_from)
+        for producer_id, (epoch, batches, marked_by, open_from, marked_ms) in table.entries.items()
+        for _, sequence, base_offset, last_offset, timestamp_ms in batches or (Written(-1, -1, -1, -1, marked_ms),)
     ]
     content = _COUNT.pack(len(rows)) + b"".join(rows)
     return _HEAD.pack(VERSION, crc32c(content)) + content
@@ -88,13 +83,15 @@ def rows(content: bytes) -> Iterator[Row] | None:
     return map(Row._make, _ROW.iter_unpack(content[start:]))
 
 
-def decode(content: bytes, end: int) -> ProducerTable | None:
+def decode(content: bytes, end: int, *, may_pause: bool = False) -> ProducerTable | None:
     """The table as of `end`; None for anything that is not a whole snapshot."""
     found = rows(content)
     if found is None:
         return None
     entries: dict[int, ProducerEntry] = {}
-    for producer_id, epoch, sequence, offset, delta, timestamp, marked_by, open_from in found:
+    for producer_id, epoch, sequence, offset, delta, timestamp, marked_by, open_from in (
+        sliced(found) if may_pause else found
+    ):
         before = entries.pop(producer_id, None)
         if offset < 0:
             entries[producer_id] = ProducerEntry(epoch, (), marked_by, open_from, timestamp)
@@ -207,7 +204,7 @@ class ProducerState:
 
     def drop_below(self, start: int) -> None:
         """Remove the snapshots of the deleted segments below `start`."""
-        self._remove([offset for offset in self._offsets if offset < start])
+        self._remove(self._offsets[: bisect_left(self._offsets, start)])
 
     def _remove(self, offsets: list[int]) -> None:
         for offset in offsets:
@@ -216,7 +213,9 @@ class ProducerState:
             if offset in self._unsynced:
                 self._unsynced.remove(offset)
             self._disk.remove(self._path(offset))
-        self._offsets = [offset for offset in self._offsets if offset not in offsets]
+            at = bisect_left(self._offsets, offset)
+            if self._offsets[at : at + 1] == [offset]:
+                del self._offsets[at]
 
     def _path(self, offset: int) -> str:
         return f"{self._directory}/{file_name(offset, SNAPSHOT_SUFFIX)}"
@@ -247,14 +246,15 @@ class ProducerState:
 
     # Truncation
 
-    def newest_table(self, upto: int) -> ProducerTable:
-        """The table of the newest whole snapshot at or below `upto`; empty, as of offset 0, without one."""
-        for offset in reversed(self._offsets):
-            if offset <= upto:
-                table = decode(self._disk.read_file(self._path(offset)), offset)
-                if table is not None:
-                    return table
-        return ProducerTable(0)
+    def newest_table(self, upto: int, *, may_pause: bool = False) -> ProducerTable:
+        """The table of the newest checkpoint or whole snapshot at or below `upto`; empty, as of offset 0, without one."""
+        for offset in reversed([offset for offset in self._offsets if offset <= upto]):
+            table = self.table.checkpoint(offset, upto) or decode(
+                self._disk.read_file(self._path(offset)), offset, may_pause=may_pause
+            )
+            if table is not None:
+                return table
+        return self.table.checkpoint(0, upto) or ProducerTable(0)
 
     def clear(self, end: int) -> None:
         """Reset the state for an empty log that starts at `end`."""

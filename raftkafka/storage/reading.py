@@ -18,12 +18,13 @@ from raftkafka.ports.disk import Disk, File
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.replica.epochs import EpochHistory
 from raftkafka.storage.batches import StoredBatch, shape_at, sound_run, walk
-from raftkafka.storage.index import RELATIVE_MAX
+from raftkafka.storage.lookup import load_indexes
 from raftkafka.storage.segment import Segment
 from raftkafka.storage.segments import Segments
 
+__all__ = ["LogReader", "ReadResult", "load_indexes"]
+
 HINTS_MAX: Final = 64
-REBUILD_CHUNK_BYTES: Final = 4 << 20
 
 
 @frozen
@@ -204,29 +205,3 @@ class LogReader:
         if len(hints) >= HINTS_MAX and offset not in hints:
             del hints[next(iter(hints))]
         hints[offset] = (segment, position)
-
-
-async def load_indexes(disk: Disk, segment: Segment, *, rebuild: bool) -> None:
-    """Load the indexes of a closed `segment`, or rebuild them from its batches if the files are unusable.
-
-    A rebuild stops at the first damaged batch. The read that reaches that batch reports the damage.
-    """
-    if not rebuild and segment.load_indexes():
-        return
-    # Build on a copy, because other readers use the segment while this one waits for the disk.
-    rebuilt = segment.without_indexes()
-    position, size = 0, segment.size
-    while position < size:
-        chunk = await disk.read_cold(segment.opened(), position, min(REBUILD_CHUNK_BYTES, size - position))
-        advance = 0
-        for batch in walk(chunk):
-            if batch.size > size - position - batch.position:
-                break
-            if batch.last_offset - segment.base_offset > RELATIVE_MAX:
-                break  # a damaged offset, which the checksum does not cover and the index cannot hold
-            rebuilt.note(batch, position + batch.position)
-            advance = batch.position + batch.size
-        if advance == 0:
-            break
-        position += advance
-    segment.adopt_indexes(rebuilt)

@@ -14,15 +14,23 @@ from raftkafka.storage.segment import Segment
 from raftkafka.storage.segments import Segments
 
 
-def removable(segments: Segments, config: LogConfig, *, now_ms: int, high_watermark: int, log_start_offset: int) -> int:
-    """The number of oldest segments that retention may delete at `now_ms`.
+def removable(
+    segments: Segments,
+    config: LogConfig,
+    *,
+    now_ms: int,
+    high_watermark: int,
+    log_start_offset: int,
+    most: int | None = None,
+) -> int:
+    """The number of oldest segments that retention may delete at `now_ms`, up to `most`.
 
     If that is all of them, the caller must roll the active segment first. An empty active segment never counts.
     """
     count = 0
-    left_bytes = segments.size_bytes
+    left_bytes = segments.size_bytes if config.retention_bytes >= 0 else 0
     for oldest, following in pairwise(segments):
-        if following.base_offset > high_watermark:
+        if following.base_offset > high_watermark or count == most:
             return count
         left_bytes -= oldest.size
         passed = following.base_offset <= log_start_offset
@@ -30,7 +38,7 @@ def removable(segments: Segments, config: LogConfig, *, now_ms: int, high_waterm
             return count
         count += 1
     active = segments.active
-    if active.size and active.next_offset <= high_watermark:
+    if active.size and active.next_offset <= high_watermark and count != most:
         count += _exceeds_size(config, 0) or _is_too_old(segments, active, config, now_ms)
     return count
 

@@ -1,6 +1,6 @@
 """Scans an unverified segment: finds the end of its valid batches and classifies the bytes after them.
 
-Layer 2. Files are read in steps of a few MiB, off the loop.
+Layer 2. Files are read off the loop, in steps of a few MiB or a few thousand batches.
 """
 
 from __future__ import annotations
@@ -12,12 +12,14 @@ from raftkafka.ports.disk import Disk
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.replica.aborted import Aborted
 from raftkafka.replica.producers import ProducerTable
-from raftkafka.storage.batches import BATCH_BYTES_MAX, StoredBatch, content_ok, find_valid, shape_at
+from raftkafka.storage.batches import StoredBatch, content_ok, find_valid, shape_at
 from raftkafka.storage.index import RELATIVE_MAX
 from raftkafka.storage.producer_state import note_batch
 from raftkafka.storage.segment import Segment
 
 CHUNK_BYTES: Final = 4 << 20
+STEP_BATCHES: Final = 2_000
+"""The most batches that are checked in one turn of the event loop."""
 PAGE_BYTES: Final = 4096
 ZEROS_MIN: Final = 16
 """Longer than any run of zeros that small offsets and sequences produce in a batch header."""
@@ -42,7 +44,7 @@ class Walk:
 
 
 async def walk_segment(disk: Disk, segment: Segment, walk: Walk, *, sparse: bool) -> None:
-    """Check every batch and index it; the file is read in steps of a few MiB, off the loop.
+    """Check every batch and index it.
 
     `sparse`: compaction may have removed batches, so offsets increase but need not be consecutive.
     """
@@ -54,9 +56,8 @@ async def walk_segment(disk: Disk, segment: Segment, walk: Walk, *, sparse: bool
     count = CHUNK_BYTES
     while position < file_bytes:
         chunk = await disk.read_cold(file, position, min(count, file_bytes - position))
-        count = CHUNK_BYTES
         within = 0
-        while True:
+        for _ in range(STEP_BATCHES):
             rest = file_bytes - position - within
             state, batch = _next(chunk, within, rest=rest, expected=walk.next_offset, sparse=sparse)
             if batch is not None and batch.last_offset - segment.base_offset > RELATIVE_MAX:
@@ -76,7 +77,9 @@ async def walk_segment(disk: Disk, segment: Segment, walk: Walk, *, sparse: bool
             within += batch.size
             walk.valid_end, walk.next_offset = position + within, batch.last_offset + 1
         position += within
-        if state == "more":
+        if state == "good":
+            count = min(CHUNK_BYTES, 2 * within)  # the batches are small, so most of a full chunk would be read twice
+        elif state == "more":
             count = max(CHUNK_BYTES, batch.size if batch is not None else 0)
         elif state == "bad":
             walk.damaged_at = position
@@ -149,30 +152,29 @@ async def valid_after(disk: Disk, segment: Segment, position: int, offset: int) 
     file = segment.opened()
     position += 1
     while position < file.size:
-        # Windows overlap by the largest batch, so a batch that crosses a boundary is not missed.
         chunk = await disk.read_cold(file, position, min(CHUNK_BYTES, file.size - position))
         if find_valid(chunk, 0, offset_min=offset + 1) is not None:
             return True
         if len(chunk) < CHUNK_BYTES:
             return False
-        candidate = _unfinished(chunk, offset)
-        position += candidate or len(chunk) - HEADER_BYTES
-        if candidate == 0:
+        # Windows overlap only by one header. A batch that extends past its window is read on its own.
+        batch = _unfinished(chunk, offset, file.size - position)
+        if batch is None:
+            position += len(chunk) - HEADER_BYTES
             continue
-        chunk = await disk.read_cold(file, position, min(BATCH_BYTES_MAX, file.size - position))
-        batch = shape_at(chunk, 0)
-        if batch is not None and batch.size <= len(chunk) and content_ok(chunk, batch):
+        position += batch.position
+        if content_ok(await disk.read_cold(file, position, batch.size), batch._replace(position=0)):
             return True
         position += 1
     return False
 
 
-def _unfinished(chunk: bytes, offset: int) -> int:
-    """The position of the first plausible batch that extends past `chunk`, or 0 if there is none."""
-    at = chunk.find(b"\x02", 17)
+def _unfinished(chunk: bytes, offset: int, rest: int) -> StoredBatch | None:
+    """The first plausible batch that extends past `chunk`, but not past the `rest` bytes of the file."""
+    at = chunk.find(b"\x02", 16)
     while at >= 0 and at - 16 + HEADER_BYTES <= len(chunk):
         batch = shape_at(chunk, at - 16)
-        if batch is not None and batch.base_offset > offset and at - 16 + batch.size > len(chunk):
-            return at - 16
+        if batch is not None and batch.base_offset > offset and len(chunk) < batch.position + batch.size <= rest:
+            return batch
         at = chunk.find(b"\x02", at + 1)
-    return 0
+    return None

@@ -60,6 +60,7 @@ class Segment:
         "max_timestamp",
         "max_timestamp_offset",
         "next_offset",
+        "rebuilding",
         "size",
         "syncing_size",
         "time_index",
@@ -82,6 +83,8 @@ class Segment:
         self.file: File | None = None
         self.index: OffsetIndex | None = None
         self.time_index: TimeIndex | None = None
+        self.rebuilding: Segment | None = None
+        """The copy on which new indexes are being built. Every reader that needs them continues the same one."""
         self.max_timestamp: int = NO_TIMESTAMP
         self.max_timestamp_offset = base_offset
         self.first_timestamp: int | None = None
@@ -199,7 +202,7 @@ class Segment:
 
     def adopt_indexes(self, other: Segment) -> None:
         """Adopt the indexes built on `other`. The time index of a closed segment ends with its largest timestamp."""
-        self.index, self.time_index = other.index, other.time_index
+        self.index, self.time_index, self.rebuilding = other.index, other.time_index, None
         self.max_timestamp, self.max_timestamp_offset = other.max_timestamp, other.max_timestamp_offset
         self._finish_time_index()
 
@@ -284,6 +287,7 @@ class Segment:
         The largest timestamp falls back to the last time index entry. The caller must account for later batches.
         """
         self.opened().truncate(size)
+        self.rebuilding = None
         if self.index is not None and self.time_index is not None:
             self.index.truncate(next_offset - self.base_offset)
             self.time_index.truncate(next_offset - self.base_offset)

@@ -161,6 +161,8 @@ class Segments:
 
         After a crash the truncated bytes may reappear among newer ones, so recovery must check this segment.
         """
+        if not self._dirty:
+            return None
         return min((segment.base_offset for segment in self._dirty if not segment.cut_is_synced), default=None)
 
     def begin_sync(self) -> list[File]:

@@ -11,7 +11,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Iterator
 from itertools import chain, islice, takewhile
-from operator import itemgetter
+from operator import attrgetter, itemgetter
 from typing import Final
 
 from raftkafka.model.errors import ApiError, CorruptionError
@@ -39,6 +39,7 @@ def first_since(segments: Segments, timestamp_ms: int, *, start: int, end: int) 
         ):
             continue  # even the next segment is too old
         segments.touch(segment)
+        lookup.between_reads(segment)
         found = lookup.offset_for_timestamp(segment, timestamp_ms, start=start, end=end)
         if _has_wrong_headers(segment):
             below = end if found is None else found[1]
@@ -53,12 +54,15 @@ def newest(segments: Segments, *, start: int, end: int) -> Found | None:
     """The first of the records in [start, end) that have the largest timestamp."""
     best: Found | None = None
     overlapping = _overlapping(segments, start, end)
-    for segment in overlapping:
-        if best is None or segment.max_timestamp > best[0]:
-            segments.touch(segment)
-            found = lookup.max_timestamp_offset(segment, start=start, end=end)
-            if found is not None and (best is None or found[0] > best[0]):
-                best = found
+    # The sort is stable, so the earlier of two segments with the same timestamp comes first.
+    for segment in sorted(overlapping, key=attrgetter("max_timestamp"), reverse=True):
+        if best is not None and (segment.max_timestamp, -segment.base_offset) <= (best[0], -best[1]):
+            break
+        segments.touch(segment)
+        lookup.between_reads(segment)
+        found = lookup.max_timestamp_offset(segment, start=start, end=end)
+        if found is not None and (best is None or (found[0], -found[1]) > (best[0], -best[1])):
+            best = found
     if overlapping:
         segments.touch(last := overlapping[-1])
         if _has_wrong_headers(last):
@@ -139,4 +143,5 @@ def _near(segment: Segment, offset: int, start: int, end: int) -> Iterator[Found
         if position > stop or batch.base_offset >= end:
             return
         if batch.last_offset >= start:
+            lookup.between_reads(segment)
             yield from takewhile(lambda each: each[1] < end, lookup.records_from(segment, position, batch, start))

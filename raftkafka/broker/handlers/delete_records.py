@@ -15,6 +15,7 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.delete_records import (
     TO_HIGH_WATERMARK,
     DeleteRecords,
@@ -25,6 +26,7 @@ from raftkafka.model.api.delete_records import (
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_EPOCH, Offset, TopicIdPartition
+from raftkafka.model.slices import sliced
 from raftkafka.model.topics import INTERNAL_TOPICS
 
 POLL_S: Final = 0.1
@@ -48,26 +50,40 @@ class DeleteRecordsHandler:
         self._has_lease = has_lease
 
     async def __call__(self, context: RequestContext, request: DeleteRecords) -> DeleteRecordsResponse:
-        deadline = asyncio.get_running_loop().time() + min(max(0, request.timeout_ms) / 1000, WAIT_MAX_S)
+        loop = asyncio.get_running_loop()
+        deadline = loop.time() + min(max(0, request.timeout_ms) / 1000, WAIT_MAX_S)
         answers: list[DeleteRecordsPartitionResponse | None] = [None] * len(request.partitions)
         raised: dict[int, tuple[Partition, Offset]] = {}
-        for at, wanted in enumerate(request.partitions):
-            try:
-                raised[at] = self._raise(wanted)
-            except ApiError as error:
-                answers[at] = _refusal(wanted, error)
+
+        def raise_all() -> None:
+            for at, wanted in enumerate(sliced(request.partitions)):
+                try:
+                    raised[at] = self._raise(wanted)
+                except ApiError as error:
+                    answers[at] = _refusal(wanted, error)
+
+        def answer_from(first: int, failure: ApiError | None) -> int | None:
+            """Answer the rows in order. Return the first one that has to wait."""
+            for at in sliced(range(first, len(answers))):
+                if at in raised:
+                    wanted = request.partitions[at]
+                    answers[at] = _refusal(wanted, failure) if failure else self._answer(wanted, *raised[at], deadline)
+                    if answers[at] is None:
+                        return at
+            return None
+
+        await in_slices(raise_all)
+        failure = None
         try:
-            await self._save([partition for partition, _ in raised.values()])
+            await self._save(dict.fromkeys([partition for partition, _ in raised.values()]))
         except StorageError as error:
             # The log start moved but may not be durable; a retry settles it.
-            for at in raised:
-                answers[at] = _refusal(
-                    request.partitions[at], ApiError(ErrorCode.KAFKA_STORAGE_ERROR, f"not durable: {error}")
-                )
-            raised.clear()
-        for at, (partition, offset) in raised.items():
-            answers[at] = await self._follow_up(request.partitions[at], partition, offset, deadline)
-        return DeleteRecordsResponse(partitions=tuple(answer for answer in answers if answer is not None))
+            failure = ApiError(ErrorCode.KAFKA_STORAGE_ERROR, f"not durable: {error}")
+        waiting = await in_slices(answer_from, 0, failure)
+        while waiting is not None:
+            await raised[waiting][0].log_starts_moved(timeout_s=max(0.0, min(POLL_S, deadline - loop.time())))
+            waiting = await in_slices(answer_from, waiting, None)
+        return DeleteRecordsResponse(partitions=tuple([answer for answer in answers if answer is not None]))
 
     def _raise(self, wanted: DeleteRecordsPartition) -> tuple[Partition, Offset]:
         """Raise the log start in memory.
@@ -86,25 +102,22 @@ class DeleteRecordsHandler:
             raise ApiError(ErrorCode.INVALID_TOPIC_EXCEPTION, f"{partition.topic} is an internal topic")
         return partition, partition.delete_records_before(None if wanted.offset == TO_HIGH_WATERMARK else wanted.offset)
 
-    async def _follow_up(
+    def _answer(
         self, wanted: DeleteRecordsPartition, partition: Partition, offset: Offset, deadline: float
-    ) -> DeleteRecordsPartitionResponse:
-        """Wait until every live replica begins at `offset` or later."""
-        loop = asyncio.get_running_loop()
-        while True:
-            try:
-                partition.check_leader(NO_EPOCH)
-            except ApiError as error:
-                return _refusal(wanted, error)
-            low_watermark = partition.low_watermark(self._store.image.is_active)
-            if low_watermark >= offset:
-                return DeleteRecordsPartitionResponse(
-                    topic_id=wanted.topic_id, partition=wanted.partition, low_watermark=low_watermark
-                )
-            left_s = deadline - loop.time()
-            if left_s <= 0:
-                return _refusal(wanted, ApiError(ErrorCode.REQUEST_TIMED_OUT, "a replica has not confirmed it yet"))
-            await partition.log_starts_moved(timeout_s=min(POLL_S, left_s))
+    ) -> DeleteRecordsPartitionResponse | None:
+        """None until every live replica begins at `offset` or later, or the deadline has passed."""
+        try:
+            partition.check_leader(NO_EPOCH)
+        except ApiError as error:
+            return _refusal(wanted, error)
+        low_watermark = partition.low_watermark(self._store.image.is_active)
+        if low_watermark >= offset:
+            return DeleteRecordsPartitionResponse(
+                topic_id=wanted.topic_id, partition=wanted.partition, low_watermark=low_watermark
+            )
+        if asyncio.get_running_loop().time() >= deadline:
+            return _refusal(wanted, ApiError(ErrorCode.REQUEST_TIMED_OUT, "a replica has not confirmed it yet"))
+        return None
 
 
 def _refusal(wanted: DeleteRecordsPartition, error: ApiError) -> DeleteRecordsPartitionResponse:

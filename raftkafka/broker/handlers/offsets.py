@@ -35,6 +35,8 @@ from raftkafka.model.ids import (
     TopicId,
     TopicIdPartition,
 )
+from raftkafka.model.slices import sliced
+from raftkafka.storage.log import LogChangedError
 
 
 class OffsetsHandler:
@@ -48,7 +50,7 @@ class OffsetsHandler:
             partitions=tuple(
                 [
                     self._list_one(wanted, replica=replica, committed=request.isolation_level == READ_COMMITTED)
-                    for wanted in request.partitions
+                    for wanted in sliced(request.partitions)
                 ]
             )
         )
@@ -58,8 +60,12 @@ class OffsetsHandler:
     ) -> ListOffsetsPartitionResponse:
         partition: Partition | None = None
         try:
-            partition = self._leading(wanted.topic_id, wanted.partition, wanted.current_leader_epoch)
-            return self._find(partition, wanted, replica=replica, committed=committed)
+            while True:
+                partition = self._leading(wanted.topic_id, wanted.partition, wanted.current_leader_epoch)
+                try:
+                    return self._find(partition, wanted, replica=replica, committed=committed)
+                except LogChangedError:
+                    continue
         except ApiError as error:
             code = error.code
         except (CorruptionError, StorageError) as error:
@@ -88,6 +94,9 @@ class OffsetsHandler:
                 found = log.max_timestamp_offset(end)
             else:
                 found = log.offset_for_timestamp(wanted.timestamp, end=end)
+            partition.check_leader(wanted.current_leader_epoch)  # the search may have paused
+            if found is not None and found[1] < log.log_start_offset:
+                raise LogChangedError
             timestamp, offset, epoch = found if found is not None else (NO_TIMESTAMP, NO_OFFSET, NO_EPOCH)
         else:
             raise ApiError(ErrorCode.INVALID_REQUEST, f"timestamp {wanted.timestamp} has no meaning")
@@ -103,7 +112,7 @@ class OffsetsHandler:
         self, context: RequestContext, request: OffsetForLeaderEpoch
     ) -> OffsetForLeaderEpochResponse:
         return OffsetForLeaderEpochResponse(
-            partitions=tuple([self._epoch_end(context, wanted) for wanted in request.partitions])
+            partitions=tuple([self._epoch_end(context, wanted) for wanted in sliced(request.partitions)])
         )
 
     def _epoch_end(

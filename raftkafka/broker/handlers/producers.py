@@ -19,6 +19,7 @@ from raftkafka.model.api.producers import (
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_PRODUCER_ID, LeaderEpoch, Offset, ProducerId, TimestampMs, TopicIdPartition
+from raftkafka.model.slices import sliced
 
 
 class ProducersHandler:
@@ -60,7 +61,9 @@ class ProducersHandler:
         return InitProducerIdResponse(producer_id=transaction.producer_id, producer_epoch=transaction.producer_epoch)
 
     def describe(self, _: RequestContext, request: DescribeProducers) -> DescribeProducersResponse:
-        return DescribeProducersResponse(partitions=tuple([self._describe(each) for each in request.partitions]))
+        return DescribeProducersResponse(
+            partitions=tuple([self._describe(each) for each in sliced(request.partitions)])
+        )
 
     def _describe(self, wanted: ProducersPartition) -> PartitionProducers:
         try:
@@ -82,7 +85,7 @@ class ProducersHandler:
                         coordinator_epoch=LeaderEpoch(entry.coordinator_epoch),
                         current_txn_start_offset=Offset(entry.open_from),
                     )
-                    for producer_id, entry in partition.log.producers.entries.items()
+                    for producer_id, entry in sliced(partition.log.producers.entries.copy().items())
                 ]
             ),
         )

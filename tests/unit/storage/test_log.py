@@ -23,6 +23,7 @@ from raftkafka.record.iterate import decode_records
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.log import Log
 from raftkafka.storage.open_segments import OpenSegments
+from raftkafka.storage.segment import Segment
 from tests.example_counts import examples
 
 SMALL = {"segment_bytes": 1_000, "index_interval_bytes": 200}
@@ -146,18 +147,14 @@ async def test_a_batch_larger_than_the_limit_is_read_only_when_one_is_wanted(log
     assert len(log.read(0, max_bytes=100, end=1, min_one=False).records) == 0
 
 
-async def test_a_sequential_reader_needs_no_index(logs, disk):
+async def test_a_sequential_reader_needs_no_index(logs, disk, monkeypatch):
     log = await logs.open(disk, segment_bytes=500, index_interval_bytes=0)
-    for _ in range(20):
-        logs.append(log, b"value")
+    written = [logs.append(log, b"value") for _ in range(20)]
     assert log.segment_count > 2
-    disk.cold = True
-    assert log.read(0, max_bytes=100, end=20) is None
-    disk.cold = False
-    offset = 0
-    while offset < 20:
-        result = log.read(offset, max_bytes=200, end=20)
-        offset = result.next_offset
+    searches, search = [], Segment.position_for
+    monkeypatch.setattr(Segment, "position_for", lambda each, offset: searches.append(offset) or search(each, offset))
+    assert await logs.read_all(log, max_bytes=200) == written
+    assert searches == [0]  # only the first read has no position to continue from
 
 
 @pytest.mark.parametrize("what", ["overlap", "damage", "torn", "empty", "older epoch"])

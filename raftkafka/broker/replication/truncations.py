@@ -1,0 +1,47 @@
+"""Prepares deep truncations in the background, one log at a time.
+
+Layer 3. A truncation is one atomic step, and needs the producer state at the new log end. If that means reading the log,
+the fetcher pauses the partition and asks again. The leader then repeats where the logs diverge.
+"""
+
+from __future__ import annotations
+
+import asyncio
+
+from raftkafka.broker import background
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.turns import in_slices
+from raftkafka.model.errors import CorruptionError, StorageError
+from raftkafka.model.ids import Offset
+
+
+class Truncations:
+    def __init__(self) -> None:
+        self._wanted: dict[Partition, Offset] = {}
+        self._task: asyncio.Task[None] | None = None
+
+    def is_ready(self, partition: Partition, offset: Offset) -> bool:
+        """Whether `Log.truncate_to(offset)` is quick now. If not, it will be later."""
+        if partition.log.is_ready_to_truncate(offset):
+            return True
+        self._wanted[partition] = offset
+        if self._task is None or self._task.done():
+            self._task = background.start(self._prepare(), name="preparation of truncations")
+        return False
+
+    def stop(self) -> None:
+        self._wanted.clear()
+        if self._task is not None:
+            self._task.cancel()
+            self._task = None
+
+    async def _prepare(self) -> None:
+        while self._wanted:
+            partition, offset = next(iter(self._wanted.items()))
+            try:
+                await partition.log.prepare_truncation(offset, in_slices)
+            except CorruptionError as error:
+                partition.take_offline(error)
+            except StorageError as error:
+                partition.device_failed(error)
+            del self._wanted[partition]
