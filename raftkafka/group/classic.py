@@ -28,6 +28,7 @@ from raftkafka.group.effects import (
 )
 from raftkafka.group.members import NEVER, Member, Members
 from raftkafka.group.records import StoredGroup
+from raftkafka.group.subscriptions import Subscriptions
 from raftkafka.model.api.group_members import (
     JoinGroup,
     JoinGroupProtocol,
@@ -36,7 +37,7 @@ from raftkafka.model.api.group_members import (
     SyncGroupResponse,
 )
 from raftkafka.model.api.groups import GroupEvent
-from raftkafka.model.errors import ErrorCode, ProtocolError
+from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_GENERATION, NO_MEMBER, NO_TIMESTAMP, GenerationId, MemberId, TimestampMs
 
 NEW_MEMBER_JOIN_TIMEOUT_S: Final = 300.0
@@ -68,10 +69,9 @@ class ClassicMembership:
         self.leader: MemberId | None = None
         self.members = Members()
         self.state_since_ms: TimestampMs = NO_TIMESTAMP
-        self.subscribed_topics: frozenset[str] | None = None
-        """The topics that the current generation subscribes to; None if the members' metadata does not reveal them."""
+        self.subscriptions = Subscriptions()
         self.history: deque[GroupEvent] = deque(maxlen=HISTORY_MAX)
-        self.rebalances = 0
+        self._rebalances = 0
         self._limits = limits
         self._pending: dict[MemberId, float] = {}
         self._join_ends_s = NEVER
@@ -259,8 +259,8 @@ class ClassicMembership:
             min(self._pending.values(), default=NEVER),
         )
 
-    def expire(self, now: Now) -> list[Effect]:
-        """Handle expired sessions, and joins and syncs that have timed out."""
+    def expire(self, now: Now, *, gap_s: float = 0.0) -> list[Effect]:
+        """Handle expired sessions, and joins and syncs that have timed out. `due_s` is then at least `gap_s` away."""
         for member_id in [each for each, deadline_s in self._pending.items() if deadline_s <= now.loop_s]:
             del self._pending[member_id]
         for member in self.members:
@@ -271,7 +271,7 @@ class ClassicMembership:
         if self._join_ends_s <= now.loop_s:
             self._join_is_over(now)
         self._complete_join_when_all_are_here(now)
-        self.due_s = self.next_deadline_s
+        self.due_s = max(self.next_deadline_s, now.loop_s + gap_s)
         return self._drained()
 
     def stored(self, purpose: Purpose, error: ErrorCode, *, now: Now) -> list[Effect]:
@@ -294,6 +294,11 @@ class ClassicMembership:
             self._drop_join(member, error)
             self._drop_sync(member, error)
         return self._drained()
+
+    def take_rebalances(self) -> int:
+        """The number of generations with members that have begun since the last call."""
+        count, self._rebalances = self._rebalances, 0
+        return count
 
     def die(self) -> None:
         """Mark the group as being deleted. New requests get a retriable error."""
@@ -510,13 +515,13 @@ class ClassicMembership:
         if not self.members:
             self.leader = None
             self.protocol = None
-            self.subscribed_topics = None
+            self.subscriptions = Subscriptions()
             self._become(_S.EMPTY, f"no members are left{without}", now)
             self._store(EmptinessOf(generation=self.generation))
             return
         self.protocol = self.members.elect_protocol()
         self._read_subscriptions()
-        self.rebalances += 1
+        self._rebalances += 1
         self._become(_S.COMPLETING_REBALANCE, f"{_members(len(here))} joined{without}", now)
         self._sync_ends_s = now.loop_s + self._longest_rebalance_s()
         self._is_due(self._sync_ends_s)
@@ -576,7 +581,7 @@ class ClassicMembership:
         self._drop_sync(member, _E.UNKNOWN_MEMBER_ID)
         self.members.remove(member_id)
         if self.leader == member_id:
-            self.leader = next((each.member_id for each in self.members), None)
+            self.leader = self.members.first
 
     # Answers
 
@@ -658,16 +663,9 @@ class ClassicMembership:
         )
 
     def _read_subscriptions(self) -> None:
-        self.subscribed_topics = None
-        if self.protocol_type != consumer_protocol.PROTOCOL_TYPE or self.protocol is None:
-            return
-        topics: set[str] = set()
-        try:
-            for member in self.members:
-                topics.update(consumer_protocol.decode_subscription(member.metadata(self.protocol)).topics)
-        except ProtocolError:
-            return  # another protocol that uses the consumer protocol's name
-        self.subscribed_topics = frozenset(topics)
+        self.subscriptions = Subscriptions()
+        if self.protocol_type == consumer_protocol.PROTOCOL_TYPE and self.protocol is not None:
+            self.subscriptions = Subscriptions([each.metadata(self.protocol) for each in self.members])
 
     def _drained(self) -> list[Effect]:
         out, self._out = self._out, []

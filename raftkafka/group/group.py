@@ -6,15 +6,14 @@ committed.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from raftkafka.group import consumer_protocol
 from raftkafka.group.classic import ClassicMembership
 from raftkafka.group.effects import GroupLimits, GroupState, Now
 from raftkafka.group.offsets import NO_TOPICS, CommittedOffsets, Place
 from raftkafka.group.records import CommittedOffset, GroupLogRecord, GroupRecord, OffsetRecord
 from raftkafka.model.api.committed_offsets import (
-    OffsetCommit,
-    OffsetCommitPartitionResponse,
-    OffsetCommitTopicResponse,
     OffsetDelete,
     OffsetDeletePartitionResponse,
     OffsetDeleteTopicResponse,
@@ -26,18 +25,10 @@ from raftkafka.model.api.committed_offsets import (
 from raftkafka.model.api.groups import DescribedGroup, DescribedMember, ListedGroup
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import GroupId, PartitionIndex
-from raftkafka.model.kafka_types import STRING_MAX_BYTES
+from raftkafka.model.ids import NO_TIMESTAMP, GroupId, PartitionIndex
+from raftkafka.model.slices import sliced
 
 _E = ErrorCode
-
-
-@frozen
-class CommitDecision:
-    """The records to append, and the response to send once they are committed."""
-
-    records: tuple[OffsetRecord, ...]
-    topics: tuple[OffsetCommitTopicResponse, ...]
 
 
 @frozen
@@ -60,111 +51,75 @@ class Group:
 
     # Offsets
 
-    def decide_commit(
-        self, request: OffsetCommit, *, metadata_max_bytes: int, now: Now, in_transaction: bool = False
-    ) -> CommitDecision:
-        error = self.membership.may_commit(
-            request.member_id, request.group_instance_id, request.generation_id, now=now, in_transaction=in_transaction
-        )
-        records: list[OffsetRecord] = []
-        topics: list[OffsetCommitTopicResponse] = []
-        for topic in request.topics:
-            answers: list[OffsetCommitPartitionResponse] = []
-            for each in topic.partitions:
-                metadata = each.committed_metadata or ""
-                refusal = error
-                if refusal is _E.NONE and _is_too_long(metadata, metadata_max_bytes):
-                    refusal = _E.OFFSET_METADATA_TOO_LARGE
-                answers.append(OffsetCommitPartitionResponse(partition=each.partition, error_code=refusal))
-                if refusal is not _E.NONE:
-                    continue
-                value = CommittedOffset(
-                    offset=each.committed_offset,
-                    leader_epoch=each.committed_leader_epoch,
-                    metadata=metadata,
-                    commit_timestamp_ms=now.wall_ms,
-                )
-                records.append(
-                    OffsetRecord(group_id=self.group_id, topic=topic.name, partition=each.partition, value=value)
-                )
-            topics.append(OffsetCommitTopicResponse(name=topic.name, partitions=tuple(answers)))
-        return CommitDecision(records=tuple(records), topics=tuple(topics))
-
     def fetch(self, wanted: OffsetFetchGroup, *, require_stable: bool = False) -> OffsetFetchGroupResponse:
-        """`require_stable` withholds offsets that an open transaction is about to replace (KIP-447)."""
-        asked: dict[str, list[OffsetFetchPartitionResponse]] = {}
+        """The offsets as they are at the time of the call; may pause after that.
 
-        def fetched(topic: str, partition: PartitionIndex) -> OffsetFetchPartitionResponse:
-            if require_stable and self.offsets.is_undecided(topic, partition):
-                return OffsetFetchPartitionResponse(partition=partition, error_code=_E.UNSTABLE_OFFSET_COMMIT)
-            return _fetched(partition, self.offsets.get(topic, partition))
-
+        `require_stable` withholds offsets that an open transaction is about to replace (KIP-447).
+        """
+        names = None if wanted.topics is None else {each.name for each in wanted.topics}
+        known = self.offsets.copied(names, require_stable=require_stable)
+        places: Iterable[tuple[str, Iterable[PartitionIndex]]]
         if wanted.topics is None:
-            places = self.offsets.shown if require_stable else [place for place, _ in self.offsets]
-            for topic, partition in places:
-                asked.setdefault(topic, []).append(fetched(topic, partition))
+            places = ((name, sorted(known[name])) for name in sorted(known))
         else:
-            for each in wanted.topics:
-                asked.setdefault(each.name, []).extend(fetched(each.name, partition) for partition in each.partitions)
-        return OffsetFetchGroupResponse(
-            group_id=self.group_id,
-            topics=tuple([OffsetFetchTopicResponse(name=name, partitions=tuple(rows)) for name, rows in asked.items()]),
-        )
+            places = ((each.name, each.partitions) for each in wanted.topics)
+        asked: dict[str, list[OffsetFetchPartitionResponse]] = {}
+        for name, partitions in sliced(places):
+            offsets = known.get(name, {})
+            asked.setdefault(name, []).extend([_fetched(offsets, each) for each in sliced(partitions)])
+        topics = [OffsetFetchTopicResponse(name=name, partitions=tuple(rows)) for name, rows in sliced(asked.items())]
+        return OffsetFetchGroupResponse(group_id=self.group_id, topics=tuple(topics))
 
     def decide_delete_offsets(self, request: OffsetDelete) -> DeleteDecision:
-        """KIP-496: while the group has members, only offsets of unsubscribed topics can be deleted."""
+        """KIP-496: while the group has members, only offsets of unsubscribed topics can be deleted.
+
+        May pause. The decision holds as long as the group's state and generation stay the same.
+        """
         membership = self.membership
-        subscribed = NO_TOPICS
+        membership.subscriptions.read()
+        subscribed: frozenset[str] | None = NO_TOPICS
         if membership.state is GroupState.DEAD:
             return DeleteDecision(error_code=_E.GROUP_ID_NOT_FOUND)
         if membership.state is not GroupState.EMPTY:
             if membership.protocol_type != consumer_protocol.PROTOCOL_TYPE:
                 return DeleteDecision(error_code=_E.NON_EMPTY_GROUP)
-            known = membership.subscribed_topics
-            # If the subscriptions are unknown, treat every topic as subscribed.
-            subscribed = frozenset(topic.name for topic in request.topics) if known is None else known
-        records: list[OffsetRecord] = []
+            subscribed = membership.subscriptions.topics
+        places: dict[Place, None] = {}
         topics: list[OffsetDeleteTopicResponse] = []
-        for topic in request.topics:
-            refusal = _E.GROUP_SUBSCRIBED_TO_TOPIC if topic.name in subscribed else _E.NONE
-            topics.append(
-                OffsetDeleteTopicResponse(
-                    name=topic.name,
-                    partitions=tuple(
-                        [OffsetDeletePartitionResponse(partition=each, error_code=refusal) for each in topic.partitions]
-                    ),
-                )
-            )
-            if refusal is _E.NONE:
-                wanted = {(topic.name, each) for each in topic.partitions}
-                records += self._tombstones([place for place in self.offsets.places if place in wanted])
-        return DeleteDecision(records=tuple(records), topics=tuple(topics))
+        for topic in sliced(request.topics):
+            # If the subscriptions are unknown, treat every topic as subscribed.
+            refusal = _E.GROUP_SUBSCRIBED_TO_TOPIC if subscribed is None or topic.name in subscribed else _E.NONE
+            rows: list[OffsetDeletePartitionResponse] = []
+            for each in sliced(topic.partitions):
+                rows.append(OffsetDeletePartitionResponse(partition=each, error_code=refusal))
+                if refusal is _E.NONE and self.offsets.has(topic.name, each):
+                    places[topic.name, each] = None
+            topics.append(OffsetDeleteTopicResponse(name=topic.name, partitions=tuple(rows)))
+        return DeleteDecision(records=tuple(self.tombstones(sliced(places))), topics=tuple(topics))
 
-    def offsets_of_topics(self, gone: frozenset[str]) -> list[OffsetRecord]:
-        """Tombstones for the offsets of deleted topics."""
-        return self._tombstones([place for place in self.offsets.places if place[0] in gone])
-
-    def decide_expiry(self, *, retention_ms: int, now: Now) -> tuple[GroupLogRecord, ...]:
-        """Tombstones for offsets unused for `retention_ms`, and for the group if nothing remains (KIP-211)."""
+    def expired(self, *, retention_ms: int, now: Now, among: list[Place] | None = None) -> list[Place]:
+        """The offsets that are unused for `retention_ms` (KIP-211), and those of deleted topics."""
         membership = self.membership
-        over: list[Place] = []
-        if membership.protocol_type is None:
-            # With manual assignment, each offset expires relative to its own commit time.
-            over = self.offsets.expired(now_ms=now.wall_ms, retention_ms=retention_ms)
-        elif membership.state is GroupState.EMPTY:
-            over = self.offsets.expired(
-                now_ms=now.wall_ms, retention_ms=retention_ms, since_ms=membership.state_since_ms
-            )
-        elif membership.state is GroupState.STABLE and membership.subscribed_topics is not None:
-            over = self.offsets.expired(
-                now_ms=now.wall_ms, retention_ms=retention_ms, spared=membership.subscribed_topics
-            )
-        records: list[GroupLogRecord] = [*self._tombstones(over)]
-        if membership.is_idle and len(over) == len(self.offsets.places):
-            records.append(GroupRecord(group_id=self.group_id, value=None))
-        return tuple(records)
+        since_ms, spared = NO_TIMESTAMP, NO_TOPICS
+        # Without a protocol type the assignment is manual, and each offset expires relative to its own commit time.
+        if membership.protocol_type is not None:
+            if membership.state is GroupState.EMPTY:
+                since_ms = membership.state_since_ms
+            elif membership.state is GroupState.STABLE and (topics := membership.subscriptions.topics) is not None:
+                spared = topics
+            else:
+                return self.offsets.orphans(among)
+        return self.offsets.orphans(among) + self.offsets.expired(
+            now_ms=now.wall_ms, retention_ms=retention_ms, since_ms=since_ms, spared=spared, among=among
+        )
 
-    def _tombstones(self, places: list[Place]) -> list[OffsetRecord]:
+    def ends_with(self, expired: list[Place]) -> bool:
+        """Whether nothing remains of the group once these offsets are gone."""
+        return (
+            self.membership.is_idle and len(expired) >= len(self.offsets) and len(expired) == len(self.offsets.places)
+        )
+
+    def tombstones(self, places: Iterable[Place]) -> list[OffsetRecord]:
         return [
             OffsetRecord(group_id=self.group_id, topic=topic, partition=partition, value=None)
             for topic, partition in places
@@ -179,8 +134,8 @@ class Group:
         return _E.NONE if state is GroupState.EMPTY else _E.NON_EMPTY_GROUP
 
     def deletion(self) -> tuple[GroupLogRecord, ...]:
-        """Tombstones for the group and all its offsets, including those in flight."""
-        return (*self._tombstones(list(self.offsets.places)), GroupRecord(group_id=self.group_id, value=None))
+        """Tombstones for the group and all its offsets, including those in flight. May pause."""
+        return (*self.tombstones(sliced(self.offsets.places)), GroupRecord(group_id=self.group_id, value=None))
 
     def listed(self) -> ListedGroup:
         membership = self.membership
@@ -218,16 +173,13 @@ class Group:
         )
 
 
-def _is_too_long(metadata: str, limit: int) -> bool:
-    """Despite its name, Kafka's `offset.metadata.max.bytes` counts Java's characters, which are UTF-16 code units."""
-    return bool(metadata) and (
-        len(metadata.encode("utf-16-le")) // 2 > limit or len(metadata.encode()) > STRING_MAX_BYTES
-    )
-
-
-def _fetched(partition: PartitionIndex, value: CommittedOffset | None) -> OffsetFetchPartitionResponse:
+def _fetched(
+    offsets: dict[PartitionIndex, CommittedOffset | None], partition: PartitionIndex
+) -> OffsetFetchPartitionResponse:
+    value = offsets.get(partition)
     if value is None:
-        return OffsetFetchPartitionResponse(partition=partition)
+        code = _E.UNSTABLE_OFFSET_COMMIT if partition in offsets else _E.NONE
+        return OffsetFetchPartitionResponse(partition=partition, error_code=code)
     return OffsetFetchPartitionResponse(
         partition=partition,
         committed_offset=value.offset,

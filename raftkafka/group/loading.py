@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from raftkafka.group.classic import ClassicMembership
 from raftkafka.group.effects import GroupLimits, Now
-from raftkafka.group.group import Group
-from raftkafka.group.records import OffsetRecord, StoredGroup, decode
+from raftkafka.group.records import OffsetRecord, StoredGroup, decode, is_topic_tombstone
+from raftkafka.group.table import GroupTable
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.ids import GroupId
+from raftkafka.model.slices import sliced
 
 
 class LoadedGroups:
@@ -19,11 +20,8 @@ class LoadedGroups:
     def __init__(self, limits: GroupLimits) -> None:
         self.unreadable = 0
         self.offsets = 0
-        self._limits = limits
-        self.in_transactions: dict[int, set[GroupId]] = {}
-        """Groups with offsets in open transactions, by producer id."""
         self._stored: dict[GroupId, StoredGroup] = {}
-        self._groups: dict[GroupId, Group] = {}
+        self._table = GroupTable(limits)
 
     def feed(self, key: bytes | None, value: bytes | None, producer_id: int = -1) -> None:
         """`producer_id` identifies the record's transaction; -1 if it has none."""
@@ -34,32 +32,25 @@ class LoadedGroups:
             return
         if record is None:
             return
-        if isinstance(record, OffsetRecord) and producer_id >= 0:
-            self._group(record.group_id).offsets.hold(producer_id, [record])
-            self.in_transactions.setdefault(producer_id, set()).add(record.group_id)
+        if isinstance(record, OffsetRecord) and is_topic_tombstone(record):
+            self._table.topic_deleted(record.topic)
         elif isinstance(record, OffsetRecord):
-            self._group(record.group_id).offsets.apply(record)
+            self._table.commit(self._table.made(record.group_id), (record,), producer_id)
         elif record.value is not None:
             self._stored[record.group_id] = record.value
         else:
             self._stored.pop(record.group_id, None)
 
     def end_transaction(self, producer_id: int, *, commits: bool) -> None:
-        for group_id in self.in_transactions.pop(producer_id, ()):
-            self._group(group_id).offsets.end_transaction(producer_id, commits=commits)
+        self._table.end_transaction(producer_id, commits=commits)
 
-    def groups(self, now: Now) -> dict[GroupId, Group]:
-        """All loaded groups, with fresh sessions for their members."""
-        for group_id, stored in self._stored.items():
-            self._group(group_id).membership = ClassicMembership.restored(self._limits, stored, now)
-        found = {
-            group_id: group for group_id, group in self._groups.items() if group_id in self._stored or group.offsets
-        }
-        self.offsets = sum(len(group.offsets) for group in found.values())
-        return found
-
-    def _group(self, group_id: GroupId) -> Group:
-        group = self._groups.get(group_id)
-        if group is None:
-            group = self._groups[group_id] = Group(group_id, self._limits)
-        return group
+    def groups(self, now: Now) -> GroupTable:
+        """All loaded groups, with fresh sessions for their members. May pause."""
+        table = self._table
+        for group_id, stored in sliced(self._stored.items()):
+            table.made(group_id).membership = ClassicMembership.restored(table.limits, stored, now)
+        for group in sliced(table):
+            if self._stored.pop(group.group_id, None) is None and not group.offsets:
+                table.forget(group)
+            self.offsets += len(group.offsets)
+        return table

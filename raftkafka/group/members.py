@@ -84,6 +84,10 @@ class Members:
     def get(self, member_id: MemberId) -> Member | None:
         return self._members.get(member_id)
 
+    @property
+    def first(self) -> MemberId | None:
+        return next(iter(self._members), None)
+
     def of_instance(self, group_instance_id: str) -> MemberId | None:
         return self._static.get(group_instance_id)
 

@@ -1,14 +1,14 @@
 """The offsets that one group has committed.
 
-Layer 1, pure. State changes by `apply` alone, in the order of the log. Invariant (I11): an offset becomes visible to
-all readers once it is committed in the log. Offsets in flight are not visible, but a deletion covers them. Offsets of
-an open transaction become visible once it is committed (T8).
+Layer 1, pure. State changes in the order of the log, and no method pauses. Invariant (I11): an offset becomes visible
+to all readers once it is committed in the log. Offsets in flight are not visible, but a deletion covers them. Offsets
+of an open transaction become visible once it is committed (T8).
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import Final
+from typing import Final, TypeVar
 
 from raftkafka.group.records import CommittedOffset, OffsetRecord
 from raftkafka.model.ids import NO_TIMESTAMP, PartitionIndex
@@ -18,96 +18,156 @@ Place = tuple[str, PartitionIndex]
 
 NO_TOPICS: Final[frozenset[str]] = frozenset()
 
+_V = TypeVar("_V")
+_ByTopic = dict[str, dict[PartitionIndex, _V]]
+_Held = dict[int, tuple[int, OffsetRecord | None]]
+"""By producer id, with a number that rises in the order of the log. None is an offset that a later one has replaced. As
+in Kafka, the partition still counts as undecided.
+"""
+
 
 class CommittedOffsets:
+    """An *orphan* is an offset of a deleted topic. It is not visible, but its key in the log still needs a tombstone."""
+
+    __slots__ = ("_count", "_held", "_in_transactions", "_offsets", "_on_their_way", "_orphans", "_undecided")
+
     def __init__(self) -> None:
-        self._offsets: dict[Place, CommittedOffset] = {}
-        self._on_their_way: dict[Place, int] = {}
-        self._in_transactions: dict[int, dict[Place, tuple[int, OffsetRecord | None]]] = {}
-        """By producer id, with a number that rises in the order of the log. None is an offset that a later one
-        has replaced. As in Kafka, the partition still counts as undecided.
-        """
+        self._offsets: _ByTopic[CommittedOffset] = {}
+        self._count = 0
+        self._on_their_way: _ByTopic[int] = {}
+        self._orphans: _ByTopic[None] = {}
+        self._undecided: _ByTopic[_Held] = {}
+        self._in_transactions: dict[int, dict[Place, None]] = {}
         self._held = 0
 
     def __len__(self) -> int:
-        return len(self._offsets)
+        return self._count
 
     def __bool__(self) -> bool:
-        return bool(self._offsets or self._on_their_way or self._in_transactions)
+        return bool(self._offsets or self._on_their_way or self._in_transactions or self._orphans)
 
     def __iter__(self) -> Iterator[tuple[Place, CommittedOffset]]:
-        return iter(sorted(self._offsets.items()))
+        for topic in sorted(self._offsets):
+            rows = self._offsets[topic]
+            for partition in sorted(rows):
+                yield (topic, partition), rows[partition]
 
     def get(self, topic: str, partition: PartitionIndex) -> CommittedOffset | None:
-        return self._offsets.get((topic, partition))
+        rows = self._offsets.get(topic)
+        return None if rows is None else rows.get(partition)
+
+    def copied(self, topics: Iterable[str] | None, *, require_stable: bool) -> _ByTopic[CommittedOffset | None]:
+        """The offsets of these topics, or of all. With `require_stable`, None stands for an undecided one."""
+        names = self._offsets if topics is None else [each for each in topics if each in self._offsets]
+        copy: _ByTopic[CommittedOffset | None] = {name: {**self._offsets[name]} for name in names}
+        if require_stable:
+            for name in self._undecided if topics is None else [each for each in topics if each in self._undecided]:
+                copy.setdefault(name, {}).update(dict.fromkeys(self._undecided[name]))
+        return copy
 
     @property
-    def places(self) -> tuple[Place, ...]:
-        """The partitions of all offsets, including those in flight."""
-        return tuple(sorted(self._offsets.keys() | self._on_their_way.keys() | self._undecided))
+    def places(self) -> list[Place]:
+        """The partitions of all keys in the log, including those in flight."""
+        kinds = self._offsets, self._on_their_way, self._undecided, self._orphans
+        return list({(topic, each): None for kind in kinds for topic, rows in kind.items() for each in rows})
 
-    @property
-    def shown(self) -> tuple[Place, ...]:
-        """The partitions with a committed offset or one in an open transaction."""
-        return tuple(sorted(self._offsets.keys() | self._undecided))
-
-    @property
-    def _undecided(self) -> set[Place]:
-        return {place for records in self._in_transactions.values() for place in records}
+    def has(self, topic: str, partition: PartitionIndex) -> bool:
+        """Whether the partition is among `places`."""
+        return (
+            partition in self._offsets.get(topic, ())
+            or partition in self._orphans.get(topic, ())
+            or self._is_changing(topic, partition)
+        )
 
     def is_undecided(self, topic: str, partition: PartitionIndex) -> bool:
         """Whether an open transaction has an offset for the partition."""
-        return any((topic, partition) in held for held in self._in_transactions.values())
+        return partition in self._undecided.get(topic, ())
+
+    def _is_changing(self, topic: str, partition: PartitionIndex) -> bool:
+        return partition in self._on_their_way.get(topic, ()) or partition in self._undecided.get(topic, ())
 
     def hold(self, producer_id: int, records: Iterable[OffsetRecord]) -> None:
         """Hold records that are in the log but belong to an open transaction."""
-        held = self._in_transactions.setdefault(producer_id, {})
+        places = self._in_transactions.setdefault(producer_id, {})
         self._held += 1
-        held.update({(record.topic, record.partition): (self._held, record) for record in records})
+        for record in records:
+            places[record.topic, record.partition] = None
+            held = self._undecided.setdefault(record.topic, {}).setdefault(record.partition, {})
+            held[producer_id] = self._held, record
 
     def end_transaction(self, producer_id: int, *, commits: bool) -> None:
-        held = self._in_transactions.pop(producer_id, {})
-        if commits:
-            for number, record in held.values():
-                if record is not None:
-                    self._apply(record, number)
+        for topic, partition in self._in_transactions.pop(producer_id, ()):
+            held = self._undecided.get(topic, {}).get(partition)
+            if held is None or producer_id not in held:
+                continue  # deleted meanwhile
+            number, record = held.pop(producer_id)
+            if not held:
+                _remove(self._undecided, topic, partition)
+            if commits and record is not None:
+                self._apply(record, number)
 
     def apply(self, record: OffsetRecord) -> None:
         """Apply a committed record."""
         self._apply(record, self._held)
 
     def _apply(self, record: OffsetRecord, number: int) -> None:
-        place = (record.topic, record.partition)
-        # The later record wins, even if the transaction of an earlier one ends after it.
-        for held in self._in_transactions.values():
-            if place in held and held[place][0] <= number:
+        topic, partition = record.topic, record.partition
+        if self._undecided and (held := self._undecided.get(topic, {}).get(partition)):
+            # The later record wins, even if the transaction of an earlier one ends after it.
+            for producer_id in [each for each, (since, _) in held.items() if since <= number]:
                 if record.value is None:
-                    del held[place]
+                    del held[producer_id]
                 else:
-                    held[place] = number, None
+                    held[producer_id] = number, None
+            if not held:
+                _remove(self._undecided, topic, partition)
+        if self._orphans:
+            _remove(self._orphans, topic, partition)
         if record.value is None:
-            self._offsets.pop(place, None)
+            self._count -= _remove(self._offsets, topic, partition)
         else:
-            self._offsets[place] = record.value
+            rows = self._offsets.setdefault(topic, {})
+            self._count += partition not in rows
+            rows[partition] = record.value
+
+    def topic_deleted(self, topic: str) -> None:
+        """Turn the topic's offsets into orphans, including those in open transactions."""
+        committed = self._offsets.pop(topic, {})
+        self._count -= len(committed)
+        if gone := dict.fromkeys([*committed, *self._undecided.pop(topic, ())]):
+            self._orphans.setdefault(topic, {}).update(gone)
+
+    def orphans(self, among: Iterable[Place] | None = None) -> list[Place]:
+        """The orphans that may get their tombstones now: no offset of a new topic is about to replace them."""
+        return [
+            (topic, partition)
+            for topic, partition in (_places(self._orphans) if among is None else among)
+            if partition in self._orphans.get(topic, ()) and not self._is_changing(topic, partition)
+        ]
 
     def appended(self, records: Iterable[OffsetRecord]) -> None:
         """Track records that are appended but not yet committed."""
         for record in records:
-            place = (record.topic, record.partition)
-            self._on_their_way[place] = self._on_their_way.get(place, 0) + 1
+            rows = self._on_their_way.setdefault(record.topic, {})
+            rows[record.partition] = rows.get(record.partition, 0) + 1
 
     def settled(self, records: Iterable[OffsetRecord]) -> None:
         """Stop tracking appended records, which are now committed or abandoned."""
         for record in records:
-            place = (record.topic, record.partition)
-            left = self._on_their_way.get(place, 0) - 1
-            if left > 0:
-                self._on_their_way[place] = left
-            else:
-                self._on_their_way.pop(place, None)
+            rows = self._on_their_way[record.topic]
+            if (left := rows.pop(record.partition) - 1) > 0:
+                rows[record.partition] = left
+            elif not rows:
+                del self._on_their_way[record.topic]
 
     def expired(
-        self, *, now_ms: int, retention_ms: int, since_ms: int = NO_TIMESTAMP, spared: frozenset[str] = NO_TOPICS
+        self,
+        *,
+        now_ms: int,
+        retention_ms: int,
+        since_ms: int = NO_TIMESTAMP,
+        spared: frozenset[str] = NO_TOPICS,
+        among: Iterable[Place] | None = None,
     ) -> list[Place]:
         """The offsets whose retention is over, counted from the commit, or from `since_ms` (when the group became
         empty).
@@ -115,14 +175,26 @@ class CommittedOffsets:
         `spared` topics are subscribed to: their offsets stay (KIP-211). So do those with a commit in flight.
         """
         over: list[Place] = []
-        for place, value in sorted(self._offsets.items()):
-            if place[0] in spared or place in self._on_their_way or self.is_undecided(*place):
+        for topic, partition in _places(self._offsets) if among is None else among:
+            if topic in spared or (value := self.get(topic, partition)) is None:
                 continue
-            if value.expire_timestamp_ms != NO_TIMESTAMP:
-                if now_ms >= value.expire_timestamp_ms:
-                    over.append(place)
-                continue
-            begins_ms = value.commit_timestamp_ms if since_ms == NO_TIMESTAMP else since_ms
-            if now_ms - begins_ms >= retention_ms:
-                over.append(place)
+            ends_ms: int = value.expire_timestamp_ms
+            if ends_ms == NO_TIMESTAMP:
+                ends_ms = (value.commit_timestamp_ms if since_ms == NO_TIMESTAMP else since_ms) + retention_ms
+            if now_ms >= ends_ms and not self._is_changing(topic, partition):
+                over.append((topic, partition))
         return over
+
+
+def _places(by_topic: _ByTopic[_V]) -> list[Place]:
+    return [(topic, partition) for topic, rows in by_topic.items() for partition in rows]
+
+
+def _remove(by_topic: _ByTopic[_V], topic: str, partition: PartitionIndex) -> bool:
+    rows = by_topic.get(topic)
+    if rows is None or partition not in rows:
+        return False
+    del rows[partition]
+    if not rows:
+        del by_topic[topic]
+    return True

@@ -93,6 +93,20 @@ class GroupRecord:
 
 GroupLogRecord = OffsetRecord | GroupRecord
 
+_ALL_PARTITIONS: Final = PartitionIndex(-(1 << 31))
+
+
+def topic_tombstone(topic: str) -> OffsetRecord:
+    """The record that cancels all earlier offsets of a deleted topic, in every group.
+
+    Kafka's tools and older nodes take it for the tombstone of an offset that never existed.
+    """
+    return OffsetRecord(group_id=GroupId(""), topic=topic, partition=_ALL_PARTITIONS, value=None)
+
+
+def is_topic_tombstone(record: OffsetRecord) -> bool:
+    return record.partition == _ALL_PARTITIONS and record.value is None and not record.group_id
+
 
 def encode(record: GroupLogRecord) -> tuple[bytes, bytes | None]:
     """Key and value.

@@ -12,7 +12,8 @@ from raftkafka.model.errors import ProtocolError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_PRODUCER_ID, PartitionIndex, ProducerId, TimestampMs
 from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer
-from raftkafka.transaction.transaction import Place, Transaction, TransactionState
+from raftkafka.model.slices import sliced
+from raftkafka.transaction.transaction import Place, Transaction, TransactionState, by_topic
 
 KEY_VERSION: Final = 0
 VALUE_VERSION: Final = 1
@@ -30,7 +31,7 @@ class TransactionRecord:
 
 
 def encode(record: TransactionRecord) -> tuple[bytes, bytes | None]:
-    """Key and value."""
+    """Key and value. May pause, unless the record is a tombstone."""
     key = Writer(KEY_VERSION)
     key.string(record.transactional_id)
     return key.done(), None if record.value is None else _encode_value(record.value)
@@ -57,13 +58,11 @@ def _encode_value(value: Transaction) -> bytes:
     writer.int16(value.producer_epoch)
     writer.int32(value.timeout_ms)
     writer.int8(value.state)
-    topics: dict[str, list[int]] = {}
-    for topic, partition in sorted(value.partitions):
-        topics.setdefault(topic, []).append(partition)
+    topics = by_topic(value.partitions)
     writer.count(None if value.state is TransactionState.EMPTY else len(topics))
-    for topic, partitions in topics.items():
+    for topic, partitions in sliced(topics):
         writer.string(topic)
-        writer.int32s(tuple(partitions))
+        writer.int32s(partitions)
         writer.tagged({})
     writer.int64(value.updated_ms)
     writer.int64(value.started_ms)
@@ -92,7 +91,7 @@ def _decode_value(transactional_id: str, raw: bytes) -> Transaction:
     except ValueError:
         raise ProtocolError(f"unknown transaction state {state}") from None
     partitions: set[Place] = set()
-    for _ in range(reader.nullable_count(_TOPIC_MIN_BYTES) or 0):
+    for _ in sliced(range(reader.nullable_count(_TOPIC_MIN_BYTES) or 0)):
         topic = reader.string()
         partitions |= {(topic, PartitionIndex(each)) for each in reader.int32s()}
         reader.end_of_structure()

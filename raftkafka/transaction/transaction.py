@@ -6,14 +6,24 @@ Layer 1, pure. The states and their numbers are those of Apache Kafka, because t
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from enum import IntEnum
 
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_PRODUCER_ID, NO_TIMESTAMP, PartitionIndex, ProducerId, TimestampMs
+from raftkafka.model.slices import sliced
 
 Place = tuple[str, PartitionIndex]
 """A topic's name and one of its partitions."""
+
+
+def by_topic(places: Iterable[Place]) -> list[tuple[str, tuple[PartitionIndex, ...]]]:
+    """The topics with their partitions, both sorted. May pause."""
+    topics: dict[str, list[PartitionIndex]] = {}
+    for topic, partition in sliced(places):
+        topics.setdefault(topic, []).append(partition)
+    return [(topic, tuple(sorted(topics[topic]))) for topic in sliced(sorted(topics))]
 
 
 class TransactionState(IntEnum):

@@ -40,6 +40,10 @@ class InternalTopic:
         self._creating: asyncio.Task[None] | None = None
         self._failure = ""
 
+    @property
+    def exists(self) -> bool:
+        return self._topic.name in self._store.image.topic_ids
+
     def partition_of(self, key: str) -> TopicIdPartition | None:
         """Where the records of `key` belong; None while there is no such topic."""
         topic = self._store.image.topic_by_name(self._topic.name)
@@ -64,10 +68,13 @@ class InternalTopic:
         Raises:
             ApiError: COORDINATOR_NOT_AVAILABLE, it cannot be created now (too few brokers, no controller).
         """
-        place = self.partition_of(key)
-        if place is None:
+        if not self.exists:
             await self.create()
-            place = self.partition_of(key)
+        return self.state_of(key)
+
+    def state_of(self, key: str) -> PartitionState:
+        """Like `require`, but creates nothing."""
+        place = self.partition_of(key)
         state = None if place is None else self._store.image.partition(place)
         if state is None:
             raise ApiError(

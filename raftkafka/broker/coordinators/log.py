@@ -3,20 +3,22 @@ then append, and wait for the commit.
 
 Layer 3. Records are appended as by a produce with acks=all. Invariants (I11): appends carry the leader epoch in which
 the state was loaded, so a coordinator that was deposed appends nothing; `settle` is called once per append, in the
-order of the log.
+order of the log. Only a refusal may come before the outcomes of earlier appends.
 """
 
 from __future__ import annotations
 
-from asyncio.tasks import sleep
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Final, Generic, Protocol, TypeVar
 
+from raftkafka.broker.backlog import Backlog
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.purgatory import CommitWait
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.ids import LeaderEpoch, Offset
+from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
 from raftkafka.record.build import RECORD_OVERHEAD_MAX, encode_records
 from raftkafka.record.header import HEADER_BYTES, iter_headers
@@ -25,9 +27,10 @@ from raftkafka.record.layout import RecordFields
 from raftkafka.record.markers import read_marker
 
 LOAD_CHUNK_BYTES: Final = 64 << 10
-"""Bytes read and decoded per loop iteration: a few milliseconds of work."""
 
 Settle = Callable[[ErrorCode], None]
+Encoded = list[RecordFields]
+"""The records of one batch; empty if they do not fit."""
 
 
 R = TypeVar("R")
@@ -64,6 +67,8 @@ class CoordinatorLog(Generic[R]):
         self.epoch = epoch
         self._clock = clock
         self._has_lease = has_lease
+        self.outcomes = Backlog()
+        """Everything that applies committed records runs here, so that it keeps the order of the log."""
 
     @property
     def is_led(self) -> bool:
@@ -75,9 +80,11 @@ class CoordinatorLog(Generic[R]):
         """Call `settle` when everything that is in the log now is committed, or this leadership is over."""
         end = self.partition.log.log_end_offset
         if self.partition.high_watermark >= end:
-            settle(ErrorCode.NONE)
+            self.outcomes.add(settle, ErrorCode.NONE)
         else:
-            self.partition.waiting_commits.add(CommitWait(Offset(end - 1), settle))
+            self.partition.waiting_commits.add(
+                CommitWait(Offset(end - 1), lambda code: self.outcomes.add(settle, code))
+            )
 
     async def load(self, into: Loaded) -> None:
         """Read everything below the high watermark.
@@ -92,32 +99,32 @@ class CoordinatorLog(Generic[R]):
             read = log.read(offset, max_bytes=LOAD_CHUNK_BYTES, end=end)
             if read is None:
                 read = await log.read_cold(offset, max_bytes=LOAD_CHUNK_BYTES, end=end)
-            records = bytes(read.records)
-            for position, header in iter_headers(records):
-                try:
-                    if header.is_control:
-                        marker = read_marker(records, position)
-                        if marker is not None:
-                            into.end_transaction(header.producer_id, commits=marker.commits)
-                        continue
-                    producer_id = header.producer_id if header.is_transactional else -1
-                    # The reader has compared the checksums already.
-                    for _, key, value in decode_pairs(records, position, check_crc=False):
-                        into.feed(key, value, producer_id)
-                except CorruptionError:
-                    # Not disk damage: the batch was written this way, and every replica has it.
-                    into.unreadable += 1
+            await in_slices(_feed, bytes(read.records), into)
             if read.next_offset <= offset:
                 return  # nothing but a gap that compaction left
             offset = read.next_offset
-            await sleep(0)
 
-    def append(self, records: Sequence[R], settle: Settle, *, producer: tuple[int, int] | None = None) -> None:
+    def encoded(self, records: Sequence[R]) -> Encoded:
+        """Encode records for `append` in advance, with pauses."""
+        return self._rows(sliced(records))
+
+    def append(
+        self,
+        records: Sequence[R],
+        settle: Settle,
+        *,
+        producer: tuple[int, int] | None = None,
+        rows: Encoded | None = None,
+    ) -> None:
         """Append one batch. `settle` receives NONE once it is committed, or the error for the client. With a `producer`
-        (id and epoch), the records belong to that producer's transaction.
+        (id and epoch), the records belong to that producer's transaction. `rows` is the result of `encoded`.
         """
         try:
-            rows = self._rows(records)
+            rows = self._rows(records) if rows is None else rows
+            if not self._has_lease():
+                raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker has lost touch with the controller")
+            if not rows:
+                raise ApiError(ErrorCode.MESSAGE_TOO_LARGE, "the records do not fit in one batch")
             now_ms = self._clock.now_ms()
             if producer is None:
                 batch = memoryview(encode_records(rows))
@@ -136,11 +143,9 @@ class CoordinatorLog(Generic[R]):
     def _settled(self, settle: Settle, code: ErrorCode) -> None:
         if code is ErrorCode.NONE and not self._has_lease():
             code = ErrorCode.NOT_LEADER_OR_FOLLOWER  # another broker may already lead (I2)
-        settle(told_to_clients(code))
+        self.outcomes.add(settle, told_to_clients(code))
 
-    def _rows(self, records: Sequence[R]) -> list[RecordFields]:
-        if not self._has_lease():
-            raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker has lost touch with the controller")
+    def _rows(self, records: Iterable[R]) -> Encoded:
         now_ms = self._clock.now_ms()
         left = self.partition.log.config.message_max_bytes - HEADER_BYTES
         rows: list[RecordFields] = []
@@ -149,11 +154,26 @@ class CoordinatorLog(Generic[R]):
             left -= len(key) + (0 if value is None else len(value)) + RECORD_OVERHEAD_MAX
             if left < 0:
                 # Check before encoding the rest: a small request can repeat a long group id in many records.
-                raise ApiError(
-                    ErrorCode.MESSAGE_TOO_LARGE, "the records do not fit in one batch of the coordinator's log"
-                )
+                return []
             rows.append((key, value, now_ms, ()))
         return rows
+
+
+def _feed(records: bytes, into: Loaded) -> None:
+    for position, header in sliced(iter_headers(records)):
+        try:
+            if header.is_control:
+                marker = read_marker(records, position)
+                if marker is not None:
+                    into.end_transaction(header.producer_id, commits=marker.commits)
+                continue
+            producer_id = header.producer_id if header.is_transactional else -1
+            # The reader has compared the checksums already.
+            for _, key, value in sliced(decode_pairs(records, position, check_crc=False)):
+                into.feed(key, value, producer_id)
+        except CorruptionError:
+            # Not disk damage: the batch was written this way, and every replica has it.
+            into.unreadable += 1
 
 
 def told_to_clients(code: ErrorCode) -> ErrorCode:

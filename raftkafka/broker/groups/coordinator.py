@@ -15,13 +15,17 @@ from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.groups.shard import GroupShard
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.turns import in_slices
+from raftkafka.group.commits import CommitPlan, WhyNot, plan_commit
 from raftkafka.group.effects import GroupState
 from raftkafka.group.records import encode
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
+from raftkafka.model.api.committed_offsets import OffsetCommit
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import GroupId, Offset, PartitionIndex, TopicIdPartition
 from raftkafka.model.settings.values import GroupSettings
+from raftkafka.model.slices import sliced
 from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.probe import GROUP_ID_MAX_CHARS, GROUP_OFFSETS_MAX, GroupOffsetStatistics, GroupStatistics
@@ -53,6 +57,10 @@ class GroupCoordinator:
 
     def __iter__(self) -> Iterator[GroupShard]:
         return iter(list(self._shards.values()))
+
+    def plan_commit(self, request: OffsetCommit, why_not: WhyNot) -> CommitPlan:
+        limit = self._settings.offset_metadata_max_bytes
+        return plan_commit(request, why_not, metadata_max_bytes=limit, now_ms=self._clock.now_ms())
 
     def role_changed(self, partition: Partition) -> None:
         """Called when `partition` may have gained or lost leadership."""
@@ -107,18 +115,19 @@ class GroupCoordinator:
 
     async def expire_offsets(self) -> None:
         for shard in self:
-            await shard.expire_offsets()
+            if shard.is_loaded:
+                await in_slices(shard.offsets.expire)
 
     def stop(self) -> None:
         for key, shard in list(self._shards.items()):
             self._drop(key, shard)
 
     def statistics(self, lag_of: LagOf) -> GroupStatistics:
-        """`lag_of` returns the number of records from an offset onwards, if this broker knows it."""
+        """`lag_of` returns the number of records from an offset onwards, if this broker knows it. May pause."""
         states: Counter[str] = Counter()
         members = offsets = 0
         for shard in self:
-            for group in shard:
+            for group in sliced(shard):
                 states[group.membership.state.value] += 1
                 members += len(group.membership.members)
                 offsets += len(group.offsets)
@@ -127,7 +136,7 @@ class GroupCoordinator:
             members=members,
             offsets=tuple(self._offsets(lag_of)),
             committed_offsets=offsets,
-            commits=self._commits_before + sum(shard.commits for shard in self),
+            commits=self._commits_before + sum(shard.offsets.commits for shard in self if shard.is_loaded),
             rebalances=self._rebalances_before + sum(shard.rebalances for shard in self),
             loading=sum(not shard.is_loaded for shard in self),
         )
@@ -136,8 +145,8 @@ class GroupCoordinator:
         """Offsets of groups with members first, in insertion order, so that successive scrapes show the same groups."""
         left = GROUP_OFFSETS_MAX
         for wants_members in (True, False):
-            for shard in self._shards.values():
-                for group in shard:
+            for shard in self:
+                for group in sliced(shard):
                     if bool(group.membership.members) is not wants_members or len(group.group_id) > GROUP_ID_MAX_CHARS:
                         continue
                     for (topic, partition), committed in islice(group.offsets, left):
@@ -154,16 +163,13 @@ class GroupCoordinator:
 
     def _drop(self, key: TopicIdPartition, shard: GroupShard) -> None:
         del self._shards[key]
-        self._commits_before += shard.commits
+        self._commits_before += shard.offsets.commits if shard.is_loaded else 0
         self._rebalances_before += shard.rebalances
         shard.close()
 
     def _on_change(self, image: Image, changes: Changes) -> None:
         before, self._image = self._image, image
-        gone = frozenset(
-            before.topics[topic_id].name for topic_id in changes.topics_deleted if topic_id in before.topics
-        )
+        gone = {before.topics[topic_id].name for topic_id in changes.topics_deleted if topic_id in before.topics}
         if gone:
             for shard in self:
-                if shard.is_loaded and shard.log.is_led:
-                    shard.topics_deleted(gone)
+                shard.topics_deleted(gone)

@@ -6,7 +6,6 @@ A request may name one large group many times: descriptions stop at ANSWER_MAX_B
 from __future__ import annotations
 
 import asyncio
-from asyncio.tasks import sleep
 from typing import Final
 
 from raftkafka.broker.coordinators.internal_topic import InternalTopic
@@ -14,6 +13,7 @@ from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.handlers.group_members import check_group_id
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.groups import (
     KEY_TYPE_GROUP,
     KEY_TYPE_TRANSACTION,
@@ -34,8 +34,7 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import TRANSACTIONS
 from raftkafka.model.ids import GroupId, NodeId
-
-KEYS_PER_TURN: Final = 500
+from raftkafka.model.slices import sliced
 
 ANSWER_MAX_BYTES: Final = 8 << 20
 """Approximate size limit of a response; the last description may exceed it. Later groups need another request."""
@@ -51,14 +50,19 @@ class GroupsHandler:
         self._store = store
 
     async def find_coordinator(self, context: RequestContext, request: FindCoordinator) -> FindCoordinatorResponse:
-        found: list[Coordinator] = []
-        for key in request.coordinator_keys:
-            found.append(await self._find(request.key_type, key, context.listener))
-            if len(found) % KEYS_PER_TURN == 0:
-                await sleep(0)  # a lookup usually does not yield
-        return FindCoordinatorResponse(coordinators=tuple(found))
+        def find_all() -> FindCoordinatorResponse:
+            found = [self._find(request.key_type, key, context.listener) for key in sliced(request.coordinator_keys)]
+            return FindCoordinatorResponse(coordinators=tuple(found))
 
-    async def _find(self, key_type: int, key: str, listener: str) -> Coordinator:
+        topic = self._coordinator.topic if request.key_type == KEY_TYPE_GROUP else self._transactions
+        exists = topic.exists
+        response = await in_slices(find_all)
+        if exists or all(each.error_code is not ErrorCode.COORDINATOR_NOT_AVAILABLE for each in response.coordinators):
+            return response
+        await topic.create()
+        return await in_slices(find_all)
+
+    def _find(self, key_type: int, key: str, listener: str) -> Coordinator:
         try:
             if key_type not in (KEY_TYPE_GROUP, KEY_TYPE_TRANSACTION):
                 raise ApiError(ErrorCode.INVALID_REQUEST, f"key_type is 0 or 1, not {key_type}")
@@ -70,7 +74,7 @@ class GroupsHandler:
                     f"transactions need feature level {TRANSACTIONS}, the cluster has {self._store.feature_level}: run rk cluster upgrade",
                 )
             topic = self._coordinator.topic if key_type == KEY_TYPE_GROUP else self._transactions
-            state = await topic.require(key)
+            state = topic.state_of(key)
             broker = self._store.image.brokers.get(state.leader)
             if broker is None or broker.fenced:
                 raise ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, f"the partition of {key!r} has no leader")
@@ -82,29 +86,25 @@ class GroupsHandler:
     def list_groups(self, context: RequestContext, request: ListGroups) -> ListGroupsResponse:
         states = {each.lower() for each in request.states_filter}
         types = {each.lower() for each in request.types_filter}
-        listed = [group.listed() for shard in self._coordinator if shard.log.is_led for group in shard]
         shards = list(self._coordinator)
-        unopened = len(shards) < self._coordinator.topic.count_led_by(self._node_id)
-        loading = unopened or any(not shard.is_loaded for shard in shards)
+        was_complete = len(shards) >= self._coordinator.topic.count_led_by(self._node_id) and all(
+            shard.is_loaded for shard in shards
+        )
+        groups = [group for shard in shards if shard.log.is_led for group in shard]
+        listed = {
+            each.group_id: each
+            for each in (group.listed() for group in sliced(groups))
+            if (not states or each.group_state.lower() in states) and (not types or each.group_type in types)
+        }
         return ListGroupsResponse(
-            error_code=ErrorCode.COORDINATOR_LOAD_IN_PROGRESS if loading else ErrorCode.NONE,
-            groups=tuple(
-                sorted(
-                    (
-                        each
-                        for each in listed
-                        if (not states or each.group_state.lower() in states)
-                        and (not types or each.group_type in types)
-                    ),
-                    key=lambda each: each.group_id,
-                )
-            ),
+            error_code=ErrorCode.NONE if was_complete else ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
+            groups=tuple([listed[each] for each in sliced(sorted(listed))]),
         )
 
     def describe(self, context: RequestContext, request: DescribeGroups) -> DescribeGroupsResponse:
         groups: list[DescribedGroup] = []
         left_bytes = ANSWER_MAX_BYTES
-        for group_id in request.groups:
+        for group_id in sliced(request.groups):
             if left_bytes <= 0:
                 groups.append(DescribedGroup(group_id=group_id, error_code=ErrorCode.MESSAGE_TOO_LARGE))
                 continue
@@ -129,24 +129,18 @@ class GroupsHandler:
         return DescribeMemberSoftwareResponse(members=members)
 
     async def delete(self, context: RequestContext, request: DeleteGroups) -> DeleteGroupsResponse:
-        outcomes = [self._delete(each) for each in request.groups_names]
-        return DeleteGroupsResponse(
-            results=tuple(
-                [
-                    DeletedGroup(group_id=group_id, error_code=await outcome)
-                    for group_id, outcome in zip(request.groups_names, outcomes, strict=True)
-                ]
-            )
-        )
+        outcomes = await in_slices(lambda: [self._delete(each) for each in sliced(request.groups_names)])
+        codes = [each if isinstance(each, ErrorCode) else await each for each in outcomes]
+        rows = zip(request.groups_names, codes, strict=True)
+        results = await in_slices(lambda: [DeletedGroup(group_id=name, error_code=code) for name, code in sliced(rows)])
+        return DeleteGroupsResponse(results=tuple(results))
 
-    def _delete(self, group_id: GroupId) -> asyncio.Future[ErrorCode]:
+    def _delete(self, group_id: GroupId) -> ErrorCode | asyncio.Future[ErrorCode]:
         try:
             check_group_id(group_id, may_be_empty=True)
-            return self._coordinator.shard_of(group_id).delete(group_id)
+            return self._coordinator.shard_of(group_id).offsets.delete_group(group_id)
         except ApiError as error:
-            refused: asyncio.Future[ErrorCode] = asyncio.get_running_loop().create_future()
-            refused.set_result(error.code)
-            return refused
+            return error.code
 
 
 def _size_of(group: DescribedGroup) -> int:

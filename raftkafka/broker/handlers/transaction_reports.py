@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.model.api.transactions import (
@@ -15,9 +17,13 @@ from raftkafka.model.api.transactions import (
 )
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import NodeId, PartitionIndex
+from raftkafka.model.ids import NodeId
+from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
-from raftkafka.transaction.transaction import Transaction, TransactionState
+from raftkafka.transaction.transaction import Transaction, TransactionState, by_topic
+
+ANSWER_MAX_BYTES: Final = 8 << 20
+"""Approximate size limit of the partitions in a response, because a request may name a large transaction many times."""
 
 _STATES = {each.told: each for each in TransactionState}
 
@@ -35,16 +41,18 @@ class TransactionReports:
             return ListTransactionsResponse(error_code=ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
         unknown = tuple([each for each in request.state_filters if each not in _STATES])
         states = {_STATES[each] for each in request.state_filters if each in _STATES}
+        producer_ids = set(request.producer_id_filters)
         now_ms = self._clock.now_ms()
 
         def is_wanted(each: Transaction) -> bool:
             open_ms = now_ms - each.started_ms if each.started_ms >= 0 else -1
             return (
                 (not request.state_filters or each.state in states)
-                and (not request.producer_id_filters or each.producer_id in request.producer_id_filters)
+                and (not producer_ids or each.producer_id in producer_ids)
                 and (request.duration_filter_ms < 0 or open_ms > request.duration_filter_ms)
             )
 
+        known = [each for shard in shards if shard.log.is_led for each in shard]
         return ListTransactionsResponse(
             unknown_state_filters=unknown,
             transactions=tuple(
@@ -54,18 +62,22 @@ class TransactionReports:
                         producer_id=each.producer_id,
                         transaction_state=each.state.told,
                     )
-                    for shard in shards
-                    if shard.log.is_led
-                    for each in shard
+                    for each in sliced(known)
                     if is_wanted(each)
                 ]
             ),
         )
 
     def describe(self, _: RequestContext, request: DescribeTransactions) -> DescribeTransactionsResponse:
-        return DescribeTransactionsResponse(
-            transactions=tuple([self._describe(each) for each in request.transactional_ids])
-        )
+        transactions: list[DescribedTransaction] = []
+        left_bytes = ANSWER_MAX_BYTES
+        for name in sliced(request.transactional_ids):
+            if left_bytes <= 0:
+                transactions.append(DescribedTransaction(transactional_id=name, error_code=ErrorCode.MESSAGE_TOO_LARGE))
+                continue
+            transactions.append(described := self._describe(name))
+            left_bytes -= sum([len(each.name) + 4 * len(each.partitions) for each in described.topics])
+        return DescribeTransactionsResponse(transactions=tuple(transactions))
 
     def _describe(self, transactional_id: str) -> DescribedTransaction:
         try:
@@ -76,9 +88,7 @@ class TransactionReports:
             return DescribedTransaction(
                 transactional_id=transactional_id, error_code=ErrorCode.TRANSACTIONAL_ID_NOT_FOUND
             )
-        topics: dict[str, list[PartitionIndex]] = {}
-        for topic, partition in sorted(known.partitions):
-            topics.setdefault(topic, []).append(partition)
+        topics = [TxnTopic(name=name, partitions=rows) for name, rows in sliced(by_topic(known.partitions))]
         return DescribedTransaction(
             transactional_id=transactional_id,
             transaction_state=known.state.told,
@@ -86,7 +96,7 @@ class TransactionReports:
             transaction_start_time_ms=known.started_ms,
             producer_id=known.producer_id,
             producer_epoch=known.producer_epoch,
-            topics=tuple([TxnTopic(name=name, partitions=tuple(rows)) for name, rows in topics.items()]),
+            topics=tuple(topics),
         )
 
 

@@ -6,6 +6,7 @@ from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.transactions import (
     AddOffsetsToTxn,
     AddOffsetsToTxnResponse,
@@ -24,8 +25,10 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
 from raftkafka.model.ids import TopicIdPartition
+from raftkafka.model.slices import sliced
 from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.transaction.decide import next_producer
+from raftkafka.transaction.transaction import Place
 
 _NONE = ErrorCode.NONE
 
@@ -38,14 +41,7 @@ class TransactionsHandler:
 
     async def add_partitions(self, _: RequestContext, request: AddPartitionsToTxn) -> AddPartitionsToTxnResponse:
         """All partitions are added, or none."""
-        image = self._store.image
-        unknown = {
-            (topic.name, each)
-            for topic in request.topics
-            for each in topic.partitions
-            if (known := image.topic_by_name(topic.name)) is None or each >= len(known.partitions)
-        }
-        wanted = frozenset((topic.name, each) for topic in request.topics for each in topic.partitions)
+        wanted, unknown = await in_slices(self._places, request)
         code = ErrorCode.OPERATION_NOT_ATTEMPTED if unknown else _NONE
         if not unknown:
             try:
@@ -53,27 +49,20 @@ class TransactionsHandler:
                 code = await (shard.verify if request.verify_only else shard.add)(request, wanted)
             except ApiError as error:
                 code = error.code
-        return AddPartitionsToTxnResponse(
-            topics=tuple(
-                [
-                    TxnTopicResult(
-                        name=topic.name,
-                        partitions=tuple(
-                            [
-                                TxnPartitionResult(
-                                    partition=each,
-                                    error_code=ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-                                    if (topic.name, each) in unknown
-                                    else code,
-                                )
-                                for each in topic.partitions
-                            ]
-                        ),
-                    )
-                    for topic in request.topics
-                ]
-            )
-        )
+        return await in_slices(_added, request, unknown, code)
+
+    def _places(self, request: AddPartitionsToTxn) -> tuple[frozenset[Place], set[Place]]:
+        """The partitions of the request, and those among them that do not exist."""
+        image = self._store.image
+        wanted: set[Place] = set()
+        unknown: set[Place] = set()
+        for topic in sliced(request.topics):
+            known = image.topic_by_name(topic.name)
+            for each in sliced(topic.partitions):
+                wanted.add((topic.name, each))
+                if known is None or not 0 <= each < len(known.partitions):
+                    unknown.add((topic.name, each))
+        return frozenset(wanted), unknown
 
     async def add_offsets(self, _: RequestContext, request: AddOffsetsToTxn) -> AddOffsetsToTxnResponse:
         """Add the group's `__consumer_offsets` partition to the transaction."""
@@ -119,11 +108,27 @@ class TransactionsHandler:
             exists = self._store.image.partition(TopicIdPartition(wanted.topic_id, wanted.partition)) is not None
             return code if exists or code is _NONE else ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 
-        results = [
-            TxnMarkerResult(error_codes=tuple(map(told, marker.partitions, result.error_codes)))
-            for marker, result in zip(request.markers, response.markers, strict=True)
+        def results() -> list[TxnMarkerResult]:
+            return [
+                TxnMarkerResult(error_codes=tuple(map(told, sliced(marker.partitions), result.error_codes)))
+                for marker, result in sliced(zip(request.markers, response.markers, strict=True))
+            ]
+
+        return WriteTxnMarkersResponse(markers=tuple(await in_slices(results)))
+
+
+def _added(request: AddPartitionsToTxn, unknown: set[Place], code: ErrorCode) -> AddPartitionsToTxnResponse:
+    topics: list[TxnTopicResult] = []
+    for topic in sliced(request.topics):
+        rows = [
+            TxnPartitionResult(
+                partition=each,
+                error_code=ErrorCode.UNKNOWN_TOPIC_OR_PARTITION if (topic.name, each) in unknown else code,
+            )
+            for each in sliced(topic.partitions)
         ]
-        return WriteTxnMarkersResponse(markers=tuple(results))
+        topics.append(TxnTopicResult(name=topic.name, partitions=tuple(rows)))
+    return AddPartitionsToTxnResponse(topics=tuple(topics))
 
 
 def routes(services: Services) -> Routes:

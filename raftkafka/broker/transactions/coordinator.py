@@ -9,6 +9,7 @@ from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.transactions.marking import MarkerSender, MarkerWriter
 from raftkafka.broker.transactions.shard import TransactionShard
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import ProducerId, TopicIdPartition
 from raftkafka.model.settings.values import TransactionSettings
@@ -87,7 +88,7 @@ class TransactionCoordinator:
 
     async def sweep(self) -> None:
         for shard in self:
-            shard.sweep()
+            await in_slices(shard.sweep)
 
     def stop(self) -> None:
         for shard in self:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from asyncio.tasks import sleep
+from collections import OrderedDict
 from typing import Final, Protocol, cast
 
 from raftkafka.broker import background
@@ -15,6 +16,7 @@ from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.purgatory import CommitWait
 from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.transactions import (
     MarkedPartition,
     TxnMarker,
@@ -25,12 +27,17 @@ from raftkafka.model.api.transactions import (
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
 from raftkafka.model.ids import NO_NODE, LeaderEpoch, NodeId, Offset, TopicIdPartition
+from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.peer import Peers, PeerUnavailableError
 from raftkafka.record.markers import Marker
-from raftkafka.transaction.transaction import Place, Transaction, TransactionState
+from raftkafka.transaction.transaction import Place, Transaction, TransactionState, by_topic
 
 RETRY_S: Final = 0.05
+WAKES_MAX: Final = 50
+"""How many transactions continue in one loop iteration, or retry in one RETRY_S. Each has a task, which runs outside the
+slices.
+"""
 PURPOSE: Final = "markers"
 """Markers use a separate connection, so that requests waiting for a transaction to end cannot block them."""
 MARKERS_MAX: Final = 1_000
@@ -39,6 +46,7 @@ REMEMBERED_MAX: Final = 100_000
 """How many markers are remembered to detect duplicates by their number."""
 _REFUSALS: Final = frozenset({ErrorCode.INVALID_PRODUCER_EPOCH, ErrorCode.TRANSACTION_COORDINATOR_FENCED})
 """The partition has seen a newer producer or coordinator than the marker names."""
+_Queued = tuple[TxnMarker, asyncio.Future[tuple[ErrorCode, ...]]]
 _log = logging.getLogger("raftkafka.transactions")
 
 
@@ -55,17 +63,20 @@ class MarkerWriter:
         self._replicas = replicas
         self._clock = clock
         self._on_marked = on_marked
-        self._newest: dict[tuple[TopicIdPartition, LeaderEpoch, int], tuple[int, int]] = {}
+        self._newest: OrderedDict[tuple[TopicIdPartition, LeaderEpoch, int], tuple[int, int]] = OrderedDict()
         """Coordinator epoch and number of the newest marker, by partition, leader epoch and producer id. An entry says
         nothing about a later leader epoch, because the marker may have been truncated in between. This need not be
         stored: a delayed request cannot survive a restart, which closes its connection.
         """
 
     async def write(self, request: WriteTxnMarkers) -> WriteTxnMarkersResponse:
-        outcomes = [[self._write(marker, each) for each in marker.partitions] for marker in request.markers]
+        outcomes = await in_slices(self._write_all, request)
         return WriteTxnMarkersResponse(
             markers=tuple([TxnMarkerResult(error_codes=tuple([await each for each in row])) for row in outcomes])
         )
+
+    def _write_all(self, request: WriteTxnMarkers) -> list[list[asyncio.Future[ErrorCode]]]:
+        return [[self._write(marker, each) for each in sliced(marker.partitions)] for marker in sliced(request.markers)]
 
     def _write(self, request: TxnMarker, wanted: MarkedPartition) -> asyncio.Future[ErrorCode]:
         outcome: asyncio.Future[ErrorCode] = asyncio.get_running_loop().create_future()
@@ -117,7 +128,7 @@ class MarkerWriter:
         if not by_operator:
             self._newest.pop(producer, None)
             if len(self._newest) >= REMEMBERED_MAX:
-                del self._newest[next(iter(self._newest))]
+                self._newest.popitem(last=False)
             self._newest[producer] = number
         return True
 
@@ -133,9 +144,11 @@ class MarkerSender:
         self._peers = peers
         self._writer = writer
         self._timeout_s = timeout_s
-        self._outbox: dict[NodeId, list[tuple[TxnMarker, asyncio.Future[tuple[ErrorCode, ...]]]]] = {}
+        self._outbox: dict[NodeId, list[_Queued]] = {}
         """Markers queued in this loop iteration, by destination leader. One sync decides many transactions at once."""
         self._tasks = background.Tasks("transaction markers")
+        self._waking = asyncio.Lock()
+        self._retrying = 0
 
     async def end(
         self, transaction: Transaction, *, coordinator_epoch: LeaderEpoch, number: int, raises_epoch: bool
@@ -145,7 +158,7 @@ class MarkerSender:
         reported: set[Place] = set()
         while left:
             sent = []
-            for leader, rows in self._leaders(left).items():
+            for leader, rows in (await in_slices(self._leaders, left)).items():
                 marker = TxnMarker(
                     producer_id=transaction.producer_id,
                     producer_epoch=transaction.producer_epoch,
@@ -169,12 +182,16 @@ class MarkerSender:
                             code.name,
                         )
             if left:
-                await sleep(RETRY_S)
+                self._retrying += 1
+                try:
+                    await sleep(RETRY_S * max(1, self._retrying / WAKES_MAX))
+                finally:
+                    self._retrying -= 1
 
     def _leaders(self, left: set[Place]) -> dict[NodeId, list[tuple[Place, MarkedPartition]]]:
         """Group the partitions by leader, and remove deleted ones from `left`."""
         leaders: dict[NodeId, list[tuple[Place, MarkedPartition]]] = {}
-        for place in sorted(left):
+        for place in sliced((name, each) for name, partitions in by_topic(left) for each in partitions):
             topic = self._store.image.topic_by_name(place[0])
             if topic is None or place[1] >= len(topic.partitions):
                 left.discard(place)
@@ -199,9 +216,7 @@ class MarkerSender:
         for at in range(0, len(waiting), MARKERS_MAX):
             self._tasks.start(self._ask(leader, waiting[at : at + MARKERS_MAX]))
 
-    async def _ask(
-        self, leader: NodeId, waiting: list[tuple[TxnMarker, asyncio.Future[tuple[ErrorCode, ...]]]]
-    ) -> None:
+    async def _ask(self, leader: NodeId, waiting: list[_Queued]) -> None:
         """Send a marker. An empty result means that the caller must retry."""
         request = WriteTxnMarkers(markers=tuple([marker for marker, _ in waiting]))
         codes: list[tuple[ErrorCode, ...]] = []
@@ -217,7 +232,17 @@ class MarkerSender:
             codes = [each.error_codes for each in answer.markers]
         except (TimeoutError, PeerUnavailableError, ApiError):
             pass
-        finally:
-            for at, (_, outcome) in enumerate(waiting):
-                if not outcome.done():
-                    outcome.set_result(codes[at] if at < len(codes) else ())
+        except BaseException:
+            _resolve(waiting, [])
+            raise
+        async with self._waking:
+            for at in range(0, len(waiting), WAKES_MAX):
+                _resolve(waiting[at : at + WAKES_MAX], codes[at : at + WAKES_MAX])
+                if len(waiting) > 1:
+                    await sleep(0)
+
+
+def _resolve(waiting: list[_Queued], codes: list[tuple[ErrorCode, ...]]) -> None:
+    for at, (_, outcome) in enumerate(waiting):
+        if not outcome.done():
+            outcome.set_result(codes[at] if at < len(codes) else ())

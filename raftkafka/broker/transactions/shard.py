@@ -17,11 +17,13 @@ from raftkafka.broker import background
 from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.transactions.deadlines import Deadlines
 from raftkafka.broker.transactions.marking import MarkerSender
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.transactions import AddPartitionsToTxn, EndTxn
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, ProtocolError, StorageError
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
 from raftkafka.model.ids import ProducerId
 from raftkafka.model.settings.values import TransactionSettings
+from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
 from raftkafka.transaction import decide
 from raftkafka.transaction.decide import Decision
@@ -34,6 +36,8 @@ LOAD_RETRY_S: Final = 1.0
 STORE_TIMEOUT_S: Final = 10.0
 CONCURRENT_WAIT_S: Final = 1.0
 """How long a request waits for the end of the last transaction before it is refused."""
+ABORTS_MAX: Final = 50
+"""How many transactions that have timed out are aborted at the same time."""
 TRANSACTIONS_MAX: Final = 100_000
 """Maximum number of transactional ids per partition."""
 
@@ -84,6 +88,7 @@ class TransactionShard:
         self._changed: dict[str, asyncio.Future[None]] = {}
         """Futures by transactional id; each completes when its transaction next changes."""
         self._deadlines = Deadlines(lambda: self._tasks.start(self._abort_overdue()))
+        self._is_aborting = False
         self._decisions = 0
         """Outcomes that this shard has sent."""
         self._tasks = background.Tasks(f"transactions of {log.partition}")
@@ -123,13 +128,15 @@ class TransactionShard:
                 _log.error("%s: the transactions cannot be read: %s", self.log.partition, error)
                 await sleep(LOAD_RETRY_S)
         self._transactions = loaded.found
-        for each in self:
-            self._deadlines.note(each, self._clock.now_ms())
+        await in_slices(self._resume)
         self.is_loaded = True
         if loaded.unreadable:
             _log.error("%s: %d malformed records are left out", self.log.partition, loaded.unreadable)
         _log.debug("%s: coordinator of %d transactional ids", self.log.partition, len(self._transactions))
-        for each in self:
+
+    def _resume(self) -> None:
+        for each in sliced(self):
+            self._deadlines.note(each, self._clock.now_ms())
             if each.state.is_decided:
                 self._tasks.start(self._finish(each, is_recovered=True))
 
@@ -265,7 +272,15 @@ class TransactionShard:
                 stored.set_result(code)
             self._tell_changed(name)
 
-        self.log.append([TransactionRecord(transactional_id=name, value=transaction)], settle)
+        def write() -> None:
+            records = [TransactionRecord(transactional_id=name, value=transaction)]
+            rows = self.log.encoded(records)  # may pause: the id accepts no other change meanwhile
+            if self._closed:
+                settle(ErrorCode.NOT_COORDINATOR)
+            else:
+                self.log.append(records, settle, rows=rows)
+
+        in_slices(write)
         return stored
 
     async def _finish(self, transaction: Transaction, *, is_recovered: bool = False) -> None:
@@ -285,9 +300,18 @@ class TransactionShard:
 
     async def _abort_overdue(self) -> None:
         """Failed aborts need no handling here: `Deadlines` calls again while a transaction is overdue."""
-        for name in self._deadlines.due():
-            if name in self._underway or not self.log.is_led:
-                continue
+        if self._is_aborting or not self.is_loaded or not self.log.is_led:
+            return
+        self._is_aborting = True
+        try:
+            due = self._deadlines.due()
+            for start in range(0, len(due), ABORTS_MAX):
+                await asyncio.gather(*[self._abort(name) for name in due[start : start + ABORTS_MAX]])
+        finally:
+            self._is_aborting = False
+
+    async def _abort(self, name: str) -> None:
+        if name not in self._underway and self.log.is_led:
             try:
                 await self._decide(name, self._time_out)
             except ApiError as error:
@@ -308,15 +332,14 @@ class TransactionShard:
         return decision
 
     def sweep(self) -> None:
-        """Forget ids that no producer uses."""
-        if not self.is_loaded or not self.log.is_led:
-            return
-        now_ms = self._clock.now_ms()
-        for each in self:
-            if each.transactional_id not in self._underway and decide.is_expired(
-                each, now_ms=now_ms, expiration_ms=self._settings.id_expiration_ms
-            ):
-                self._expire(each.transactional_id)
+        """Forget ids that no producer uses. May pause."""
+        now_ms, expiration_ms = self._clock.now_ms(), self._settings.id_expiration_ms
+        for name in sliced(list(self._transactions)):
+            if self._closed or not self.is_loaded or not self.log.is_led:
+                return
+            known = None if name in self._underway else self._transactions.get(name)
+            if known is not None and decide.is_expired(known, now_ms=now_ms, expiration_ms=expiration_ms):
+                self._expire(name)
 
     def _expire(self, name: str) -> None:
         self._underway.add(name)

@@ -9,6 +9,7 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.broker.transactions.marking import MarkerSender
 from raftkafka.model.ids import LeaderEpoch, Offset, TimestampMs, TopicIdPartition
+from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.probe import TransactionStatistics
 from raftkafka.transaction.transaction import Transaction, TransactionState
@@ -65,7 +66,7 @@ class TransactionStatisticsReader:
             each.started_ms
             for shard in self._transactions
             if shard.log.is_led
-            for each in shard
+            for each in sliced(shard)
             if each.state in _OPEN and each.started_ms >= 0
         ]
         return TransactionStatistics(
@@ -85,7 +86,7 @@ class TransactionStatisticsReader:
         limit_ms = settings.max_timeout_ms + MARGIN_INTERVALS * settings.abort_interval_ms
         held: dict[TopicIdPartition, tuple[Offset, TimestampMs]] = {}
         hanging = 0
-        for each in self._replicas:
+        for each in sliced(self._replicas):
             if each.offline is not None or (stable := each.last_stable_offset) >= each.high_watermark:
                 continue
             before = self._held.get(each.topic_partition)

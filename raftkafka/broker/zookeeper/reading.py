@@ -1,8 +1,8 @@
 """Serves ZooKeeper reads from this node's image and sets their watches.
 
 Layer 3. Rules and precedence are ZooKeeper's (`FinalRequestProcessor`, `DataTree.setWatches`, 3.8.4). Each request is
-answered at once and from one image, so that no event can come between a read and its watch. A client that may not read
-a node learns only that it exists.
+answered from one image. It may pause, but the service lets no event come between a read and its watch. A client that may
+not read a node learns only that it exists.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from raftkafka.broker.zookeeper.watches import Watch, WatchTable
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.znodes import permissions, view
 from raftkafka.metadata.znodes.quota_statistics import QuotaStatistics
+from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper import acl as permission
 from raftkafka.model.zookeeper import paths
 from raftkafka.model.zookeeper.acl import Acl, Identity
@@ -108,7 +109,7 @@ class Reader(Generic[_W]):
     def _many(self, request: MultiRead) -> Iterator[GetDataResult | GetChildrenResult | ErrorResult]:
         """Raises ZkError (QUOTAEXCEEDED) at the size limit; otherwise a small request could exhaust memory."""
         left = MULTI_READ_BYTES_MAX
-        for each in request.reads:
+        for each in sliced(request.reads):
             left -= READ_BYTES
             try:
                 if isinstance(each, GetData):
@@ -163,7 +164,7 @@ class Reader(Generic[_W]):
         return GetAclResult(acl=acl, stat=found.stat)
 
     def _ephemerals(self, prefix: str) -> Iterator[str]:
-        every = self._image.znodes.ephemerals_of(self._session_id)
+        every = iter(sliced(self._image.znodes.ephemerals_of(self._session_id)))
         return every if prefix.strip() in {"", "/"} else (path for path in every if path.startswith(prefix))
 
     def _find(self, path: str) -> view.Found | None:
@@ -210,7 +211,7 @@ class Reader(Generic[_W]):
         self.check_room(sum(map(len, kinds)))
         missed: list[tuple[EventType, str]] = []
         since = request.relative_zxid
-        for path in request.data:
+        for path in sliced(request.data):
             found = self._find(path)
             if found is None:
                 missed.append((EventType.NODE_DELETED, path))
@@ -218,13 +219,13 @@ class Reader(Generic[_W]):
                 missed.append((EventType.NODE_DATA_CHANGED, path))
             else:
                 self._watches.add(self._watcher, path, Watch.DATA)
-        for path in request.exist:
+        for path in sliced(request.exist):
             found = self._find(path)
             if found is not None and self._may_read(found):
                 missed.append((EventType.NODE_CREATED, path))
             else:
                 self._watches.add(self._watcher, path, Watch.DATA)
-        for path in request.child:
+        for path in sliced(request.child):
             found = self._find(path)
             if found is None:
                 missed.append((EventType.NODE_DELETED, path))
@@ -232,9 +233,9 @@ class Reader(Generic[_W]):
                 missed.append((EventType.NODE_CHILDREN_CHANGED, path))
             else:
                 self._watches.add(self._watcher, path, Watch.CHILDREN)
-        for path in request.persistent:
+        for path in sliced(request.persistent):
             self._watches.add(self._watcher, path, Watch.PERSISTENT)
-        for path in request.persistent_recursive:
+        for path in sliced(request.persistent_recursive):
             self._watches.add(self._watcher, path, Watch.RECURSIVE)
         return missed
 

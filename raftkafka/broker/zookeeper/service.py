@@ -7,16 +7,19 @@ Layer 3. Reads use this node's image; writes and session changes go to the contr
 - A session has one write in flight. If its outcome is unknown, the connection closes, so that no later write takes
   effect.
 
-A node that cannot reach the controller serves no clients, because their sessions are expiring.
+Events, reads and replies pass through one backlog, in the order of the images that they belong to. Each may therefore
+pause. A node that cannot reach the controller serves no clients, because their sessions are expiring.
 """
 
 from __future__ import annotations
 
 import asyncio
+import logging
 from collections.abc import Callable
 from typing import Final
 
 from raftkafka.broker.background import Tasks
+from raftkafka.broker.backlog import Backlog
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.zookeeper import digest
@@ -33,6 +36,7 @@ from raftkafka.metadata.znodes.quota_statistics import QuotaStatistics
 from raftkafka.metadata.znodes.rendered_events import rendered_events
 from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import ZooKeeperSettings
+from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper.acl import OPEN_ACL, READ
 from raftkafka.model.zookeeper.errors import ZkError, ZkErrorCode
 from raftkafka.model.zookeeper.events import WatchedEvent
@@ -70,6 +74,8 @@ from raftkafka.model.zookeeper.sessions import ConnectRequest, ConnectResponse
 from raftkafka.model.zookeeper.status import SessionStatus, TreeStatus
 from raftkafka.ports.zookeeper import Guard, ZooKeeperLink
 
+_log = logging.getLogger("raftkafka.zookeeper")
+
 _NOTHING: Final = Multi(operations=())
 """A no-op write. Once it is applied here, all earlier commits are applied too."""
 
@@ -98,6 +104,7 @@ class ZooKeeperService:
         self._mode = mode
         self._has_lease = has_lease
         self._watches: WatchTable[ZooKeeperLink] = WatchTable()
+        self._backlog = Backlog()
         self._tasks = Tasks("zookeeper clients")
         self._clients = Sessions(
             node_id=node_id,
@@ -109,7 +116,7 @@ class ZooKeeperService:
             timeout_s=timeout_s,
             tasks=self._tasks,
             callers=self._callers,
-            left=self._watches.forget,
+            left=self._forget_watches,
         )
         self._changes = ChangeQueue(
             node_id=node_id,
@@ -146,7 +153,7 @@ class ZooKeeperService:
 
         def reply(result: Answer) -> None:
             self._callers.answered(link, request, result)
-            answer(Reply(answer=result, zxid=self._zxid))
+            self._backlog.add(answer, Reply(answer=result, zxid=self._zxid))
 
         match request:
             case Create() | Delete() | SetData() | SetAcl() | Multi() | Check():
@@ -157,15 +164,14 @@ class ZooKeeperService:
             case CloseSession():
                 self._tasks.start(self._clients.close(client, reply))
             case _:
-                try:
-                    result = self._at_once(client, request)
-                except ZkError as error:
-                    result = ErrorResult(code=error.code)
-                reply(result)
+                self._backlog.add(self._serve, client, request, self._store.image, self._zxid, answer)
 
     def gone(self, link: ZooKeeperLink) -> None:
-        self._watches.forget(link)
         self._clients.forget(link)
+        self._forget_watches(link)
+
+    def _forget_watches(self, link: ZooKeeperLink) -> None:
+        self._backlog.add(self._watches.forget, link)
 
     def status(self) -> TreeStatus:
         tree = self._store.image.znodes
@@ -207,16 +213,20 @@ class ZooKeeperService:
 
     def _changed(self, image: Image, changes: Changes) -> None:
         before, self._image = self._image, image
+        if self._clients.by_link:
+            self._backlog.add(self._tell, before, image, changes)
+
+    def _tell(self, before: Image, image: Image, changes: Changes) -> None:
         if self._watches.count:
-            for stored in changes.znode_events:
+            for stored in sliced(changes.znode_events):
                 self._fire(stored)
-            for rendered in rendered_events(before, image, changes):
+            for rendered in sliced(rendered_events(before, image, changes)):
                 self._fire(rendered)
-        for session_id in sorted(changes.zk_sessions):
+        for session_id in sliced(sorted(changes.zk_sessions)):
             client = self._clients.by_id.get(session_id)
             if client is None or client.attached < 0:
                 continue
-            session = image.znodes.sessions.get(session_id)
+            session = self._store.image.znodes.sessions.get(session_id)  # the client may be newer than `image`
             if session is None:
                 self._clients.end(client, "its session has expired")
             elif session.attached != client.attached and session.node_id != self._node_id:
@@ -227,19 +237,39 @@ class ZooKeeperService:
         if fired:
             event = WatchedEvent(kind=happened.kind, path=happened.path)
             everybody = happened.acl == OPEN_ACL
-            for link in fired:
+            for link in sliced(fired):
+                client = self._clients.by_link.get(link)
+                if client is None:
+                    continue
                 # A persistent watch outlasts the right with which it was set.
                 if self._guard is not None and not self._guard.may(link.user, link.host, change=False):
                     continue
-                if everybody or permissions.allowed(happened.acl, READ, self._clients.by_link[link].identities):
+                if everybody or permissions.allowed(happened.acl, READ, client.identities):
                     link.deliver(event)
 
     # Requests that are answered locally
 
-    def _at_once(self, client: Client, request: Request) -> Answer:
+    def _serve(
+        self, client: Client, request: Request, image: Image, zxid: int, answer: Callable[[Reply], None]
+    ) -> None:
+        """`image` and `zxid` are those of the request's arrival. The events of later changes are still to come."""
+        if client.link not in self._clients.by_link:
+            return
+        try:
+            result = self._locally(client, request, image)
+        except ZkError as error:
+            result = ErrorResult(code=error.code)
+        except Exception:  # noqa: BLE001 - log a bug and close only this connection
+            _log.exception("a request of %s failed by a fault of this node", client.link.host)
+            self._clients.end(client, "its request has failed")
+            return
+        self._callers.answered(client.link, request, result)
+        answer(Reply(answer=result, zxid=zxid))
+
+    def _locally(self, client: Client, request: Request, image: Image) -> Answer:
         link = client.link
         reader = Reader(
-            image=self._store.image,
+            image=image,
             quotas=self._quotas,
             watches=self._watches,
             watcher=link,
@@ -252,7 +282,7 @@ class ZooKeeperService:
             case Ping():
                 return Done()
             case SetWatches():
-                for kind, path in reader.set_watches(request):
+                for kind, path in sliced(reader.set_watches(request)):
                     link.deliver(WatchedEvent(kind=kind, path=path))
                 return Done()
             case AddWatch():

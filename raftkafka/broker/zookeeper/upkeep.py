@@ -13,6 +13,7 @@ from typing import Final
 
 from raftkafka.broker.controller.queue import Decide
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.commands import Command
 from raftkafka.metadata.decide import Decision, kafka_znodes_upkeep
@@ -112,7 +113,7 @@ class ZooKeeperUpkeep:
                 await self._submit(lambda image: _nobody_asks(self._of_kafka(image)))
             if self._reaps():
                 self._reap_at_s = self._now() + REAP_INTERVAL_S
-                if any(True for _ in reapings(self._store.image.znodes, self._now_ms())):
+                if await in_slices(any, reapings(self._store.image.znodes, self._now_ms())):
                     await self._submit(lambda image: _nobody_asks(reapings(image.znodes, self._now_ms())))
         except ApiError as error:
             _log.info("cannot remove expired sessions and nodes yet: %s", error)

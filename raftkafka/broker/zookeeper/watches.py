@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from enum import IntFlag
 from typing import Final, Generic, TypeVar
 
+from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper import paths
 from raftkafka.model.zookeeper.events import AddWatchMode, EventType, WatcherType
 
@@ -97,8 +98,8 @@ class WatchTable(Generic[_W]):
         return True
 
     def forget(self, watcher: _W) -> None:
-        """Remove all watches of a closed connection."""
-        for path in tuple(self._by_watcher.get(watcher, ())):
+        """Remove all watches of a closed connection. May pause."""
+        for path in sliced(tuple(self._by_watcher.get(watcher, ()))):
             self._drop(watcher, path, int(_OF_TYPE[WatcherType.ANY]))
 
     def fire(self, kind: EventType, path: str) -> list[_W]:

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 
 from raftkafka.metadata.znodes.draft import WatchEvent
 from raftkafka.metadata.znodes.tree import Znodes, path_of
+from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper.events import EventType
 
 
@@ -17,10 +18,10 @@ def events_between(old: Znodes, new: Znodes) -> Iterator[WatchEvent]:
     """The events between two trees: O(nodes), or free if they are the same object."""
     if old.nodes is new.nodes:
         return
-    for key, gone in old.nodes.items():
+    for key, gone in sliced(old.nodes.items()):
         if key not in new.nodes:
             yield WatchEvent(EventType.NODE_DELETED, path_of(key), gone.acl)
-    for key, node in new.nodes.items():
+    for key, node in sliced(new.nodes.items()):
         before = old.nodes.get(key)
         if before is node:
             continue
@@ -41,4 +42,4 @@ def sessions_between(old: Znodes, new: Znodes) -> frozenset[int]:
     if old.sessions is new.sessions:
         return frozenset()
     every = {*old.sessions, *new.sessions}
-    return frozenset(each for each in every if old.sessions.get(each) != new.sessions.get(each))
+    return frozenset(each for each in sliced(every) if old.sessions.get(each) != new.sessions.get(each))

@@ -7,6 +7,7 @@ persistent. Events follow ZooKeeper's order (`DataTree`): a node's event precede
 from __future__ import annotations
 
 from dataclasses import replace
+from operator import itemgetter
 from typing import NamedTuple
 
 from raftkafka.metadata.znodes.sorted_map import SortedMap
@@ -20,6 +21,7 @@ from raftkafka.metadata.znodes.tree import (
     size_of,
 )
 from raftkafka.model.ids import RaftIndex
+from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper import paths
 from raftkafka.model.zookeeper.acl import OPEN_ACL, Acl
 from raftkafka.model.zookeeper.events import EventType
@@ -182,8 +184,8 @@ class TreeDraft:
         self.sessions = self.sessions.without(session_id)
         self.touched_sessions.add(session_id)
         owned = [path for (_, path), _ in self.ephemerals.between((session_id, ""), (session_id + 1, ""))]
-        every = [(node.czxid, path, node) for path in owned if (node := self.get(path)) is not None]
-        for _, path, node in sorted(every, key=lambda each: each[:2]):
+        every = [(node.czxid, path, node) for path in sliced(owned) if (node := self.get(path)) is not None]
+        for _, path, node in sliced(sorted(every, key=itemgetter(0))):  # ties stay in the order of the paths
             self.delete(path, node, zxid)
 
     def mark(self) -> Mark:

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from raftkafka.metadata.znodes.tree import Znode, Znodes, path_of
+from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper import paths
 
 QUOTAS: Final = "/zookeeper/quota"
@@ -77,5 +78,5 @@ def _from(tree: Znodes, path: str) -> Iterator[tuple[str, Znode]]:
         return
     yield path, top
     for low, high in ((f"{path}\0", f"{path}\1"), (f"{path}/", f"{path}0")):
-        for key, node in tree.nodes.between(low, high):
+        for key, node in sliced(tree.nodes.between(low, high)):
             yield path_of(key), node

@@ -13,6 +13,7 @@ from typing import Final
 from raftkafka.metadata.znodes.commands import ChangeZnodes
 from raftkafka.metadata.znodes.tree import Znode, Znodes, is_container
 from raftkafka.model.ids import TimestampMs
+from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper import paths
 from raftkafka.model.zookeeper.modes import TTL_MAX_MS
 from raftkafka.model.zookeeper.ops import Delete
@@ -40,7 +41,7 @@ def reapings(znodes: Znodes, now_ms: TimestampMs) -> Iterator[ChangeZnodes]:
 
 
 def _due(znodes: Znodes, now_ms: TimestampMs) -> Iterator[tuple[str, Znode]]:
-    for path in znodes.reapable:
+    for path in sliced(znodes.reapable):
         node = znodes.get(path)
         if node is None or node.child_count:
             continue
@@ -51,7 +52,7 @@ def _due(znodes: Znodes, now_ms: TimestampMs) -> Iterator[tuple[str, Znode]]:
         elif now_ms - node.mtime_ms > node.owner & TTL_MAX_MS:
             yield path, node
     for above in NOTIFICATIONS:
-        for name in znodes.children(above):
+        for name in sliced(znodes.children(above)):
             path = paths.join(above, name)
             node = znodes.get(path)
             if node is not None and not node.child_count and now_ms - node.ctime_ms > NOTIFICATION_LIFE_MS:

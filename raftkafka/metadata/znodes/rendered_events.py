@@ -14,6 +14,7 @@ from raftkafka.metadata.image import Image, Topic
 from raftkafka.metadata.znodes.draft import WatchEvent
 from raftkafka.metadata.znodes.view import IDS, TOPIC_CONFIGS, TOPICS, acl_of, state_stamp
 from raftkafka.model.ids import TopicId
+from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper import paths
 from raftkafka.model.zookeeper.acl import OPEN_ACL
 from raftkafka.model.zookeeper.events import EventType
@@ -59,15 +60,15 @@ def _of_topics(before: Image, after: Image, changes: Changes) -> Iterator[WatchE
 
 def _of_partitions(before: Image, after: Image, changes: Changes) -> Iterator[WatchEvent]:
     touched: dict[TopicId, list[int]] = {}
-    for topic_id, index in changes.partitions:
+    for topic_id, index in sliced(changes.partitions):
         if topic_id in before.topics and topic_id in after.topics:
             touched.setdefault(topic_id, []).append(index)
-    for topic_id, indexes in sorted(touched.items()):
+    for topic_id, indexes in sliced(sorted(touched.items())):
         old, new = before.topics[topic_id], after.topics[topic_id]
         if old.assigned != new.assigned:
             yield WatchEvent(_DATA_CHANGED, f"{TOPICS}/{new.name}")
         there = len(old.partitions)
-        for at in sorted(indexes):
+        for at in sliced(sorted(indexes)):
             if at < there and state_stamp(old.partitions[at], old) != state_stamp(new.partitions[at], new):
                 yield WatchEvent(_DATA_CHANGED, f"{TOPICS}/{new.name}/partitions/{at}/state")
         yield from _new_partitions(new, range(there, len(new.partitions)))

@@ -18,6 +18,7 @@ from raftkafka.metadata.image import Broker, Image, PartitionState, Stamp, Topic
 from raftkafka.metadata.znodes import formats
 from raftkafka.metadata.znodes.tree import Znode
 from raftkafka.model.ids import BrokerEpoch, NodeId
+from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper.acl import OPEN_ACL, Acl
 from raftkafka.model.zookeeper.stat import Stat
 
@@ -71,9 +72,9 @@ def acl_of(image: Image, path: str) -> tuple[Acl, ...]:
 def children(image: Image, path: str) -> list[str] | None:
     """The names of the children, sorted; None where there is no such node."""
     if image.znodes.get(path) is not None:
-        stored = list(image.znodes.children(path))
+        stored = list(sliced(image.znodes.children(path)))
         if path in _RENDERED_BELOW:
-            return sorted({*stored, *_names(image, path)})
+            return sorted(dict.fromkeys([*stored, *_names(image, path)]))
         return stored
     if not path.startswith("/brokers/topics/"):
         return None if find(image, path) is None else []
@@ -96,7 +97,7 @@ def below(image: Image, path: str) -> int | None:
         names = children(image, path)
         if names is None:
             return None
-        inner = (below(image, f"{path}/{name}") for name in names)
+        inner = (below(image, f"{path}/{name}") for name in sliced(names))
         return len(names) + sum(each or 0 for each in inner)
     count = image.znodes.below(path)
     prefix = "/" if path == "/" else f"{path}/"
@@ -146,7 +147,7 @@ def _count(image: Image, path: str) -> int:
 
 def _count_below(image: Image, above: str) -> int:
     if above == TOPICS:
-        return sum(2 + 2 * len(topic.partitions) for topic in image.topics.values())
+        return sum(2 + 2 * len(topic.partitions) for topic in sliced(image.topics.values()))
     return _count(image, above)
 
 

@@ -5,10 +5,12 @@ from __future__ import annotations
 import pytest
 
 from raftkafka.group.classic import ClassicMembership
+from raftkafka.group.commits import CommitPlan, plan_commit
 from raftkafka.group.effects import Client, GroupLimits, Now
 from raftkafka.group.group import Group
 from raftkafka.group.offsets import CommittedOffsets
 from raftkafka.group.records import CommittedOffset, GroupRecord, OffsetRecord, StoredGroup, StoredMember
+from raftkafka.group.subscriptions import Subscriptions
 from raftkafka.model.api.committed_offsets import (
     OffsetCommit,
     OffsetCommitPartition,
@@ -55,12 +57,16 @@ def commit(offset: int = 5, *, topic: str = "t", metadata: str | None = None, **
     return OffsetCommit(group_id="g", topics=(OffsetCommitTopic(name=topic, partitions=(row,)),), **changes)
 
 
+def planned(request: OffsetCommit, *, metadata_max_bytes: int = 4096, now: Now = NOW) -> CommitPlan:
+    return plan_commit(request, lambda *_: E.NONE, metadata_max_bytes=metadata_max_bytes, now_ms=now.wall_ms)
+
+
 def put(group: Group, request: OffsetCommit, now: Now = NOW) -> ErrorCode:
-    decision = group.decide_commit(request, metadata_max_bytes=4096, now=now)
-    for record in decision.records:
-        group.offsets.apply(record)
-    (topic,) = decision.topics
-    return topic.partitions[0].error_code
+    error = group.membership.may_commit(request.member_id, None, request.generation_id, now=now)
+    if error is E.NONE:
+        for record in planned(request, now=now).records:
+            group.offsets.apply(record)
+    return error
 
 
 def shown(group: Group) -> dict[str, int]:
@@ -69,7 +75,7 @@ def shown(group: Group) -> dict[str, int]:
 
 
 def test_a_commit_is_shown_once_it_is_applied(group):
-    decision = group.decide_commit(commit(5, metadata="why"), metadata_max_bytes=4096, now=NOW)
+    decision = planned(commit(5, metadata="why"), metadata_max_bytes=4096, now=NOW)
     assert shown(group) == {}
     (record,) = decision.records
     group.offsets.apply(record)
@@ -86,7 +92,7 @@ def test_a_commit_is_shown_once_it_is_applied(group):
     ids=range(5),
 )
 def test_metadata_is_limited_in_characters_and_has_to_fit_into_a_record(group, metadata, limit, fits):
-    decision = group.decide_commit(commit(metadata=metadata), metadata_max_bytes=limit, now=NOW)
+    decision = planned(commit(metadata=metadata), metadata_max_bytes=limit, now=NOW)
     assert bool(decision.records) is fits
     assert decision.topics[0].partitions[0].error_code is (E.NONE if fits else E.OFFSET_METADATA_TOO_LARGE)
 
@@ -104,9 +110,7 @@ def test_only_a_transaction_commits_while_the_assignment_is_awaited(group):
     assert group.membership.state.value == "CompletingRebalance"
 
     def code(generation, *, in_transaction):
-        request = commit(generation_id=generation, member_id="m")
-        decision = group.decide_commit(request, metadata_max_bytes=9, now=NOW, in_transaction=in_transaction)
-        return decision.topics[0].partitions[0].error_code
+        return group.membership.may_commit("m", None, generation, now=NOW, in_transaction=in_transaction)
 
     assert code(4, in_transaction=False) is E.REBALANCE_IN_PROGRESS
     assert code(4, in_transaction=True) is E.NONE
@@ -145,7 +149,7 @@ def test_offsets_of_another_kind_of_group_at_work_stay(group):
 
 def test_a_group_is_deleted_whole_and_only_when_empty(group):
     put(group, commit(topic="t"))
-    on_its_way = group.decide_commit(commit(topic="u"), metadata_max_bytes=100, now=NOW).records
+    on_its_way = planned(commit(topic="u"), metadata_max_bytes=100, now=NOW).records
     group.offsets.appended(on_its_way)
     assert group.why_not_delete() is E.NONE
     *offsets, last = group.deletion()
@@ -158,7 +162,8 @@ def test_a_group_is_deleted_whole_and_only_when_empty(group):
 
 def expiry(group: Group, days: float) -> tuple:
     now = Now(loop_s=0.0, wall_ms=int(NOW.wall_ms + days * DAY_MS))
-    return group.decide_expiry(retention_ms=7 * DAY_MS, now=now)
+    places = group.expired(retention_ms=7 * DAY_MS, now=now)
+    return group.deletion() if group.ends_with(places) else tuple(group.tombstones(places))
 
 
 def test_offsets_of_a_standalone_consumer_expire_from_their_commit_on(group):
@@ -183,13 +188,13 @@ def test_offsets_of_a_group_at_work_expire_only_where_it_does_not_read(group):
     put(group, commit(topic="u"))
     with_members(group)
     assert [each.topic for each in expiry(group, 100)] == ["u"]
-    group.membership.subscribed_topics = None
+    group.membership.subscriptions = Subscriptions([b"?"])
     assert expiry(group, 100) == ()
 
 
 def test_nothing_expires_with_a_commit_on_its_way_or_a_member_about_to_join(group):
     put(group, commit())
-    on_its_way = group.decide_commit(commit(6), metadata_max_bytes=100, now=NOW).records
+    on_its_way = planned(commit(6), metadata_max_bytes=100, now=NOW).records
     group.offsets.appended(on_its_way)
     assert expiry(group, 100) == ()
     group.offsets.settled(on_its_way)
@@ -210,7 +215,19 @@ def test_offsets_of_old_kafkas_expire_when_they_say():
 def test_offsets_of_topics_that_are_gone(group):
     put(group, commit(topic="t"))
     put(group, commit(topic="u"))
-    assert [each.topic for each in group.offsets_of_topics(frozenset({"u", "x"}))] == ["u"]
+    group.offsets.topic_deleted("u")
+    assert (shown(group), len(group.offsets)) == ({"t": 5}, 1)
+    assert [each.topic for each in expiry(group, 0)] == ["u"]
+
+
+@pytest.mark.parametrize("commits", [True, False])
+def test_an_orphan_gets_its_tombstone_only_if_no_transaction_replaces_it(group, commits):
+    put(group, commit())
+    group.offsets.topic_deleted("t")
+    group.offsets.hold(7, planned(commit(1)).records)
+    assert group.offsets.orphans() == []
+    group.offsets.end_transaction(7, commits=commits)
+    assert (shown(group), group.offsets.orphans()) == (({"t": 1}, []) if commits else ({}, [("t", 0)]))
 
 
 def test_a_group_tells_metadata_only_while_it_is_stable(group):

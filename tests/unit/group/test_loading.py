@@ -11,6 +11,7 @@ from raftkafka.group.records import (
     StoredGroup,
     StoredMember,
     encode,
+    topic_tombstone,
 )
 
 NOW = Now(loop_s=1.0, wall_ms=1_000)
@@ -46,26 +47,33 @@ def test_the_last_record_of_each_key_counts():
     found = loaded(
         offset("g", 1), group("g", 1, MEMBER), offset("g", 5), group("g", 2), offset("g", 7, "u"), offset("g", None)
     ).groups(NOW)
-    assert list(found) == ["g"]
-    assert (found["g"].membership.state, found["g"].membership.generation) == (GroupState.EMPTY, 2)
-    assert [(topic, value.offset) for (topic, _), value in found["g"].offsets] == [("u", 7)]
+    assert [each.group_id for each in found] == ["g"]
+    assert (found.get("g").membership.state, found.get("g").membership.generation) == (GroupState.EMPTY, 2)
+    assert [(topic, value.offset) for (topic, _), value in found.get("g").offsets] == [("u", 7)]
 
 
 def test_tombstones_leave_nothing():
-    assert loaded(group("g", 1, MEMBER), offset("g", 1), offset("g", None), group("g", None)).groups(NOW) == {}
+    assert not loaded(group("g", 1, MEMBER), offset("g", 1), offset("g", None), group("g", None)).groups(NOW)
+
+
+def test_the_tombstone_of_a_topic_cancels_only_its_earlier_offsets():
+    earlier = offset("a", 1), offset("b", 2), offset("b", 3, "u")
+    found = loaded(*earlier, topic_tombstone("t"), offset("a", 4)).groups(NOW)
+    assert {each.group_id: [value.offset for _, value in each.offsets] for each in found} == {"a": [4], "b": [3]}
+    assert [each.offsets.orphans() for each in found] == [[], [("t", 0)]]
 
 
 def test_offsets_outlive_the_record_of_their_group():
     groups = loaded(group("g", 1, MEMBER), offset("g", 1), group("g", None))
     found = groups.groups(NOW)
-    assert found["g"].membership.protocol_type is None
-    assert (len(found["g"].offsets), groups.offsets) == (1, 1)
+    assert found.get("g").membership.protocol_type is None
+    assert (len(found.get("g").offsets), groups.offsets) == (1, 1)
 
 
 def test_members_have_a_session_from_now_on():
     found = loaded(group("g", 3, MEMBER)).groups(NOW)
-    assert found["g"].membership.state is GroupState.STABLE
-    assert found["g"].membership.next_deadline_s == 7.0
+    assert found.get("g").membership.state is GroupState.STABLE
+    assert found.get("g").membership.next_deadline_s == 7.0
 
 
 def test_what_is_no_record_of_ours_is_counted_and_left_out():
@@ -75,4 +83,4 @@ def test_what_is_no_record_of_ours_is_counted_and_left_out():
     groups.feed(None, b"no key")
     groups.feed(b"\x00\x07a newer kind", b"")
     assert groups.unreadable == 2
-    assert groups.groups(NOW)["g"].offsets.get("t", 0).offset == 1
+    assert groups.groups(NOW).get("g").offsets.get("t", 0).offset == 1

@@ -219,7 +219,7 @@ async def test_groups_stand_where_their_transactions_have_put_them(node: Node) -
                 continue
             for record in records:
                 loaded.feed(record.key, record.value, header.producer_id if header.is_transactional else -1)
-    offsets = loaded.groups(Now(loop_s=0, wall_ms=NOW_MS))[GroupId("billing")].offsets
+    offsets = loaded.groups(Now(loop_s=0, wall_ms=NOW_MS)).made(GroupId("billing")).offsets
     committed = offsets.get("source", PartitionIndex(0))
     assert committed is not None
     assert f"group billing {committed.offset}" in (node.kafka / "records.txt").read_text(encoding="utf-8").splitlines()

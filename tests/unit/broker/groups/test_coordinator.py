@@ -212,7 +212,7 @@ async def test_commits_show_in_the_order_of_the_log(world, broker):
     world.disk.gate.set()
     await asyncio.gather(*answers)
     assert broker.shown() == {"t": 7}
-    assert sum(shard.commits for shard in world.groups) == 3
+    assert sum(shard.offsets.commits for shard in world.groups) == 3
 
 
 async def test_partitions_that_do_not_exist_are_refused_and_the_others_committed(world, broker):
@@ -294,7 +294,9 @@ async def test_a_marker_that_comes_while_groups_are_read_ends_the_transaction(wo
     pair.partition.log.producers.allow(*producer)
     shard = world.groups.shard_of("g")
     topics = (OffsetCommitTopic(name="t", partitions=(OffsetCommitPartition(partition=0, committed_offset=5),)),)
-    await shard.commit(OffsetCommit(group_id="g", topics=topics), producer)
+    request = OffsetCommit(group_id="g", topics=topics)
+    plan = world.groups.plan_commit(request, lambda *_: E.NONE)
+    await shard.commit(request, plan, shard.log.encoded(plan.records), producer)
     assert pair.shown() == {}
     load, may_end = CoordinatorLog.load, asyncio.Event()
 

@@ -1,0 +1,44 @@
+"""Runs steps in the order in which they came, in slices (ADR 37). Layer 3.
+
+It is for callbacks that can come in thousands at once, such as the appends that one sync commits.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import Callable
+from functools import partial
+from typing import ParamSpec
+
+from raftkafka.broker.turns import in_slices
+from raftkafka.model.slices import pause
+
+_P = ParamSpec("_P")
+
+
+class Backlog:
+    """Invariant: a step begins only after the previous one has returned, even if that one pauses at marks."""
+
+    __slots__ = ("_is_working", "_steps")
+
+    def __init__(self) -> None:
+        self._steps: deque[Callable[[], object]] = deque()
+        self._is_working = False
+
+    def add(self, step: Callable[_P, object], /, *arguments: _P.args, **named: _P.kwargs) -> None:
+        """The step may run before this returns. Its exceptions go to the loop's handler."""
+        self._steps.append(partial(step, *arguments, **named))
+        if not self._is_working:
+            self._is_working = True
+            in_slices(self._work)
+
+    def _work(self) -> None:
+        while self._steps:
+            try:
+                self._steps.popleft()()
+            except Exception as error:  # noqa: BLE001 - as with a callback of the loop, later steps still run
+                asyncio.get_running_loop().call_exception_handler({"message": "a step failed", "exception": error})
+            if self._steps:
+                pause()
+        self._is_working = False

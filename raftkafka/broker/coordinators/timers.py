@@ -1,0 +1,93 @@
+"""Timeouts of the coordinators. Layer 3.
+
+Thousands can be due at the same moment, for example one session timeout after a failover, so they are served in slices.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from heapq import heappop, heappush
+from math import inf
+from typing import Generic, TypeVar
+
+from raftkafka.broker.backlog import Backlog
+from raftkafka.broker.coordinators.log import Settle
+from raftkafka.broker.turns import in_slices
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.slices import pause
+
+_K = TypeVar("_K", bound=str)
+_T = TypeVar("_T")
+
+
+class Timers(Generic[_K]):
+    """At most one timer for each key. `on_due` checks for itself whether there is still something to do."""
+
+    def __init__(self, on_due: Callable[[_K], None]) -> None:
+        self._on_due = on_due
+        self._loop = asyncio.get_running_loop()
+        self._times: dict[_K, float] = {}
+        self._heap: list[tuple[float, _K]] = []
+        """May also hold times that an earlier one has replaced."""
+        self._timer: asyncio.Handle | None = None
+        self._rings_at = inf
+        self._backlog = Backlog()
+        self._stopped = False
+
+    def set(self, key: _K, at: float) -> None:
+        """Call `on_due` at the loop's time `at`, unless the key already has an earlier timer."""
+        if at < self._times.get(key, inf) and not self._stopped:
+            self._times[key] = at
+            heappush(self._heap, (at, key))
+            self._arm()
+
+    def stop(self) -> None:
+        self._stopped = True
+        self._times.clear()
+        self._heap.clear()
+        if self._timer is not None:
+            self._timer.cancel()
+
+    def _arm(self) -> None:
+        if self._heap and (at := self._heap[0][0]) < self._rings_at:
+            if self._timer is not None:
+                self._timer.cancel()
+            self._timer, self._rings_at = self._loop.call_at(at, self._backlog.add, self._ring), at
+
+    def _ring(self) -> None:
+        now = self._loop.time()
+        try:
+            while self._heap and self._heap[0][0] <= now:
+                at, key = heappop(self._heap)
+                if self._times.get(key) == at:
+                    del self._times[key]
+                    self._on_due(key)
+                pause()
+        finally:
+            if self._timer is not None:
+                self._timer.cancel()
+            self._timer, self._rings_at = None, inf
+            self._arm()
+
+
+def awaited(respond: Callable[[ErrorCode], _T], *, timeout_s: float) -> tuple[asyncio.Future[_T], Settle]:
+    """A response that waits for a commit, and the function that completes it. `respond` may pause.
+
+    After the timeout the record may still be committed, so the client gets a retriable error (I18).
+    """
+    loop = asyncio.get_running_loop()
+    answer: asyncio.Future[_T] = loop.create_future()
+
+    def complete(code: ErrorCode) -> None:
+        if not answer.done():
+            response = respond(code)
+            if not answer.done():
+                answer.set_result(response)
+
+    def settle(code: ErrorCode) -> None:
+        timer.cancel()
+        complete(code)
+
+    timer = loop.call_later(timeout_s, lambda: in_slices(complete, ErrorCode.COORDINATOR_NOT_AVAILABLE))
+    return answer, settle

@@ -1,0 +1,244 @@
+"""Writes the offsets of one shard, and the tombstones of offsets and groups.
+
+Layer 3. Invariants: no pause lies between the last check of a change and its appends, and a committed change is applied
+to a group in one step. The offsets of a deleted topic end with one record, the topic's tombstone, which precedes every
+offset of a new topic of that name. Their own tombstones follow later, for compaction, and the next coordinator writes
+those that are missing.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+from typing import Final
+
+from raftkafka.broker.backlog import Backlog
+from raftkafka.broker.coordinators.log import CoordinatorLog, Encoded, Settle
+from raftkafka.broker.coordinators.timers import awaited
+from raftkafka.group.effects import GroupState, Now
+from raftkafka.group.group import Group
+from raftkafka.group.offsets import Place
+from raftkafka.group.records import GroupLogRecord, OffsetRecord, topic_tombstone
+from raftkafka.group.table import GroupTable
+from raftkafka.model.api.committed_offsets import OffsetDelete, OffsetDeleteResponse
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.ids import GroupId
+from raftkafka.model.settings.values import GroupSettings
+from raftkafka.model.slices import sliced
+
+_log = logging.getLogger("raftkafka.groups")
+
+RECORDS_PER_BATCH: Final = 500
+"""Maximum number of tombstones per append."""
+
+_NONE: Final = ErrorCode.NONE
+_Batches = list[tuple[Sequence[GroupLogRecord], Encoded | None]]
+
+
+class OffsetWriter:
+    """`commits` counts offsets since the shard was loaded; for the metrics."""
+
+    def __init__(
+        self,
+        *,
+        log: CoordinatorLog[GroupLogRecord],
+        groups: GroupTable,
+        settings: GroupSettings,
+        now: Callable[[], Now],
+    ) -> None:
+        self.commits = 0
+        self._log = log
+        self._groups = groups
+        self._retention_ms = settings.offsets_retention_ms
+        self._timeout_s = settings.offsets_commit_timeout_ms / 1000
+        self._now = now
+        self._topics = set(groups.topics)
+        """Topics that may have offsets, including offsets in flight."""
+        self._deleted: set[str] = set()
+        """Those among them that are deleted and whose tombstones are not appended yet."""
+        self._closed = False
+        self._removals = Backlog()
+        self._removals.add(self._remove_orphans, groups)
+
+    def close(self) -> None:
+        self._closed = True
+
+    # Requests
+
+    def commit(
+        self,
+        group: Group,
+        records: Sequence[OffsetRecord],
+        rows: Encoded,
+        producer: tuple[int, int] | None,
+        settle: Settle,
+    ) -> None:
+        def settled(code: ErrorCode) -> None:
+            group.offsets.settled(records)
+            if code is _NONE:
+                self.commits += len(records)
+                self._groups.commit(group, records, -1 if producer is None else producer[0])
+            elif group.is_nothing and not group.membership.generation:
+                self._groups.forget(group)  # the commit that was to create it has failed
+            settle(code)
+
+        group.offsets.appended(records)
+        topics = {record.topic for record in records}
+        if self._deleted and (refusal := self._end_topics(sorted(topics & self._deleted))) is not _NONE:
+            settled(refusal)
+            return
+        self._topics |= topics
+        self._log.append(records, settled, producer=producer, rows=rows)
+
+    def delete_offsets(self, request: OffsetDelete) -> OffsetDeleteResponse | asyncio.Future[OffsetDeleteResponse]:
+        while True:
+            if self._closed:
+                return OffsetDeleteResponse(error_code=ErrorCode.NOT_COORDINATOR)
+            group = self._groups.get(request.group_id)
+            if group is None:
+                return OffsetDeleteResponse(error_code=ErrorCode.GROUP_ID_NOT_FOUND)
+            membership = group.membership
+            before = membership.state, membership.generation
+            decision = group.decide_delete_offsets(request)
+            batches = self._encoded(decision.records)
+            if not self._closed and group in self._groups and before == (membership.state, membership.generation):
+                break
+        if not batches:
+            return OffsetDeleteResponse(error_code=decision.error_code, topics=decision.topics)
+        answer, settle = awaited(
+            lambda code: OffsetDeleteResponse(error_code=code, topics=decision.topics if code is _NONE else ()),
+            timeout_s=self._timeout_s,
+        )
+        self._append(group, batches, settle)
+        return answer
+
+    def delete_group(self, group_id: GroupId) -> ErrorCode | asyncio.Future[ErrorCode]:
+        group = self._groups.get(group_id)
+        refusal = ErrorCode.GROUP_ID_NOT_FOUND if group is None else group.why_not_delete()
+        if group is None or refusal is not _NONE:
+            return refusal
+        answer, settle = awaited(lambda code: code, timeout_s=self._timeout_s)
+        self._delete(group, settle)
+        return answer
+
+    def _delete(self, group: Group, settle: Settle) -> None:
+        """Joins and commits are rejected from now on, so that no record can follow the tombstones."""
+
+        def settled(code: ErrorCode) -> None:
+            if code is not _NONE:
+                group.membership.revive()
+            settle(code)
+
+        group.membership.die()
+        try:
+            batches = self._encoded(group.deletion())
+        except asyncio.CancelledError:
+            settled(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+            raise
+        self._append(group, batches, settled)
+
+    # Background jobs
+
+    def expire(self) -> None:
+        """Write tombstones for expired offsets and groups, and retry what was refused after the deletion of a topic."""
+        self._end_deleted_topics()
+        for group in sliced(self._groups):
+            if group.offsets:
+                group.membership.subscriptions.read()
+            if self._closed or not self._log.is_led:
+                return
+            if group not in self._groups or group.membership.state is GroupState.DEAD:
+                continue
+            expired = partial(group.expired, retention_ms=self._retention_ms, now=self._now())
+            places = expired()
+            ends = group.ends_with(places)
+            if places or ends:
+                _log.info("%s: %d records expire", group.group_id, len(places) + ends, extra={"group": group.group_id})
+            if ends:
+                self._delete(group, _ignore)
+            else:
+                self._remove(group, places, expired)
+
+    def topics_deleted(self, names: set[str]) -> None:
+        if gone := names & self._topics:
+            self._deleted |= gone
+            self._log.outcomes.add(self._end_deleted_topics)
+
+    def _end_deleted_topics(self) -> None:
+        names = sorted(self._deleted)
+        for start in sliced(range(0, len(names), RECORDS_PER_BATCH)):
+            self._end_topics([each for each in names[start : start + RECORDS_PER_BATCH] if each in self._deleted])
+
+    def _end_topics(self, names: list[str]) -> ErrorCode:
+        """Append the tombstones of these deleted topics. Returns why the log has refused them, or NONE."""
+        refusals: list[ErrorCode] = []
+        is_appended = False
+
+        def settled(code: ErrorCode) -> None:
+            if code is not _NONE and not is_appended:
+                refusals.append(code)
+                return
+            # Whatever the outcome, this shard's log has the records, and later offsets follow them.
+            for name in sliced(names):
+                self._removals.add(self._remove_orphans, self._groups.topic_deleted(name))
+
+        if names and not self._closed:
+            self._log.append([topic_tombstone(each) for each in names], settled)
+        if refusals:
+            return refusals[0]
+        is_appended = True
+        self._deleted.difference_update(names)
+        self._topics.difference_update(names)
+        return _NONE
+
+    def _remove_orphans(self, groups: Iterable[Group]) -> None:
+        for group in sliced(groups):
+            self._remove(group, group.offsets.orphans(), group.offsets.orphans)
+
+    def _remove(self, group: Group, places: list[Place], still_due: Callable[..., list[Place]]) -> None:
+        """Write tombstones that do not depend on each other. `still_due(among=...)` checks them again after a pause."""
+        for start in sliced(range(0, len(places), RECORDS_PER_BATCH)):
+            if self._closed or group not in self._groups or group.membership.state is GroupState.DEAD:
+                return
+            if due := still_due(among=places[start : start + RECORDS_PER_BATCH]):
+                self._append(group, [(group.tombstones(due), None)], _ignore)
+
+    # Tombstones
+
+    def _encoded(self, records: Sequence[GroupLogRecord]) -> _Batches:
+        batches = [records[start : start + RECORDS_PER_BATCH] for start in range(0, len(records), RECORDS_PER_BATCH)]
+        return [(each, self._log.encoded(each)) for each in batches]
+
+    def _append(self, group: Group, batches: _Batches, settle: Settle) -> None:
+        """`settle` receives NONE once all batches are committed, or else the first error."""
+        committed: list[GroupLogRecord] = []
+        errors: list[ErrorCode] = []
+        left = len(batches)
+
+        def settled(batch: Sequence[GroupLogRecord], code: ErrorCode) -> None:
+            nonlocal left
+            if code is _NONE:
+                committed.extend(batch)
+            else:
+                errors.append(code)
+            left -= 1
+            if not left:
+                for record in committed:
+                    if isinstance(record, OffsetRecord):
+                        group.offsets.apply(record)
+                    else:
+                        self._groups.forget(group)
+                settle(errors[0] if errors else _NONE)
+
+        for batch, rows in batches:
+            if errors or self._closed:
+                # The group's own tombstone must not follow a gap.
+                settled(batch, ErrorCode.NOT_COORDINATOR)
+            else:
+                self._log.append(batch, partial(settled, batch), rows=rows)
+
+
+def _ignore(_: ErrorCode) -> None:
+    """Ignore the result: the next expiry retries."""

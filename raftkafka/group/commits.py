@@ -1,0 +1,97 @@
+"""Turns an OffsetCommit into records and a response.
+
+Layer 1, pure. This is most of the work of a large commit. It needs no state of the group, so it may pause. The
+coordinator then asks the group and appends the records in one step.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+from raftkafka.group.records import CommittedOffset, OffsetRecord
+from raftkafka.model.api.committed_offsets import (
+    OffsetCommit,
+    OffsetCommitPartition,
+    OffsetCommitPartitionResponse,
+    OffsetCommitResponse,
+    OffsetCommitTopic,
+    OffsetCommitTopicResponse,
+)
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.frozen import frozen
+from raftkafka.model.ids import TimestampMs
+from raftkafka.model.kafka_types import STRING_MAX_BYTES
+from raftkafka.model.slices import sliced
+
+WhyNot = Callable[[OffsetCommitTopic, OffsetCommitPartition], ErrorCode]
+
+_NONE: Final = ErrorCode.NONE
+_TOO_LARGE: Final = ErrorCode.OFFSET_METADATA_TOO_LARGE
+
+
+@frozen
+class CommitPlan:
+    """`reaches_group` is False if `why_not` has refused every partition."""
+
+    records: tuple[OffsetRecord, ...]
+    topics: tuple[OffsetCommitTopicResponse, ...]
+    reaches_group: bool
+
+    def stored(self, code: ErrorCode) -> OffsetCommitResponse:
+        """The response, given the outcome of appending the records."""
+        return OffsetCommitResponse(topics=self.topics) if code is _NONE else self._with(code, instead_of=(_NONE,))
+
+    def refused(self, code: ErrorCode) -> OffsetCommitResponse:
+        """The response if the client may not commit. As in Kafka, the size of the metadata does not matter then."""
+        return self._with(code, instead_of=(_NONE, _TOO_LARGE))
+
+    def _with(self, code: ErrorCode, *, instead_of: tuple[ErrorCode, ...]) -> OffsetCommitResponse:
+        topics: list[OffsetCommitTopicResponse] = []
+        for topic in sliced(self.topics):
+            rows = [
+                OffsetCommitPartitionResponse(partition=each.partition, error_code=code)
+                if each.error_code in instead_of
+                else each
+                for each in sliced(topic.partitions)
+            ]
+            topics.append(OffsetCommitTopicResponse(name=topic.name, partitions=tuple(rows)))
+        return OffsetCommitResponse(topics=tuple(topics))
+
+
+def plan_commit(request: OffsetCommit, why_not: WhyNot, *, metadata_max_bytes: int, now_ms: TimestampMs) -> CommitPlan:
+    records: list[OffsetRecord] = []
+    topics: list[OffsetCommitTopicResponse] = []
+    reaches_group = not any(topic.partitions for topic in request.topics)
+    for topic in sliced(request.topics):
+        answers: list[OffsetCommitPartitionResponse] = []
+        for each in sliced(topic.partitions):
+            metadata = each.committed_metadata or ""
+            refusal = why_not(topic, each)
+            if refusal is _NONE:
+                reaches_group = True
+                if metadata and _is_too_long(metadata, metadata_max_bytes):
+                    refusal = _TOO_LARGE
+            answers.append(OffsetCommitPartitionResponse(partition=each.partition, error_code=refusal))
+            if refusal is _NONE:
+                value = CommittedOffset(
+                    offset=each.committed_offset,
+                    leader_epoch=each.committed_leader_epoch,
+                    metadata=metadata,
+                    commit_timestamp_ms=now_ms,
+                )
+                records.append(
+                    OffsetRecord(group_id=request.group_id, topic=topic.name, partition=each.partition, value=value)
+                )
+        topics.append(OffsetCommitTopicResponse(name=topic.name, partitions=tuple(answers)))
+    return CommitPlan(records=tuple(records), topics=tuple(topics), reaches_group=reaches_group)
+
+
+def refused_commit(request: OffsetCommit, code: ErrorCode) -> OffsetCommitResponse:
+    """The same error for every partition."""
+    return plan_commit(request, lambda *_: code, metadata_max_bytes=0, now_ms=TimestampMs(0)).stored(_NONE)
+
+
+def _is_too_long(metadata: str, limit: int) -> bool:
+    """Despite its name, Kafka's `offset.metadata.max.bytes` counts Java's characters, which are UTF-16 code units."""
+    return len(metadata.encode("utf-16-le")) // 2 > limit or len(metadata.encode()) > STRING_MAX_BYTES
