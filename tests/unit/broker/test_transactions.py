@@ -8,10 +8,12 @@ from dataclasses import replace
 
 import pytest
 
+from raftkafka.broker.handlers.transaction_reports import TransactionReports
 from raftkafka.broker.transactions.producing import TransactionalProduce
 from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.api.transactions import (
     AddPartitionsToTxn,
+    DescribeTransactions,
     EndTxn,
     MarkedPartition,
     TxnMarker,
@@ -24,6 +26,7 @@ from raftkafka.record.build import encode_values
 from raftkafka.record.header import TRANSACTIONAL, set_attributes
 from raftkafka.transaction.records import TransactionRecord
 from raftkafka.transaction.transaction import TransactionState
+from tests.unit.broker.pausing import largest_step, pause_often
 
 E, S = ErrorCode, TransactionState
 
@@ -196,3 +199,21 @@ async def test_a_leader_without_a_lease_sends_a_new_transaction_elsewhere(shop):
     """NOT_ENOUGH_REPLICAS would make the client retry here for ever."""
     shop.world.lease = False
     assert await shop.write() is E.NOT_LEADER_OR_FOLLOWER
+
+
+async def test_transactions_that_time_out_together_are_aborted_in_slices(shop):
+    many = [await Shop(shop.world, shop.orders, f"shop-{each}").init() for each in range(150)]
+    await asyncio.gather(*[each.add() for each in many])
+    pause_often()
+    await asyncio.sleep(59.9)
+    aborted = lambda: sum(each.state is S.COMPLETE_ABORT for each in shop.shard)  # noqa: E731
+    assert await largest_step(aborted, len(many)) < 30
+    assert shop.orders.log.log_end_offset == len(many)
+
+
+async def test_a_description_does_not_grow_with_how_often_a_transaction_is_named(shop, monkeypatch):
+    monkeypatch.setattr("raftkafka.broker.handlers.transaction_reports.ANSWER_MAX_BYTES", 20)
+    await shop.add()
+    reports = TransactionReports(node_id=1, transactions=shop.world.transactions, clock=shop.world.clock)
+    answer = reports.describe(None, DescribeTransactions(transactional_ids=("shop",) * 3))
+    assert [each.error_code for each in answer.transactions] == [E.NONE, E.NONE, E.MESSAGE_TOO_LARGE]

@@ -50,6 +50,7 @@ from raftkafka.model.zookeeper.requests import (
 )
 from raftkafka.model.zookeeper.sessions import EXPIRED, ConnectRequest
 from raftkafka.ports.consensus import OutcomeUnknownError
+from tests.unit.broker.pausing import largest_step, pause_often
 
 NOT_ASKED = object()
 
@@ -497,3 +498,21 @@ async def test_who_leaves_while_his_session_is_made_is_forgotten(port, world):
     await world.until(lambda: not len(world.store.image.znodes.sessions))
     assert link.response is NOT_ASKED
     assert here.service.status().sessions == 0
+
+
+async def test_many_events_go_out_in_slices_and_before_any_read_that_shows_their_change(port):
+    here = await port()
+    owner, watcher = await here.connect(), await here.connect()
+    for each in range(100):
+        await here.ask(owner, create(f"/e{each}", mode=CreateMode.EPHEMERAL))
+    await here.ask(watcher, AddWatch(path="/", mode=AddWatchMode.PERSISTENT_RECURSIVE))
+    watcher.told.clear()
+    pause_often()
+    here.send(owner, CloseSession())
+    assert await largest_step(watcher.told.__len__, 1) < 30
+    here.send(watcher, Exists(path="/e99"))
+    assert await largest_step(watcher.told.__len__, 101) < 30
+    assert watcher.told == [
+        *[(EventType.NODE_DELETED, f"/e{each}") for each in range(100)],
+        refused(ZkErrorCode.NONODE),
+    ]

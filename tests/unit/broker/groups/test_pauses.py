@@ -1,0 +1,173 @@
+"""Large requests and jobs of the group coordinator pause, and what happens in a pause does not break them."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+
+from raftkafka.broker.turns import in_slices
+from raftkafka.group.effects import GroupState
+from raftkafka.group.records import OffsetRecord, is_topic_tombstone
+from raftkafka.metadata.commands import CreateTopic, DeleteTopic
+from raftkafka.model.api.committed_offsets import (
+    OffsetCommit,
+    OffsetCommitPartition,
+    OffsetCommitTopic,
+    OffsetDelete,
+    OffsetDeleteTopic,
+    OffsetFetch,
+    OffsetFetchGroup,
+)
+from raftkafka.model.api.groups import DeleteGroups
+from raftkafka.model.errors import ErrorCode
+from tests.unit.broker.groups.test_coordinator import CONTEXT, Broker
+from tests.unit.broker.pausing import largest_step, pause_often
+
+E = ErrorCode
+GROUPS = [f"g{each}" for each in range(120)]
+WIDTH = 600
+"""More partitions than one batch of tombstones holds."""
+
+
+@pytest.fixture
+async def broker(world) -> Broker:
+    made = Broker(world)
+    await made.start(2)
+    world.set_isr(made.partition.topic_partition, 1)
+    world.commit(CreateTopic(name="wide", topic_id=b"w" * 16, partitions=((2,),) * WIDTH, configs={}))
+    return made
+
+
+async def answered(handler, request):
+    outcome = await in_slices(handler, CONTEXT, request)
+    return await outcome if hasattr(outcome, "__await__") else outcome
+
+
+def commit_wide(broker: Broker, offset: int):
+    rows = tuple(OffsetCommitPartition(partition=each, committed_offset=offset) for each in range(WIDTH))
+    request = OffsetCommit(group_id="g", topics=(OffsetCommitTopic(name="wide", partitions=rows),))
+    return asyncio.ensure_future(answered(broker.offsets.commit, request))
+
+
+def codes(answer) -> set[ErrorCode]:
+    return {each.error_code for topic in answer.topics for each in topic.partitions}
+
+
+def in_the_log(broker: Broker) -> dict:
+    """The offsets that a reader finds which knows nothing about the tombstones of topics."""
+    last = {(each.group_id, each.topic): each.value for each in broker.logged() if isinstance(each, OffsetRecord)}
+    return {key: value.offset for key, value in last.items() if value is not None}
+
+
+def recreate(world, name: str) -> None:
+    world.commit(DeleteTopic(topic_id=world.store.image.topic_ids[name]))
+    world.create(name, 1, mark=2)
+
+
+async def test_a_deleted_topic_leaves_many_groups_in_slices(world, broker):
+    await asyncio.gather(*[broker.committed(5, group=each) for each in GROUPS])
+    pause_often()
+    log = broker.partition.log
+    before = log.log_end_offset
+    recreate(world, "t")
+    assert await largest_step(lambda: log.log_end_offset - before, 1 + len(GROUPS)) < 30
+    assert in_the_log(broker) == {}
+
+
+@pytest.mark.parametrize("moves", [False, True])
+async def test_a_new_topic_of_the_same_name_has_only_its_own_offsets(world, broker, moves):
+    await asyncio.gather(*[broker.committed(5, group=each) for each in GROUPS])
+    pause_often()
+    recreate(world, "t")
+    assert await broker.committed(1, group=GROUPS[-1]) is E.NONE
+    assert 5 in in_the_log(broker).values(), "the removal is not finished"
+    if moves:
+        await broker.reopen()
+    await world.until(lambda: 5 not in in_the_log(broker).values())
+    assert in_the_log(broker) == {(GROUPS[-1], "t"): 1}
+    assert [broker.shown(each) for each in GROUPS[-2:]] == [{}, {"t": 1}]
+
+
+async def test_a_refused_tombstone_of_a_topic_precedes_the_next_commit(world, broker):
+    await broker.committed(5, group="old")
+    world.lease = False
+    recreate(world, "t")
+    await asyncio.sleep(1)
+    world.lease = True
+    assert await broker.committed(1, group="new") is E.NONE
+    assert (broker.shown("old"), broker.shown("new")) == ({}, {"t": 1})
+
+
+async def test_a_topic_that_is_recreated_during_loading_loses_its_offsets(world, broker):
+    await broker.committed(5)
+    broker.hand_over()
+    broker.take_over()
+    recreate(world, "t")
+    await broker.loaded()
+    await world.until(lambda: broker.shown() == {})
+
+
+async def test_a_topic_without_offsets_costs_no_record(world, broker):
+    await broker.committed(5)
+    recreate(world, "u")
+    await asyncio.sleep(1)
+    assert not any(is_topic_tombstone(each) for each in broker.logged())
+
+
+async def test_a_commit_is_refused_if_its_topic_is_deleted_in_a_pause(world, broker):
+    pause_often()
+    answer = commit_wide(broker, 5)
+    for _ in range(5):
+        await asyncio.sleep(0)
+    world.commit(DeleteTopic(topic_id=b"w" * 16))
+    assert codes(await answer) == {E.UNKNOWN_TOPIC_OR_PARTITION}
+    assert broker.partition.log.log_end_offset == 0
+
+
+async def test_a_small_commit_overtakes_a_large_one_that_readers_see_whole(broker):
+    await commit_wide(broker, 5)
+    pause_often()
+    large = commit_wide(broker, 6)
+    await asyncio.sleep(0)
+    assert await broker.committed(1, group="small") is E.NONE
+    assert not large.done()
+    request, seen = OffsetFetch(groups=(OffsetFetchGroup(group_id="g"),)), []
+    while not seen or seen[-1] != {6}:
+        answer = await answered(broker.offsets.fetch, request)
+        seen.append({each.committed_offset for each in answer.groups[0].topics[0].partitions})
+    assert all(len(each) == 1 for each in seen)
+    assert codes(await large) == {E.NONE}
+
+
+async def test_offsets_are_not_deleted_if_a_member_subscribes_in_a_pause(broker):
+    await commit_wide(broker, 5)
+    pause_often()
+    request = OffsetDelete(group_id="g", topics=(OffsetDeleteTopic(name="wide", partitions=tuple(range(WIDTH))),))
+    deletion = asyncio.ensure_future(answered(broker.offsets.delete, request))
+    for _ in range(40):
+        await asyncio.sleep(0)
+    broker.join(group_instance_id="late", metadata=b"\x00\x00\x00\x00\x00\x01\x00\x04wide\xff\xff\xff\xff")
+    assert codes(await deletion) == {E.GROUP_SUBSCRIBED_TO_TOPIC}
+    assert broker.partition.log.log_end_offset == WIDTH
+
+
+async def test_a_group_stays_whole_if_the_coordinator_moves_during_its_deletion(world, broker):
+    await commit_wide(broker, 5)
+    pause_often()
+    deletion = asyncio.ensure_future(broker.groups.delete(CONTEXT, DeleteGroups(groups_names=("g",))))
+    for _ in range(20):
+        await asyncio.sleep(0)
+    assert broker.state() == "Dead"
+    await broker.reopen()
+    assert (await deletion).results[0].error_code is E.NOT_COORDINATOR
+    assert len(broker.fetch().topics[0].partitions) == WIDTH
+
+
+async def test_sessions_that_expire_together_are_served_in_slices(world, broker):
+    await asyncio.gather(*[broker.formed(each) for each in GROUPS])
+    await broker.reopen()
+    pause_often()
+    (shard,) = world.groups
+    empty = lambda: sum(each.membership.state is GroupState.EMPTY for each in shard)  # noqa: E731
+    assert await largest_step(empty, len(GROUPS)) < 30

@@ -1,0 +1,34 @@
+"""Steps keep their order, whether they pause, fail or add further steps."""
+
+from __future__ import annotations
+
+import asyncio
+
+from raftkafka.broker.backlog import Backlog
+from raftkafka.model.slices import sliced
+from tests.unit.broker.pausing import largest_step, pause_often
+
+
+async def test_a_step_waits_for_one_that_has_paused():
+    pause_often()
+    backlog, done = Backlog(), []
+
+    def long():
+        backlog.add(done.append, "inner")
+        for each in sliced(range(100)):
+            done.append(each)
+
+    backlog.add(long)
+    backlog.add(done.append, "outer")
+    assert await largest_step(done.__len__, 102) < 50
+    assert done == [*range(100), "inner", "outer"]
+
+
+async def test_a_failed_step_is_reported_and_later_ones_run():
+    pause_often()
+    reported, done, backlog = [], [], Backlog()
+    asyncio.get_running_loop().set_exception_handler(lambda _, context: reported.append(context["exception"]))
+    backlog.add(int, "x")
+    backlog.add(done.append, 1)
+    await largest_step(done.__len__, 1)
+    assert [type(each) for each in reported] == [ValueError]
