@@ -11,14 +11,14 @@ import uvloop
 
 from benchmarks.stalls.row import Row
 from benchmarks.stalls.rows import ROWS
-from benchmarks.stalls.scene import SIZE
+from benchmarks.stalls.scene import SIZE, SIZE_MIN
 from benchmarks.stalls.table import HEADING, Reading, Result, play
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.stalls", description=__doc__)
     parser.add_argument("--rows", nargs="+", default=[""], type=re.compile, metavar="REGEX", help="search in row names")
-    parser.add_argument("--size", type=int, default=SIZE, help="partitions, groups, ACLs and users; at least 10")
+    parser.add_argument("--size", type=int, default=SIZE, help="partitions, groups, ACLs and users")
     parser.add_argument("--no-tenth", action="store_true", help="measure only at the whole size")
     parser.add_argument("--profile", action="store_true", help="say where every row spends its time, not only misses")
     parser.add_argument("--list", action="store_true", help="print the names of the rows")
@@ -27,14 +27,14 @@ def main() -> int:
     rows = [row for row in ROWS if any(re.search(pattern, row.name) for pattern in arguments.rows)]
     if not rows:
         parser.error("no row has such a name; see --list")
-    if arguments.size < 10:
-        parser.error("--size must be at least 10")
+    if arguments.size < SIZE_MIN:
+        parser.error(f"--size must be at least {SIZE_MIN}")
     if arguments.list:
         print("\n".join(row.name for row in rows))
         return 0
     tenths: dict[str, Reading] = {}
     if not arguments.no_tenth:
-        readings = uvloop.run(play(rows, max(10, arguments.size // 10), arguments.directory))
+        readings = uvloop.run(play(rows, max(SIZE_MIN, arguments.size // 10), arguments.directory))
         tenths = {row.name: reading for row, reading in zip(rows, readings, strict=True)}
     missed = []
 

@@ -20,9 +20,11 @@ from types import FrameType
 from typing import Any, Final
 
 from raftkafka.adapters.clock import SystemClock
+from raftkafka.broker.turns import in_slices
 from raftkafka.cli.main import run
 from raftkafka.model.ids import TimestampMs
 from raftkafka.node import main
+from raftkafka.node.frozen_cycles import collect_frozen
 from raftkafka.node.lifecycle import Node
 
 TICK_S: Final = 0.001
@@ -187,6 +189,14 @@ class ProbedNode(Node):
     async def order_collect(self) -> int:
         """A full collection, as the interpreter starts one whenever the heap has grown by a quarter."""
         return gc.collect()
+
+    async def order_collect_frozen(self) -> None:
+        await in_slices(collect_frozen, [sys.modules, asyncio.get_running_loop(), *asyncio.all_tasks()])
+
+    async def order_reap(self) -> None:
+        upkeep = self.parts.controller._zookeeper
+        upkeep._reap_at_s = 0.0
+        await upkeep.work()
 
     async def order_broker_epoch(self) -> int:
         return self.image.brokers[self.settings.node_id].epoch

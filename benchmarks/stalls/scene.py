@@ -19,6 +19,7 @@ from benchmarks.stalls.probe import CLOCK_FILE, PORT_FILE
 from raftkafka.client.connection.login import Login
 
 SIZE: Final = 10_000
+SIZE_MIN: Final = 10
 USER: Final = "bench"
 PASSWORD: Final = "not-a-secret"
 LOGIN: Final = Login(mechanism="SCRAM-SHA-256", user=USER, password=PASSWORD)

@@ -110,8 +110,11 @@ class Result:
                 functions = stack.split() or ["(outside raftkafka)"]
                 within.update(dict.fromkeys(functions, samples))
                 top[functions[-1]] += samples
-            for kind, counts, shown in (("within", within, 14), ("on top", top, 4)):
-                shares = [f"{name} {100 * n // top.total()}%" for name, n in counts.most_common(shown)]
+            # Of a chain of calls with the same count, only the innermost is of interest.
+            innermost = {samples: name for name, samples in within.most_common()}
+            ranked = [(name, samples) for samples, name in innermost.items()]
+            for kind, shown in (("within", ranked[:12]), ("on top", top.most_common(4))):
+                shares = [f"{name} {100 * samples // top.total()}%" for name, samples in shown]
                 lines.append(f"    {title}, {kind}: {', '.join(shares)}")
         return "\n".join(lines)
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import operator
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
-from functools import partial
 from typing import Any
 
 from benchmarks.stalls.contents import batch, list_offsets, names, once_loaded, produce, writable, write_all
@@ -16,7 +16,6 @@ from benchmarks.stalls.rows.transactions import producers
 from benchmarks.stalls.scene import PATIENCE_MS, Scene, until
 from raftkafka.model.api.committed_offsets import OffsetFetch, OffsetFetchGroup
 from raftkafka.model.api.configs import AlterableConfig, AlterConfigs, AlterConfigsResource, ResourceType
-from raftkafka.model.api.fetch import Fetch, FetchPartition
 from raftkafka.model.api.group_members import JoinGroup, JoinGroupProtocol
 from raftkafka.model.api.groups import ListGroups
 from raftkafka.model.api.producers import DescribeProducers, ProducersPartition
@@ -68,6 +67,7 @@ async def _logs_are_empty(scene: Scene) -> bool:
 
 async def _idle_producers(scene: Scene) -> None:
     await write_all(scene, producer_id=10**7, producer_epoch=0, base_sequence=0)
+    await scene.node.order("duty", "producer id expiration")  # the first pass after a write keeps the producer
     await _age(scene)
 
 
@@ -86,16 +86,20 @@ async def _no_ids(scene: Scene) -> bool:
     return set(listed).isdisjoint(names("x", scene.size))
 
 
+async def _first_offsets(scene: Scene, partitions: list[dict[str, Any]]) -> list[int]:
+    return values(await scene.operator.ask(list_offsets(partitions, 1)), "offset")
+
+
 async def _compact_one(scene: Scene) -> None:
     """A million records at the whole size, of 1,000 keys."""
     partition = await new_partition(scene, ("cleanup.policy", "compact"))
-    await scene.operator.ask_all([produce([partition], batch(scene, 1_000, 20))] * max(2, scene.size // 10))
+    batches = max(2, scene.size // 10)
+    await scene.operator.ask_all([produce([partition], batch(scene, 1_000, 20))] * batches)
     await _age(scene)
     await scene.operator.ask(produce([partition], batch(scene)))
     async with scene.measured():
         await scene.node.order("duty", "compaction")
-    rest = await scene.operator.ask(Fetch(partitions=(FetchPartition(**partition, fetch_offset=0),)))
-    demand(0 < len(*values(rest, "records")) < 1.5 * len(batch(scene, 1_000, 20)), "the log is not compacted")
+    demand(await _first_offsets(scene, [partition]) == [1_000 * (batches - 1)], "the log is not compacted")
 
 
 async def _set_policy(scene: Scene, policy: str) -> None:
@@ -108,16 +112,14 @@ async def _set_policy(scene: Scene, policy: str) -> None:
 
 
 async def _compact_all(scene: Scene) -> None:
-    async def stored_bytes() -> list[int]:
-        return [len(records) for records in values(await scene.operator.ask(await fetch(scene)), "records")]
-
     await _set_policy(scene, "compact")
     for step in (write_all, _age, write_all):
         await step(scene)
-    before = await stored_bytes()
+    before = await _first_offsets(scene, scene.partitions())
     async with scene.measured():
         await scene.node.order("duty", "compaction")
-    demand(sum(await stored_bytes()) <= sum(before) - 100 * scene.size, "the logs are not compacted")
+    after = await _first_offsets(scene, scene.partitions())
+    demand(all(map(operator.lt, before, after)), "the logs are not compacted")
     await _set_policy(scene, "delete")
 
 
@@ -176,9 +178,9 @@ async def _clients_leave(scene: Scene) -> None:
         await fetching
 
 
-async def _restart(scene: Scene, *, kill: bool) -> None:
+async def _restart(scene: Scene) -> None:
     scene.disconnect()
-    await asyncio.to_thread(scene.node.kill if kill else partial(scene.node.stop, PATIENCE_MS / 1000))
+    scene.node.kill()
     async with scene.measured():
         await scene.start()
     asked = [list_offsets(scene.partitions()), ListGroups(), ListTransactions()]
@@ -190,7 +192,7 @@ _STARTING = ("the start of the node", "loading of {}", "membership", "role chang
 _IDS = ("transactions",)
 
 ROWS = [
-    job("start after SIGKILL", partial(_restart, kill=True), *_STARTING, needs=_IDS),
+    job("start after SIGKILL", _restart, *_STARTING, needs=_IDS),
     _checkpoint("high watermark checkpoint", "replication-offset-checkpoint"),
     _checkpoint("recovery point checkpoint", "recovery-point-offset-checkpoint"),
     _checkpoint("log start checkpoint", "log-start-offset-checkpoint", _trim),
@@ -198,6 +200,7 @@ ROWS = [
     ordered("Raft's directory"),
     job("Raft snapshot", _snapshot),
     ordered("garbage collection", "collect"),
+    ordered("garbage collection of frozen objects", "collect_frozen"),
     job("clients leave", _clients_leave),
     job("members time out", _sessions_end),
     job("transactions time out", _transactions_time_out, "transactions of {}"),

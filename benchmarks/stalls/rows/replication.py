@@ -140,7 +140,7 @@ ROWS = [
     job("a new broker joins", _join, "catching up with the controller", without="second", **_SECOND),
     *ask(AddRaftVoter, _voter, items=nothing, check=_was_voter, **_SECOND),
     *ask(RemoveRaftVoter, _remove_voter, items=nothing, **_SECOND),
-    job("truncation", _truncate, **_SECOND),
+    job("truncation", _truncate, "preparation of truncations", **_SECOND),
     *ask(
         AlterPartitionReassignments,
         lambda s: reassign(s, (1, 2)),

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
-from benchmarks.stalls.contents import names, offsets, once_loaded, writable
+from benchmarks.stalls.contents import batch, names, offsets, once_loaded, produce, writable
 from benchmarks.stalls.row import ask, nothing
 from benchmarks.stalls.rows.records import written
 from benchmarks.stalls.rows.topics import by_topic
 from benchmarks.stalls.scene import Scene
+from raftkafka.model.api.produce import Produce
 from raftkafka.model.api.producers import InitProducerId
 from raftkafka.model.api.transactions import (
     AddOffsetsToTxn,
@@ -22,6 +24,7 @@ from raftkafka.model.api.transactions import (
     TxnTopic,
     WriteTxnMarkers,
 )
+from raftkafka.record.header import set_producer
 
 TIMEOUT_MS = 900_000
 """The longest allowed: a transaction that a row leaves open does not end during another row."""
@@ -74,6 +77,25 @@ async def _markers(scene: Scene) -> WriteTxnMarkers:
     return WriteTxnMarkers(markers=(marker,))
 
 
+async def _produce(scene: Scene) -> Produce:
+    """The first batch of a transaction in each partition, which the leader verifies with the coordinator."""
+    [producer] = await producers(scene)
+    await scene.operator.ask(AddPartitionsToTxn(**producer, topics=by_topic(scene, TxnTopic)))
+    name, records = producer.pop("transactional_id"), batch(scene)
+    records[_ATTRIBUTES_AT] |= _TRANSACTIONAL
+    set_producer(records, 0, **producer, base_sequence=0)
+    return replace(produce(writable(scene), records), transactional_id=name)
+
+
+async def _abort(scene: Scene, responses: object) -> bool:
+    """Abort the transaction, which would hold back compaction in later rows."""
+    listed = await scene.operator.ask(ListTransactions(state_filters=("Ongoing",)))
+    newest = max(listed["transactions"], key=lambda each: each["producer_id"])
+    await once_loaded(scene, [_init(newest["transactional_id"])])
+    return True
+
+
+_ATTRIBUTES_AT, _TRANSACTIONAL = 22, 0x10
 _IDS = {"needs": ("transactions",)}
 
 ROWS = [
@@ -84,5 +106,13 @@ ROWS = [
     *ask(AddOffsetsToTxn, _add_offsets, items=lambda s: s.crowd),
     *ask(TxnOffsetCommit, _commit_offsets),
     *ask(EndTxn, _end, items=nothing, done=_none_is_ending, jobs=("transaction markers",)),
+    *ask(
+        Produce,
+        _produce,
+        "transactional",
+        items=written,
+        check=_abort,
+        jobs=("transactional batches without an answer",),
+    ),
     *ask(WriteTxnMarkers, _markers, items=written),
 ]

@@ -114,9 +114,10 @@ async def _words(scene: Scene) -> None:
 
 async def _reaping(scene: Scene) -> None:
     link, parent = await _session(scene), scene.fresh("/s")
-    await link.ask_all(_creations(scene, parent, CreateMode.PERSISTENT_WITH_TTL, ttl_ms=3_600_000))
+    await link.ask_all(_creations(scene, parent, CreateMode.PERSISTENT_WITH_TTL, ttl_ms=3_600_000, with_stat=True))
 
     async def is_empty() -> bool:
+        await scene.node.order("reap")
         return not (await link.ask(GetAllChildrenNumber(path=parent)))["count"]
 
     async with scene.measured():

@@ -1,0 +1,40 @@
+"""The longest turn of the event loop, and the growth of time and memory, for each row of `benchmarks.stalls`."""
+
+from __future__ import annotations
+
+from benchmarks.figures import Figure, rounded
+from benchmarks.scenarios.plan import Plan
+from benchmarks.stalls.rows import ROWS
+from benchmarks.stalls.scene import SIZE, SIZE_MIN
+from benchmarks.stalls.table import GROWTH_MAX, TURN_MAX_MS, Result, play
+
+
+async def run(plan: Plan) -> list[Figure]:
+    """Each row runs once, whatever `plan.runs` is."""
+    size = plan.number(SIZE)
+    tenths, wholes = [await play(ROWS, max(SIZE_MIN, each), plan.directory) for each in (size // 10, size)]
+    results = [Result(row.name, whole, tenth) for row, whole, tenth in zip(ROWS, wholes, tenths, strict=True)]
+    failures = {each.name: each.failure for each in results if each.failure}
+    figures = [_at_most(0, "rows that failed", "rows", len(failures), failures)]
+    for result in results:
+        if not result.failure:
+            figures += figures_of(result)
+    return figures
+
+
+def figures_of(result: Result) -> list[Figure]:
+    def readings(name: str) -> dict[str, object]:
+        return {f"tenth_{name}": rounded(result.tenth[name]), f"whole_{name}": rounded(result.whole[name])}
+
+    figures = [
+        _at_most(TURN_MAX_MS, f"{result.name}: longest turn", "ms", result.whole["turn_ms"], readings("turn_ms"))
+    ]
+    for what, name in (("processor time", "total_ms"), ("memory", "memory_mb")):
+        figures.append(
+            _at_most(GROWTH_MAX, f"{result.name}: growth of {what}", "times", result.growth(name), readings(name))
+        )
+    return figures
+
+
+def _at_most(target: float, name: str, unit: str, value: float, remarks: dict[str, object]) -> Figure:
+    return Figure(name=name, unit=unit, runs=[value], target=target, lower_is_better=True, remarks=remarks)

@@ -1,0 +1,80 @@
+"""The stalls benchmark has a row for every API and background job, and its verdicts can be negative."""
+
+from __future__ import annotations
+
+import ast
+from pathlib import Path
+
+import pytest
+
+import raftkafka
+from benchmarks.scenarios.stalls import figures_of
+from benchmarks.stalls.links import RowFailedError, breadth, checked
+from benchmarks.stalls.rows import ROWS
+from benchmarks.stalls.table import Result
+from raftkafka.model.api import requests
+from raftkafka.wire.kafka.apis import VERSIONS
+
+COVERED = {each for row in ROWS for each in row.covers}
+
+
+def test_every_api_has_a_row():
+    served = {("kafka", key) for key in VERSIONS} | {("native", key) for key in requests()}
+    assert served - COVERED == set()
+
+
+def job_names():
+    """The names given to `background.start`, `Tasks` and `Duty`. A computed part of a name is `{}`."""
+    package = Path(raftkafka.__file__).parent
+    for path in [*package.glob("broker/**/*.py"), *package.glob("node/**/*.py")]:
+        source = path.read_text()
+        if "background" not in source and "Duty(" not in source:
+            continue
+        for call in ast.walk(ast.parse(source)):
+            if isinstance(call, ast.Call) and ast.unparse(call.func).endswith(("background.start", "Tasks", "Duty")):
+                name = next((each.value for each in call.keywords if each.arg == "name"), None) or call.args[0]
+                if isinstance(name, ast.Constant):
+                    yield name.value
+                elif isinstance(name, ast.JoinedStr):
+                    yield "".join(each.value if isinstance(each, ast.Constant) else "{}" for each in name.values)
+
+
+def test_every_background_job_has_a_row():
+    names = set(job_names())
+    assert {"retention", "reconciler", "transaction markers", "loading of {}"} <= names
+    assert names - COVERED == set()
+
+
+def test_rows_have_distinct_names():
+    assert len({row.name for row in ROWS}) == len(ROWS)
+
+
+def test_an_error_deep_in_a_response_fails_the_row():
+    response = {"error_code": 0, "topics": ({"partitions": ({"error_code": 0}, {"error_code": 3})},)}
+    with pytest.raises(RowFailedError, match="'error_code': 3"):
+        checked(response)
+    assert breadth(checked(response, allowed=[3])) == 2
+
+
+def reading(turn_ms=1, total_ms=1, memory_mb=0):
+    return {"turn_ms": turn_ms, "total_ms": total_ms, "memory_mb": memory_mb}
+
+
+@pytest.mark.parametrize(
+    ("tenth", "whole", "misses"),
+    [
+        (reading(total_ms=100), reading(turn_ms=50, total_ms=1_500), []),
+        (reading(), reading(turn_ms=51), ["turn"]),
+        (reading(total_ms=100), reading(total_ms=1_600), ["time"]),
+        (reading(), reading(total_ms=300, memory_mb=60), []),
+        (reading(), reading(total_ms=301, memory_mb=61), ["time", "memory"]),
+    ],
+)
+def test_a_row_misses_with_a_long_turn_or_with_growth_above_the_floors(tenth, whole, misses):
+    result = Result("row", whole, tenth)
+    assert result.misses == misses
+    assert [each.met for each in figures_of(result)] == [name not in misses for name in ("turn", "time", "memory")]
+
+
+def test_a_row_that_fails_at_a_tenth_is_a_miss():
+    assert Result("row", reading(), {"failure": "no answer"}).misses == ["failed"]
