@@ -73,6 +73,10 @@ def whole(scene: Scene) -> int:
     return scene.size
 
 
+def all_but_one(scene: Scene) -> int:
+    return scene.size - 1
+
+
 def nothing(scene: Scene) -> int:
     return 0
 

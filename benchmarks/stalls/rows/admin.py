@@ -6,7 +6,7 @@ import asyncio
 
 from benchmarks.stalls import contents
 from benchmarks.stalls.kafka_forms import KafkaOnly
-from benchmarks.stalls.row import Kafka, Row, ask, in_protocols, nothing
+from benchmarks.stalls.row import Kafka, Row, all_but_one, ask, in_protocols, nothing
 from benchmarks.stalls.rows.records import values
 from benchmarks.stalls.scene import LOGIN, PATIENCE_MS, Scene
 from raftkafka.model.api.acls import CreateAcls, DeleteAcls, DescribeAcls
@@ -72,10 +72,6 @@ def _refused(name: str, key: int, fields: dict[str, object], error: ErrorCode) -
     return ask(Kafka(name, key), lambda s: KafkaOnly(key, fields), allowed=[error], **EVERY_CLIENT)
 
 
-def _others(scene: Scene) -> int:
-    return scene.size - 1
-
-
 _NO_TOKENS = ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED
 
 ROWS = [
@@ -103,10 +99,15 @@ ROWS = [
         DescribeUserScramCredentials,
         lambda s: DescribeUserScramCredentials(users=contents.users(s)),
         "by name",
-        items=_others,
+        items=all_but_one,
     ),
-    *ask(AlterUserScramCredentials, contents.delete_users, "deleting", items=_others, spends=("users",)),
-    *ask(AlterUserScramCredentials, lambda s: contents.create_users(contents.users(s)), items=_others, without="users"),
+    *ask(AlterUserScramCredentials, contents.delete_users, "deleting", items=all_but_one, spends=("users",)),
+    *ask(
+        AlterUserScramCredentials,
+        lambda s: contents.create_users(contents.users(s)),
+        items=all_but_one,
+        without="users",
+    ),
     *ask(AlterClientQuotas, _quotas),
     *ask(DescribeClientQuotas, _describe_quotas),
     *ask(AlterClientQuotas, lambda s: _quotas(s, remove=True), "removing", only="kafka"),

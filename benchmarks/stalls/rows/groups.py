@@ -7,9 +7,9 @@ from typing import Any
 
 from benchmarks.stalls.contents import names, offsets
 from benchmarks.stalls.links import checked, demand
-from benchmarks.stalls.row import ask, in_protocols
+from benchmarks.stalls.row import all_but_one, ask, in_protocols
 from benchmarks.stalls.rows.records import values
-from benchmarks.stalls.rows.topics import WIDE, by_topic
+from benchmarks.stalls.rows.topics import WIDE, by_topic, within_limit
 from benchmarks.stalls.scene import PATIENCE_MS, Scene, until
 from raftkafka.model.api.committed_offsets import (
     OffsetCommit,
@@ -43,7 +43,9 @@ async def reader_of_all(scene: Scene) -> str:
 
 
 async def _fetch_offsets(scene: Scene) -> OffsetFetch:
-    group = OffsetFetchGroup(group_id=await reader_of_all(scene), topics=by_topic(scene, OffsetFetchTopic))
+    group = OffsetFetchGroup(
+        group_id=await reader_of_all(scene), topics=within_limit(by_topic(scene, OffsetFetchTopic))
+    )
     return OffsetFetch(groups=(group,))
 
 
@@ -52,7 +54,7 @@ async def _delete_offsets(scene: Scene) -> OffsetDelete:
 
 
 def _are_committed(scene: Scene, responses: Any) -> bool:
-    return values(responses, "committed_offset") == [1] * scene.size
+    return values(responses, "committed_offset").count(1) >= all_but_one(scene)
 
 
 def _join(scene: Scene, group: str, instance: str, member_id: str = "") -> JoinGroup:
@@ -130,7 +132,7 @@ ROWS = [
     *ask(ListGroups, lambda s: ListGroups()),
     *ask(DescribeGroups, lambda s: DescribeGroups(groups=_groups(s))),
     *ask(OffsetCommit, _commit),
-    *ask(OffsetFetch, _fetch_offsets, check=_are_committed),
+    *ask(OffsetFetch, _fetch_offsets, items=all_but_one, check=_are_committed),
     *ask(
         OffsetFetch,
         lambda s: OffsetFetch(groups=tuple([OffsetFetchGroup(group_id=name) for name in _groups(s)])),

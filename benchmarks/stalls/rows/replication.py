@@ -63,6 +63,13 @@ async def _remove_voter(scene: Scene) -> RemoveRaftVoter:
     return RemoveRaftVoter(voter_id=2, timeout_ms=PATIENCE_MS)
 
 
+def _add_replicas(scene: Scene) -> list[AlterPartitionReassignments]:
+    """Two requests: in Kafka's protocol, the replicas count towards the limit of 20,000 list items."""
+    request = reassign(scene, (1, 2))
+    [topic] = request.topics
+    return [replace(request, topics=(replace(topic, partitions=topic.partitions[at::2]),)) for at in (0, 1)]
+
+
 async def _prefer_second(scene: Scene) -> ElectLeaders:
     await scene.operator.ask(reassign(scene, (2, 1)))
     return elect(scene.topics)
@@ -143,7 +150,7 @@ ROWS = [
     job("truncation", _truncate, "preparation of truncations", **_SECOND),
     *ask(
         AlterPartitionReassignments,
-        lambda s: reassign(s, (1, 2)),
+        _add_replicas,
         "adding a replica",
         done=_in_sync,
         only="kafka",

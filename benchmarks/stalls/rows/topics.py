@@ -6,7 +6,7 @@ from typing import Any
 
 from benchmarks.stalls import contents
 from benchmarks.stalls.kafka_forms import KafkaOnly
-from benchmarks.stalls.row import Kafka, ask, nothing
+from benchmarks.stalls.row import Kafka, all_but_one, ask, nothing
 from benchmarks.stalls.rows.admin import EVERY_CLIENT
 from benchmarks.stalls.scene import PATIENCE_MS, Scene
 from raftkafka.model.api.cluster import Metadata
@@ -26,6 +26,7 @@ from raftkafka.model.api.log_dirs import DescribeLogDirs
 from raftkafka.model.api.partitions import CreatePartitions, NewPartitions
 from raftkafka.model.api.topics import CreateTopics, DeleteTopics
 from raftkafka.model.errors import ErrorCode
+from raftkafka.wire.kafka.session import ELEMENTS_MAX
 
 WIDE = {"only": "kafka", "needs": ("wide",)}
 
@@ -33,6 +34,11 @@ WIDE = {"only": "kafka", "needs": ("wide",)}
 def by_topic(scene: Scene, kind: Any) -> tuple[Any, ...]:
     """`kind(name, partitions)` for each topic, with all its indexes."""
     return tuple([kind(name=name, partitions=tuple(range(number))) for name, number in scene.topics.items()])
+
+
+def within_limit(topics: tuple[Any, ...]) -> tuple[Any, ...]:
+    """A request may have 20,000 list items. Below a group or a directory, 10,000 topics and partitions are too many."""
+    return topics[: ELEMENTS_MAX // 2 - 1]
 
 
 def _describe_configs(scene: Scene) -> DescribeConfigs:
@@ -50,7 +56,9 @@ def alter(scene: Scene, kind: Any, resource_type: int = ResourceType.TOPIC, key:
 
 
 def _stay(scene: Scene) -> KafkaOnly:
-    return KafkaOnly(34, {"dirs": [{"path": str(scene.node.home / "logs"), "topics": by_topic(scene, dict)}]})
+    return KafkaOnly(
+        34, {"dirs": [{"path": str(scene.node.home / "logs"), "topics": within_limit(by_topic(scene, dict))}]}
+    )
 
 
 def _page(scene: Scene) -> KafkaOnly:
@@ -95,7 +103,7 @@ ROWS = [
     *ask(Metadata, lambda s: Metadata(), "100 clients", clients=100),
     *ask(Kafka("DescribeTopicPartitions", 75), _page, items=lambda s: min(s.size, 2_000)),
     *ask(DescribeLogDirs, lambda s: DescribeLogDirs()),
-    *ask(Kafka("AlterReplicaLogDirs", 34), _stay),
+    *ask(Kafka("AlterReplicaLogDirs", 34), _stay, items=all_but_one),
     *ask(
         DescribePartitionHistory, lambda s: DescribePartitionHistory(topic=min(s.topics), partition=0), **EVERY_CLIENT
     ),

@@ -72,7 +72,9 @@ async def _none_is_ending(scene: Scene) -> bool:
 async def _markers(scene: Scene) -> WriteTxnMarkers:
     [producer] = await producers(scene)
     del producer["transactional_id"]
-    partitions = tuple([MarkedPartition(**each) for each in writable(scene)])
+    partitions = tuple(
+        [MarkedPartition(**each) for each in writable(scene)[1:]]
+    )  # the marker itself counts towards the limit
     marker = TxnMarker(**producer, committed=False, coordinator_epoch=0, partitions=partitions)
     return WriteTxnMarkers(markers=(marker,))
 
@@ -114,5 +116,5 @@ ROWS = [
         check=_abort,
         jobs=("transactional batches without an answer",),
     ),
-    *ask(WriteTxnMarkers, _markers, items=written),
+    *ask(WriteTxnMarkers, _markers, items=lambda s: written(s) - 1),
 ]
