@@ -7,7 +7,7 @@ from `BrokerStatistics` at scrape time. Each probe has its own registry, so node
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Final
 
 from prometheus_client import CollectorRegistry, ProcessCollector, generate_latest
@@ -19,7 +19,7 @@ from raftkafka.adapters.histogram import Histogram
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper.errors import ZkErrorCode
-from raftkafka.ports.probe import ReadStatistics
+from raftkafka.ports.probe import FetchMemoryStatistics, ReadStatistics
 
 _NONE: Final = ErrorCode.NONE
 """An enum member lookup costs ten times as much as a global lookup."""
@@ -55,6 +55,9 @@ class PrometheusProbe:
         self._isr_expands = 0
         self._throttles: Counter[str] = Counter()
         self._throttle_s: defaultdict[str, float] = defaultdict(float)
+        self._paced = 0
+        self._pacing_s = 0.0
+        self._read_fetch_memory: Callable[[], tuple[FetchMemoryStatistics, ...]] = tuple
         self._zookeeper_requests: defaultdict[str, Histogram] = defaultdict(_latency)
         self._zookeeper_errors: Counter[tuple[str, ZkErrorCode]] = Counter()
         self._zookeeper_expired = 0
@@ -132,6 +135,13 @@ class PrometheusProbe:
         self._throttles[quota] += 1
         self._throttle_s[quota] += seconds
 
+    def fetch_paced(self, seconds: float) -> None:
+        self._paced += 1
+        self._pacing_s += seconds
+
+    def watch_fetch_memory(self, read: Callable[[], tuple[FetchMemoryStatistics, ...]]) -> None:
+        self._read_fetch_memory = read
+
     def zookeeper_request(self, operation: str, error: ZkErrorCode, seconds: float) -> None:
         self._zookeeper_requests[operation].observe(seconds)
         if error is not ZkErrorCode.OK:
@@ -170,6 +180,13 @@ class PrometheusProbe:
         yield value(table.ISR_EXPANDS, self._isr_expands)
         yield family(table.QUOTA_THROTTLES, [((quota,), count) for quota, count in sorted(self._throttles.items())])
         yield family(table.QUOTA_THROTTLE_SECONDS, [((quota,), s) for quota, s in sorted(self._throttle_s.items())])
+        shares = self._read_fetch_memory()
+        yield family(table.FETCH_MEMORY, [((each.share,), each.used_bytes) for each in shares])
+        yield family(table.FETCH_MEMORY_MAX, [((each.share,), each.max_bytes) for each in shares])
+        yield family(table.FETCH_MEMORY_WAITING, [((each.share,), each.waiting) for each in shares])
+        yield family(table.FETCH_MEMORY_WAITS, [((each.share,), each.waits) for each in shares])
+        yield value(table.FETCH_PACED, self._paced)
+        yield value(table.FETCH_PACING_SECONDS, self._pacing_s)
         seen = sorted(self._zookeeper_requests.items())
         yield histograms(table.ZOOKEEPER_REQUEST_SECONDS, [((operation,), each) for operation, each in seen])
         refused = sorted(self._zookeeper_errors.items())

@@ -21,12 +21,14 @@ from raftkafka.listeners.hold import Hold
 from raftkafka.listeners.read_budget import READ_MIN_BYTES
 from raftkafka.listeners.receive_ring import ReceiveRing
 from raftkafka.listeners.request_order import WRITES, is_same_api
-from raftkafka.listeners.responses import ResponseQueue, Slot
+from raftkafka.listeners.responses import ResponseQueue, Slot, copy_tail
 from raftkafka.listeners.surroundings import ConnectionSurroundings
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import ApiVersions
+from raftkafka.model.api.fetch import FetchResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
+from raftkafka.model.fetch_memory import Reserved
 from raftkafka.model.hosts import host_of
 from raftkafka.model.slices import pause
 from raftkafka.wire.native.codec import Buffer
@@ -63,7 +65,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._session: ServerSession | KafkaSession = ServerSession(
             request_max_bytes=surroundings.first_request_max_bytes
         )
-        self._context = RequestContext(listener=surroundings.listener, client_address="")
+        self._context = RequestContext(listener=surroundings.listener, client_address="", cut=self.cut)
         self._authentication = ConnectionAuthentication(surroundings, self._context, self._complain)
         self._login = self._authentication.state
         self._hold = Hold(surroundings.gate, self._context, resume=self._schedule_turn, give_up=self.close)
@@ -144,6 +146,8 @@ class ServerConnection(asyncio.BufferedProtocol):
                 timer.cancel()
         self._hold.cancel()
         self._drop_responses()
+        if self._context.fetch_account is not None:
+            self._context.fetch_account.close()
         self._around.held.forget(self)
         if self._around.on_closed is not None:
             self._around.on_closed(self._context, self._complaint)
@@ -184,6 +188,7 @@ class ServerConnection(asyncio.BufferedProtocol):
 
     def resume_writing(self) -> None:
         self._writing_paused = False
+        self._responses.confirm_sent()
         self._schedule_turn()
 
     def close(self) -> None:
@@ -214,7 +219,9 @@ class ServerConnection(asyncio.BufferedProtocol):
     @property
     def held_bytes(self) -> int:
         unsent = 0 if self._transport is None else self._transport.get_write_buffer_size()
-        return self._ring.unread_bytes + self._appending_bytes + self._responses.bytes + unsent
+        # Fetched records have a budget of their own.
+        reserved = 0 if self._context.fetch_account is None else self._context.fetch_account.held_bytes
+        return self._ring.unread_bytes + self._appending_bytes + max(0, self._responses.bytes + unsent - reserved)
 
     def cut(self, reason: str) -> None:
         self._complain(logging.WARNING, reason)
@@ -481,7 +488,7 @@ class ServerConnection(asyncio.BufferedProtocol):
 
     def _ready(self, incoming: Incoming, response: Response | ApiError) -> None:
         if (frame := self._encode(incoming, response)) is not None:
-            self._responses.add(incoming, frame)
+            self._responses.add(incoming, frame, self._reserved(response, frame))
 
     def _encode(self, incoming: Incoming, response: Response | ApiError) -> list[Buffer] | None:
         try:
@@ -489,6 +496,14 @@ class ServerConnection(asyncio.BufferedProtocol):
         except Exception as error:  # noqa: BLE001 - a response that cannot be written is a handler's bug like any other
             self._on_bug(incoming, error)
             return None
+
+    def _reserved(self, response: Response | ApiError, frame: list[Buffer]) -> Reserved | None:
+        """The memory of a fetch is released when the transport holds no more than the tail of its frame."""
+        if type(response) is not FetchResponse or response.reserved is None:
+            return None
+        if not self._is_tls and response.reserved.size_bytes > LIGHT_BYTES:
+            copy_tail(frame, self._transport_max_bytes)
+        return response.reserved
 
     def _on_answer(self, slot: Slot, pending: Pending[Response]) -> None:
         """It dispatches no request, because its caller may be in the middle of changing a partition."""
@@ -519,7 +534,7 @@ class ServerConnection(asyncio.BufferedProtocol):
             if self._context.throttled_s and not self._closing:
                 self._mute()
             if (frame := self._encode(slot.incoming, response)) is not None:
-                responses.fill(slot, frame)
+                responses.fill(slot, frame, self._reserved(response, frame))
             if responses.bytes >= LIGHT_BYTES:
                 self._report_held()
             if answered:
@@ -537,6 +552,8 @@ class ServerConnection(asyncio.BufferedProtocol):
                 transport.write(out[0])
             else:
                 transport.writelines(out)
+            if responses.reserved and not self._writing_paused:
+                responses.confirm_sent()
             if responses.sendable_bytes:
                 pause()
         if is_heavy:

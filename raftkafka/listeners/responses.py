@@ -9,6 +9,7 @@ from collections import deque
 from typing import Any
 
 from raftkafka.broker.requests.pending import Pending
+from raftkafka.model.fetch_memory import Reserved
 from raftkafka.wire.native.codec import Buffer
 from raftkafka.wire.session import Incoming
 
@@ -16,12 +17,13 @@ from raftkafka.wire.session import Incoming
 class Slot:
     """The place of one response. `frame` is None until the response is encoded."""
 
-    __slots__ = ("bytes", "frame", "incoming", "parts", "pending")
+    __slots__ = ("bytes", "frame", "incoming", "parts", "pending", "reserved")
 
     def __init__(self, incoming: Incoming, pending: Pending[Any] | None) -> None:
         self.incoming = incoming
         self.parts = incoming.parts
         self.pending = pending
+        self.reserved: Reserved | None = None
         self.frame: list[Buffer] | None = None
         self.bytes = 0
 
@@ -29,7 +31,7 @@ class Slot:
 class ResponseQueue:
     """The attributes are read-only. They are plain attributes because every request reads them."""
 
-    __slots__ = ("_sendable", "bytes", "parts", "requests", "sendable_bytes", "slots")
+    __slots__ = ("_sendable", "_taken_bytes", "bytes", "parts", "requests", "reserved", "sendable_bytes", "slots")
 
     def __init__(self) -> None:
         self.slots: deque[Slot] = deque()
@@ -41,17 +43,22 @@ class ResponseQueue:
         self.bytes = 0
         """The size of all frames that have not been taken."""
         self.sendable_bytes = 0
+        self.reserved: deque[tuple[int, Reserved]] = deque()
+        """The memory of fetch responses that are sendable or taken, each with the stream position at which it ends."""
         self._sendable: list[Buffer] = []
+        self._taken_bytes = 0
 
-    def add(self, incoming: Incoming, frame: list[Buffer]) -> None:
+    def add(self, incoming: Incoming, frame: list[Buffer], reserved: Reserved | None = None) -> None:
         """Queue a response that is ready."""
         if self.slots:
-            self.fill(self.reserve(incoming, None), frame)
+            self.fill(self.reserve(incoming, None), frame, reserved)
         else:
             size = _size(frame)
             self.bytes += size
             self.sendable_bytes += size
             self._sendable += frame
+            if reserved is not None:
+                self.reserved.append((self._taken_bytes + self.sendable_bytes, reserved))
 
     def reserve(self, incoming: Incoming, pending: Pending[Any] | None) -> Slot:
         """Keep the next place for a response that `fill` brings later."""
@@ -61,10 +68,10 @@ class ResponseQueue:
         self.requests += incoming.requests
         return slot
 
-    def fill(self, slot: Slot, frame: list[Buffer]) -> None:
+    def fill(self, slot: Slot, frame: list[Buffer], reserved: Reserved | None = None) -> None:
         if not self.slots:
             return  # dropped while the response was encoded
-        slot.pending, slot.frame, slot.bytes = None, frame, _size(frame)
+        slot.pending, slot.frame, slot.bytes, slot.reserved = None, frame, _size(frame), reserved
         self.bytes += slot.bytes
         slots = self.slots
         while slots and (ready := slots[0].frame) is not None:
@@ -73,6 +80,8 @@ class ResponseQueue:
             self.requests -= first.incoming.requests
             self.sendable_bytes += first.bytes
             self._sendable += ready
+            if first.reserved is not None:
+                self.reserved.append((self._taken_bytes + self.sendable_bytes, first.reserved))
 
     def take(self, max_bytes: int) -> list[Buffer]:
         """Remove and return the next sendable bytes, at most `max_bytes` of them."""
@@ -90,15 +99,38 @@ class ResponseQueue:
             taken = [*taken[:count], split[:left]] if left else taken[:count]
         self.sendable_bytes -= size
         self.bytes -= size
+        self._taken_bytes += size
         return taken if size else []
+
+    def confirm_sent(self) -> None:
+        """The transport has passed on what was taken."""
+        reserved = self.reserved
+        while reserved and reserved[0][0] <= self._taken_bytes:
+            reserved.popleft()[1].release()
+        if reserved:
+            reserved[0][1].moved()
 
     def drop(self) -> None:
         """Forget all responses, and cancel those that are pending."""
         slots, self.slots, self._sendable = self.slots, deque(), []
         self.requests = self.parts = self.bytes = self.sendable_bytes = 0
+        self.reserved.clear()
         for slot in slots:
             if slot.pending is not None:
                 slot.pending.cancel()
+
+
+def copy_tail(frame: list[Buffer], tail_bytes: int) -> None:
+    """Replace the end of the frame by a copy. A view that waits in the transport would keep its whole buffer alive."""
+    tail: list[Buffer] = []
+    while frame and len(frame[-1]) <= tail_bytes:
+        tail_bytes -= len(frame[-1])
+        tail.append(frame.pop())
+    if frame and tail_bytes:
+        last = memoryview(frame[-1])
+        frame[-1] = last[:-tail_bytes]
+        tail.append(last[-tail_bytes:])
+    frame.append(b"".join(reversed(tail)))
 
 
 def _size(frame: list[Buffer]) -> int:

@@ -11,6 +11,7 @@ from typing import Final
 
 from raftkafka.model.consumer_pace import ConsumerPace
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.fetch_memory import FetchAccount
 from raftkafka.model.ids import NO_NODE, NodeId
 
 ANONYMOUS: Final = "ANONYMOUS"
@@ -43,6 +44,10 @@ class RequestContext:
     """The task that finishes a Produce request whose handler has returned before the append. The connection resets the
     field, and dispatches no other request until the task is done.
     """
+    cut: Callable[[str], None] | None = None
+    """Closes the connection at once, and logs the reason."""
+    fetch_account: FetchAccount | None = None
+    """Set by the first Fetch. The connection closes it."""
     pace: ConsumerPace | None = None
     """Set while a librdkafka consumer reads a backlog."""
     why_not_read: Callable[[RequestContext, str], ErrorCode] | None = None

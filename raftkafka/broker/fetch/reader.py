@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from raftkafka.broker.fetch.sessions import FetchRow
+from raftkafka.broker.fetch.session import FetchRow
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable

@@ -1,60 +1,71 @@
-"""Executes one fetch: read, wait if necessary, read again.
+"""Reads the partitions of one fetch and builds its response.
 
 Layer 3. Records are not decoded. The checksum of each batch is verified when it is read, and a partition with damaged
-bytes goes offline instead of serving them (I15). A fetch that finds less than `min_bytes` waits for up to
-`max_wait_ms`.
+bytes goes offline instead of serving them (I15). Memory is reserved before the first read.
+
+The work may pause between two partitions. Invariant: the entry for a partition describes one moment at which this node
+was allowed to serve it, and a row stops being due only at a moment when it has nothing to report.
 """
 
 from __future__ import annotations
 
-import asyncio
+from collections.abc import Iterable
 from typing import Final
 
+from raftkafka.broker.fetch.memory import Reservation
 from raftkafka.broker.fetch.reader import FetchReader, aborted_in, diverging, respond
-from raftkafka.broker.fetch.sessions import FetchRow, FetchSession
+from raftkafka.broker.fetch.records import PIECE_BYTES, read_records, trimmed
+from raftkafka.broker.fetch.session import FetchRow, FetchSession
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.partitions.purgatory import WAIT_MAX_S, DelayedFetch, Turns
 from raftkafka.broker.replication.throttle import ReplicaThrottle
-from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartitionResponse, FetchResponse
+from raftkafka.broker.turns import in_slices
+from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartition, FetchPartitionResponse, FetchResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_NODE, NO_OFFSET, Offset
+from raftkafka.model.slices import sliced_rows
 from raftkafka.model.topics import absent_name
-from raftkafka.replica.fetch_session import NO_SESSION
 from raftkafka.storage.reading import ReadResult
-
-REREAD_FREE_BYTES: Final = 1 << 20
-REREAD_BYTES_PER_S: Final = 50 << 20
-"""A delayed fetch reads its records again at every wake-up. Above REREAD_FREE_BYTES it does so at this rate at most."""
 
 RESPONSE_MAX_BYTES: Final = 55 << 20
 """Kafka's broker-side `fetch.max.bytes`: the maximum response size, regardless of the request."""
 
+ROWS_MAX: Final = 1_000
+"""An incremental response to a follower has at most this many partitions, because the follower decodes it at once. One
+that is full examines no more than these. The others stay due.
+"""
+
+MISSES_MAX: Final = 16
+"""A response counts as full after this many batches were too large for the rest of it. Each has cost a read."""
+
+_NONE: Final = ErrorCode.NONE
+
 
 class FetchRequest:
-    """A fetch in progress. `offsets` and `size_bytes` count what it has read."""
+    """A fetch in progress. The public attributes describe its last attempt, and are read-only."""
 
     __slots__ = (
         "_answers",
         "_cold",
-        "_cold_rows",
         "_committed",
-        "_context",
-        "_delayed",
-        "_ends_segment",
         "_found_bytes",
-        "_full",
-        "_future",
-        "_paused",
+        "_held_bytes",
+        "_is_cut_short",
+        "_is_first",
+        "_left_bytes",
+        "_misses",
         "_reader",
         "_replica",
         "_request",
-        "_session",
         "_throttle",
-        "_turns",
-        "_whole",
-        "_woken",
+        "context",
+        "is_whole",
+        "lacks_memory",
+        "leaves_backlog",
+        "max_wait_s",
         "offsets",
+        "reservation",
+        "session",
         "size_bytes",
     )
 
@@ -64,78 +75,90 @@ class FetchRequest:
         context: RequestContext,
         request: Fetch,
         session: FetchSession,
-        *,
-        whole: bool,
-        turns: Turns,
+        reservation: Reservation,
     ) -> None:
         self._reader = reader
-        self._context = context
-        self._throttle: ReplicaThrottle | None = None
-        self._turns = turns
         self._request = request
-        self._session = session
-        self._whole = whole
         self._replica = session.is_follower
         self._committed = request.isolation_level == READ_COMMITTED and not session.is_follower
+        self._throttle: ReplicaThrottle | None = None
         self._answers: dict[FetchRow, FetchPartitionResponse] = {}
-        self._cold: list[tuple[FetchRow, Partition, int]] = []
-        self._cold_rows: set[FetchRow] = set()
-        self._full = self._ends_segment = False
-        self._found_bytes = 0
-        """What counts toward `min_bytes`, as in Kafka: the readable bytes, up to the limit of each partition."""
-        self._paused: asyncio.TimerHandle | None = None
-        self._woken = False
-        self._future: asyncio.Future[FetchResponse] | None = None
-        self._delayed: DelayedFetch | None = None
-        self.offsets = self.size_bytes = 0
+        self._cold: list[tuple[FetchRow, int, bool]] = []
+        """Each row with the limit of its read, and whether it comes first."""
+        self.context = context
+        self.session = session
+        self.reservation = reservation
+        self.is_whole = request.session_epoch <= 0
+        self.max_wait_s = request.max_wait_ms / 1000
 
     @property
-    def leaves_backlog(self) -> bool:
-        """Whether a partition has more records than fit into the response."""
-        return self._full
+    def is_cold(self) -> bool:
+        """Whether some records are not in the page cache. The response then comes from `answer_cold`."""
+        return bool(self._cold)
 
-    def attempt(self) -> bool:
+    def attempt(self, *, may_read: bool = True) -> bool:
         """Read the due partitions. True if the response is ready: it has enough bytes, an error, or an update for a
-        follower.
+        follower. Call `discard` before the next attempt.
         """
-        session, request = self._session, self._request
-        limit = budget = min(request.max_bytes, RESPONSE_MAX_BYTES)
+        session, request, answers = self.session, self._request, self._answers
+        limit = min(request.max_bytes, RESPONSE_MAX_BYTES)
+        self._left_bytes, self._is_first = (limit, True) if may_read else (0, False)
         self._throttle = self._reader.throttle()
-        answers = self._answers = {}
-        self._cold = []
-        self._full = self._ends_segment = False
-        total = self._found_bytes = self.offsets = self.size_bytes = 0
-        urgent = False
-        for row in list(session.due):
-            response, count = self._one(row, budget, first=total == 0)
+        # As in Kafka, the readable bytes up to the limit of each partition count toward `min_bytes`.
+        self._found_bytes = self._held_bytes = self._misses = self.offsets = self.size_bytes = 0
+        self.lacks_memory = self.leaves_backlog = self._is_cut_short = session.has_news = urgent = False
+        if session.is_behind:
+            session.catch_up(self._reader.store.image)
+        due = session.due
+        for count, row in enumerate(sliced_rows(list(due))):
+            if count >= ROWS_MAX and not self.is_whole and self._has_enough_rows():
+                urgent = True
+                break
+            response = self._one(row) if row in due else None
+            if self.lacks_memory:
+                return False
             if response is None:
                 continue
             answers[row] = response
-            total += count
-            budget -= count
             urgent = (
                 urgent
-                or response.error_code is not ErrorCode.NONE
+                or response.error_code is not _NONE
                 or response.diverging_epoch is not None
                 # Send a new log start to a follower at once: DeleteRecords waits for it.
                 or (self._replica and 0 <= row.asked.log_start_offset < response.log_start_offset)
                 or response.preferred_read_replica != NO_NODE
-                or (session.hurries and not self._whole and not count)
+                or (session.hurries and not self.is_whole and not len(response.records))
             )
-        if urgent or self._cold or self._ends_segment or (self._full and self._replica):
+        self.reservation.shrink(self._held_bytes)
+        if urgent or self._cold or self._is_cut_short or (self.leaves_backlog and self._replica):
             return True
         return self._found_bytes >= request.min_bytes or 0 < limit <= self._found_bytes
 
-    def _one(self, row: FetchRow, budget: int, *, first: bool) -> tuple[FetchPartitionResponse | None, int]:
-        """The response for one partition (None if nothing changed) and its size in bytes."""
+    def discard(self) -> None:
+        """Forget what the attempt has read."""
+        self._answers, self._cold = {}, []
+        self.reservation.shrink(0)
+
+    def abandon(self) -> None:
+        """End the fetch without a response."""
+        self.reservation.release()
+        if not self.session.is_kept:
+            self.session.clear()
+
+    def _has_enough_rows(self) -> bool:
+        is_full = self._left_bytes <= 0 and not self._is_first
+        return is_full or (self._replica and len(self._answers) >= ROWS_MAX)
+
+    def _one(self, row: FetchRow) -> FetchPartitionResponse | None:
+        """The entry for one partition. None if nothing changed, or if its records must wait for the next response."""
         wanted = row.asked
-        why_not_read = self._context.why_not_read
+        why_not_read = self.context.why_not_read
         if why_not_read is not None:
             topic = self._reader.store.image.topics.get(wanted.topic_id)
             name = row.deleted_topic or absent_name(wanted.topic_id) if topic is None else topic.name
             # Without a name, `check` below refuses the id.
-            if name is not None and (code := why_not_read(self._context, name)):
-                return FetchPartitionResponse(topic_id=wanted.topic_id, partition=wanted.partition, error_code=code), 0
+            if name is not None and (code := why_not_read(self.context, name)):
+                return FetchPartitionResponse(topic_id=wanted.topic_id, partition=wanted.partition, error_code=code)
         rack_id = self._request.rack_id
         try:
             partition = self._reader.check(row, replica=self._replica, rack_id=rack_id)
@@ -144,49 +167,80 @@ class FetchRequest:
             if self._replica:
                 cut = diverging(partition, wanted)
                 if cut is not None:
-                    return respond(partition, wanted, b"", cut=cut), 0
-                end = partition.log.log_end_offset
-            else:
-                if rack_id and self._reader.select_replica is not None and partition.leader is not None:
-                    nearer = self._reader.select_replica(partition, wanted, rack_id)
-                    if nearer != NO_NODE:
-                        return respond(partition, wanted, b"", preferred=nearer), 0
-                end = self._end_of(partition)
+                    return respond(partition, wanted, b"", cut=cut)
+            elif rack_id and self._reader.select_replica is not None and partition.leader is not None:
+                nearer = self._reader.select_replica(partition, wanted, rack_id)
+                if nearer != NO_NODE:
+                    return respond(partition, wanted, b"", preferred=nearer)
+            end = self._end_of(partition)
             # An offset between the high watermark and the log end is valid, but has no visible records yet.
             if end <= wanted.fetch_offset <= partition.log.log_end_offset:
-                return self._nothing_to_read(row, partition), 0
-            max_bytes = min(wanted.max_bytes, budget)
-            if (max_bytes <= 0 and not first) or (self._throttle is not None and self._is_held_up(partition)):
-                return None, 0
-            read = partition.log.read(wanted.fetch_offset, max_bytes=max_bytes, end=end, min_one=first)
+                return self._nothing_to_read(row, partition)
+            max_bytes = min(wanted.max_bytes, self._left_bytes)
+            if (max_bytes <= 0 and not self._is_first) or (self._throttle is not None and self._is_held_up(partition)):
+                return None
+            return self._read(row, partition, max_bytes, end)
         except ApiError as error:
-            return self._reader.refusal(wanted, error.code), 0
+            return self._reader.refusal(wanted, error.code)
         except (CorruptionError, StorageError) as error:
             partition.take_offline(error)
-            return self._reader.refusal(wanted, ErrorCode.KAFKA_STORAGE_ERROR), 0
-        if read is None:
-            self._cold.append((row, partition, max_bytes))
-            return respond(partition, wanted, b""), max_bytes
-        self._count(read, end)
-        if read.next_offset < end:
-            self._found_bytes += max(max_bytes, len(read.records))
-            # A read ends with its segment, so waiting would not add to it.
-            self._ends_segment = self._ends_segment or read.ends_segment
-        else:
-            self._found_bytes += len(read.records)
-        if not len(read.records) and read.next_offset < end:
-            # The next batch exceeds the remaining budget. The row stays due and comes first in the next response, where
-            # it gets one batch of any size.
-            return None, 0
-        aborted = aborted_in(partition, wanted.fetch_offset, read.next_offset) if self._committed else ()
-        return respond(partition, wanted, read.records, aborted=aborted), len(read.records)
+            return self._reader.refusal(wanted, ErrorCode.KAFKA_STORAGE_ERROR)
 
-    def _count(self, read: ReadResult, end: Offset) -> None:
+    def _read(self, row: FetchRow, partition: Partition, max_bytes: int, end: Offset) -> FetchPartitionResponse | None:
+        wanted, reservation, is_first = row.asked, self.reservation, self._is_first
+        if is_first:
+            reservation.take(self._left_bytes)
+        room = max(0, reservation.size_bytes - self._held_bytes)
+        limit = min(max_bytes, room)
+        read = read_records(partition, wanted.fetch_offset, max_bytes=limit, end=end)
+        if read is not None and read.unfit_bytes and is_first:
+            # The first batch of a response may have any size.
+            limit = read.unfit_bytes
+            if limit > room and not reservation.grow(limit):
+                self.lacks_memory = True
+                return None
+            read = partition.log.read(wanted.fetch_offset, max_bytes=limit, end=end, min_one=False)
+        elif room < max_bytes and (read is None or (read.next_offset < end and not read.ends_segment)):
+            self.lacks_memory = reservation.is_allowance
+            self._is_cut_short, self._left_bytes = True, 0
+        if read is None:
+            limit = min(limit, PIECE_BYTES)
+            self._cold.append((row, limit, is_first))
+            self._held_bytes += limit
+            self._left_bytes -= limit
+            self._is_first = False
+            return respond(partition, wanted, b"")
+        if limit > PIECE_BYTES:
+            self._reader.check(row, replica=self._replica, rack_id=self._request.rack_id)
+        size = len(read.records)
+        if read.next_offset >= end:
+            self._found_bytes += size
+        else:
+            self._found_bytes += max(max_bytes, size)
+            self.leaves_backlog = True
+            # A read ends with its segment, so waiting would not add to it.
+            self._is_cut_short = self._is_cut_short or read.ends_segment
+            if not size:
+                # The row stays due and comes first in the next response, where it gets one batch of any size.
+                self._misses += 1
+                if self._misses >= MISSES_MAX:
+                    self._is_cut_short, self._left_bytes = True, 0
+                return None
+        return self._entry(partition, wanted, read)
+
+    def _entry(self, partition: Partition, wanted: FetchPartition, read: ReadResult) -> FetchPartitionResponse:
+        records, held_bytes = trimmed(read.records)
+        self._held_bytes += held_bytes
+        self._left_bytes -= len(records)
+        self._is_first = self._is_first and not held_bytes
         self.offsets += read.next_offset - read.first_offset
-        self.size_bytes += len(read.records)
-        self._full = self._full or read.next_offset < end
+        self.size_bytes += len(records)
+        aborted = aborted_in(partition, wanted.fetch_offset, read.next_offset) if self._committed else ()
+        return respond(partition, wanted, records, aborted=aborted)
 
     def _end_of(self, partition: Partition) -> Offset:
+        if self._replica:
+            return partition.log.log_end_offset
         return partition.last_stable_offset if self._committed else partition.high_watermark
 
     def _is_held_up(self, partition: Partition) -> bool:
@@ -203,161 +257,85 @@ class FetchRequest:
     def _nothing_to_read(self, row: FetchRow, partition: Partition) -> FetchPartitionResponse | None:
         """Without records, a session gets an entry only if the high watermark or log start has changed."""
         log_start = partition.log.log_start_offset
-        if self._whole:
+        if self.is_whole:
             told = not self._replica or not 0 <= row.asked.log_start_offset < log_start
         else:
             told = (row.sent_watermark, row.sent_log_start) == (partition.high_watermark, log_start)
         if not told:
             return respond(partition, row.asked, b"")
-        self._session.due.pop(row, None)
+        self.session.due.pop(row, None)
         return None
 
     # Answering
 
-    def answer(self) -> FetchResponse | asyncio.Future[FetchResponse]:
-        """Build the response. Rows are updated synchronously, so later changes go into the next response."""
-        session = self._session
-        rows = list(session.rows.values()) if self._whole else list(self._answers)
-        self._cold_rows = {row for row, _, _ in self._cold}
-        responses = [self._settle(row) for row in rows]
-        if session.session_id == NO_SESSION:
-            for row in rows:
-                row.hear_no_more()
-        if self._cold:
-            return asyncio.ensure_future(self._read_cold(rows, responses))
-        return FetchResponse(partitions=tuple(responses), session_id=session.session_id)
+    def answer(self) -> FetchResponse:
+        """Build the response, and record in the session what it tells the client."""
+        session = self.session
+        rows = list(session.rows.values() if self.is_whole else self._answers)
+        entries = [self._settle(row) for row in sliced_rows(rows)]
+        self._answers = {}
+        if not session.is_kept:
+            session.clear()
+        return self.response(entries)
+
+    def response(self, entries: Iterable[FetchPartitionResponse]) -> FetchResponse:
+        return FetchResponse(
+            partitions=tuple(entries), session_id=self.session.session_id, reserved=self.reservation.answered()
+        )
 
     def _settle(self, row: FetchRow) -> FetchPartitionResponse:
-        response = self._answers.get(row)
-        due = self._session.due
-        if response is None:
-            # A full response lists every partition, even one that is not due or did not fit (and stays due).
-            if row.partition is None:
-                return self._reader.refusal(row.asked, ErrorCode.NOT_LEADER_OR_FOLLOWER)
-            response = respond(row.partition, row.asked, b"")
-        elif response.error_code is not ErrorCode.NONE:
+        response = self._answers.get(row) or self._without_records(row)
+        if response.error_code is not _NONE:
             row.sent_watermark = NO_OFFSET  # the row stays due until its request changes
             return response
-        elif len(response.records):
-            assert row.partition is not None
-            row.partition.counters.bytes_out += len(response.records)
-            if self._throttle is not None:
-                self._count_throttled(row.partition, len(response.records))
-            del due[row]
-            due[row] = None
-        elif (
-            response.diverging_epoch is None
-            and response.preferred_read_replica == NO_NODE
-            and row not in self._cold_rows
-        ):
-            del due[row]
+        if size := len(response.records):
+            self.session.move_to_end(row)
+            if (partition := row.partition) is not None:
+                partition.counters.bytes_out += size
+                if self._throttle is not None and self._replica:
+                    self._throttle.record(partition, size)
+        # The row stays due: the next attempt sees whether its partition has changed since it was read.
         row.sent_watermark = response.high_watermark
         row.sent_log_start = response.log_start_offset
         if self._replica:
             self._reader.told(row, self._request.replica_id)
         return response
 
-    def _count_throttled(self, partition: Partition, count: int) -> None:
-        if self._throttle is not None and self._replica:
-            self._throttle.record(partition, count)
+    def _without_records(self, row: FetchRow) -> FetchPartitionResponse:
+        """A full response lists every partition, even one that is not due or did not fit."""
+        try:
+            if row.partition is None:
+                raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+            if not row.hears:
+                # Its role may have changed since the attempt.
+                self._reader.check(row, replica=self._replica, rack_id=self._request.rack_id)
+            return respond(row.partition, row.asked, b"")
+        except ApiError as error:
+            return self._reader.refusal(row.asked, error.code)
 
-    async def _read_cold(self, rows: list[FetchRow], responses: list[FetchPartitionResponse]) -> FetchResponse:
+    async def answer_cold(self) -> FetchResponse:
         """Read bytes that are not in the page cache off the event loop, so that other requests do not wait for the
         disk.
         """
-        first = True
-        places = {row: place for place, row in enumerate(rows)}
-        for row, partition, max_bytes in self._cold:
-            wanted = row.asked
-            end = partition.log.log_end_offset if self._replica else self._end_of(partition)
+        for row, limit, is_first in self._cold:
+            if (partition := row.partition) is None or self.reservation.is_released:
+                continue
+            wanted, end = row.asked, self._end_of(partition)
+            self._held_bytes -= limit
             try:
-                read = await partition.log.read_cold(wanted.fetch_offset, max_bytes=max_bytes, end=end, min_one=first)
+                read = await partition.log.read_cold(wanted.fetch_offset, max_bytes=limit, end=end, min_one=False)
+                size = read.unfit_bytes
+                if size and is_first and self.reservation.grow(self._held_bytes + size):
+                    read = await partition.log.read_cold(wanted.fetch_offset, max_bytes=size, end=end, min_one=False)
                 # Leadership may have moved during the read, and the log may have been truncated and extended. Batches
                 # of a later epoch would hide from a follower that its log diverges below them.
                 self._reader.check(row, replica=self._replica, rack_id=self._request.rack_id)
-                aborted = aborted_in(partition, wanted.fetch_offset, read.next_offset) if self._committed else ()
-                responses[places[row]] = respond(partition, wanted, read.records, aborted=aborted)
-                partition.counters.bytes_out += len(read.records)
-                self._count_throttled(partition, len(read.records))
-                self._count(read, end)
-                first = False
+                self._answers[row] = self._entry(partition, wanted, read)
+                self.leaves_backlog = self.leaves_backlog or read.next_offset < end
             except ApiError as error:
-                responses[places[row]] = self._reader.refusal(wanted, error.code)
+                self._answers[row] = self._reader.refusal(wanted, error.code)
             except (CorruptionError, StorageError) as error:
                 partition.take_offline(error)
-                responses[places[row]] = self._reader.refusal(wanted, ErrorCode.KAFKA_STORAGE_ERROR)
-        self._cold = []
-        return FetchResponse(partitions=tuple(responses), session_id=self._session.session_id)
-
-    # Waiting
-
-    def wait(self) -> asyncio.Future[FetchResponse]:
-        session = self._session
-        self._future = asyncio.get_running_loop().create_future()
-        self._delayed = session.delayed = DelayedFetch(
-            attempt=self._again,
-            leave=self._leave,
-            max_wait_s=min(self._request.max_wait_ms / 1000, WAIT_MAX_S),
-            turns=self._turns,
-            size=session.due.__len__,
-        )
-        self._pause()
-        # Closing the connection cancels the future, which ends the wait.
-        self._future.add_done_callback(self._abandoned)
-        return self._future
-
-    def _again(self, final: bool) -> bool:
-        assert self._future is not None
-        if self._future.done():
-            return True
-        if self._paused is not None and not final:
-            self._woken = True
-            return False
-        try:
-            if not self.attempt() and not final:
-                self._pause()
-                return False
-            answer = self.answer()
-        except BaseException as error:
-            # A bug: report it to the waiting connection and to the loop's exception handler.
-            self._future.set_exception(error)
-            raise
-        if isinstance(answer, FetchResponse):
-            self._future.set_result(answer)
-        else:
-            answer.add_done_callback(self._hand_over)
-        return True
-
-    def _pause(self) -> None:
-        if self.size_bytes > REREAD_FREE_BYTES:
-            self._woken = False
-            self._paused = asyncio.get_running_loop().call_later(self.size_bytes / REREAD_BYTES_PER_S, self._resume)
-
-    def _resume(self) -> None:
-        self._paused = None
-        if self._woken and self._delayed is not None:
-            self._delayed.wake()
-
-    def _hand_over(self, done: asyncio.Future[FetchResponse]) -> None:
-        assert self._future is not None
-        if done.cancelled():
-            self._future.cancel()
-        if self._future.done():
-            return
-        error = done.exception()
-        if error is not None:
-            self._future.set_exception(error)
-        else:
-            self._future.set_result(done.result())
-
-    def _abandoned(self, future: asyncio.Future[FetchResponse]) -> None:
-        if future.cancelled() and self._delayed is not None:
-            self._delayed.cancel()
-
-    def _leave(self, delayed: DelayedFetch) -> None:
-        session = self._session
-        if session.delayed is delayed:
-            session.delayed = None
-        if session.session_id == NO_SESSION:
-            for row in session.rows.values():
-                row.hear_no_more()
+                self._answers[row] = self._reader.refusal(wanted, ErrorCode.KAFKA_STORAGE_ERROR)
+        self.reservation.shrink(self._held_bytes)
+        return await in_slices(self.answer)

@@ -1,23 +1,30 @@
 """Fetch: identifies the client, records follower progress and manages the fetch session.
 
 Layer 3. Consumers read below the high watermark, followers up to the log end. Only changed partitions are examined (see
-`broker.fetch.sessions`), so a follower of thousands of idle partitions costs next to nothing.
+`broker.fetch.session`), so a follower of thousands of idle partitions costs next to nothing.
 """
 
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
+from raftkafka.broker.fetch.delayed import DelayedFetch
+from raftkafka.broker.fetch.lane import Lane
+from raftkafka.broker.fetch.memory import FetchMemory
 from raftkafka.broker.fetch.reader import FetchReader, diverging
 from raftkafka.broker.fetch.replica_selector import RackAwareReplicaSelector
 from raftkafka.broker.fetch.request import FetchRequest
-from raftkafka.broker.fetch.sessions import FetchRow, FetchSession, FetchSessions, Topics
+from raftkafka.broker.fetch.session import FetchRow, FetchSession, Topics
+from raftkafka.broker.fetch.sessions import FetchSessions
 from raftkafka.broker.handlers.controller import NodesOnly
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.partitions.purgatory import Turns
+from raftkafka.broker.requests.pending import Pending
 from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.broker.turns import in_reserved_slices, in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.fetch import Fetch, FetchResponse
@@ -25,12 +32,11 @@ from raftkafka.model.consumer_pace import ConsumerPace, is_librdkafka
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_NODE, TopicIdPartition
-from raftkafka.model.settings.values import ReplicaSelector
+from raftkafka.model.settings.values import ReplicaSelector, Settings
+from raftkafka.model.slices import sliced, sliced_rows
+from raftkafka.ports.probe import NullProbe, Probe
 from raftkafka.replica.fetch_session import FINAL_EPOCH, NO_SESSION
 from raftkafka.replica.leader import LeaderState
-
-LOOK_AT_ALL_S: Final = 0.25
-"""How often a session's unlisted partitions are checked for follower lag and a moved log start."""
 
 BY_ID_FROM: Final = 13
 """The first version of Kafka's Fetch that has topic ids instead of names."""
@@ -39,17 +45,28 @@ _NATIVE_IDS, _KAFKA_IDS, _KAFKA_NAMES = Topics.NATIVE_IDS, Topics.KAFKA_IDS, Top
 
 
 class FetchHandler:
-    def __init__(self, *, reader: FetchReader, sessions: FetchSessions, paces: bool = True) -> None:
+    def __init__(
+        self,
+        *,
+        reader: FetchReader,
+        sessions: FetchSessions,
+        memory_max_bytes: int = Settings().fetch_memory_max_bytes,
+        probe: Probe | None = None,
+        paces: bool = True,
+    ) -> None:
         self._paces = paces
         self.reader = reader
         self._sessions = sessions
+        self.memory = FetchMemory(memory_max_bytes)
+        self._probe = probe or NullProbe()
+        self._probe.watch_fetch_memory(self.memory.statistics)
         self._now = asyncio.get_running_loop().time
-        self._turns = Turns()
+        # Followers do not queue behind consumers, nor consumers that keep up behind those that read a backlog.
+        self._followers, self._woken, self._granted = Lane(in_reserved_slices), Lane(in_slices), Lane(in_slices)
         self._nodes = NodesOnly()
-        self._image = reader.store.image
         reader.store.subscribe(self._on_change)
 
-    def __call__(self, context: RequestContext, request: Fetch) -> FetchResponse | asyncio.Future[FetchResponse]:
+    def __call__(self, context: RequestContext, request: Fetch) -> FetchResponse | Pending[FetchResponse]:
         if request.replica_id != NO_NODE:
             refused = self._why_no_replica(context, request)
             if refused is not ErrorCode.NONE:
@@ -57,7 +74,11 @@ class FetchHandler:
         now = self._now()
         try:
             session = self._sessions.open(
-                request, now, topics=_topics_in(context.kafka_version), user=context.principal
+                request,
+                now,
+                topics=_topics_in(context.kafka_version),
+                user=context.principal,
+                image=self.reader.store.image,
             )
         except ApiError as error:
             return FetchResponse(error_code=error.code, partitions=())
@@ -68,39 +89,55 @@ class FetchHandler:
             return self(context, replace(request, session_id=NO_SESSION, session_epoch=FINAL_EPOCH, forgotten=()))
         if request.replica_id != NO_NODE:
             self._note_progress(session, request)
-        if not whole and now - session.looked_at >= LOOK_AT_ALL_S:
-            session.looked_at = now
-            self._look_at_all(session, request)
-        read = FetchRequest(self.reader, context, request, session, whole=whole, turns=self._turns)
+        if not whole and (idle := session.rounds.due(session.rows.values(), now)):
+            self._look_at(idle, session, request)
+        fetch = FetchRequest(self.reader, context, request, session, self.memory.reservation(context))
+        try:
+            return self._begin(fetch, now)
+        except BaseException:
+            fetch.abandon()
+            raise
+
+    def _begin(self, fetch: FetchRequest, asked_at: float) -> FetchResponse | Pending[FetchResponse]:
+        context = fetch.context
+        is_kafka = context.kafka_version >= 0
+        is_paced = self._paces and is_kafka and is_librdkafka(context.software[0])
         # Kafka answers a fetch without partitions at once.
-        if not read.attempt() and request.max_wait_ms > 0 and (session.rows or context.kafka_version < 0):
-            context.pace = None
-            return read.wait()
-        answer = read.answer()
-        if self._paces and context.kafka_version >= 0 and is_librdkafka(context.software[0]):
-            if isinstance(answer, FetchResponse):
-                self._pace(context, read, now)
-            else:
-                answer.add_done_callback(lambda _: self._pace(context, read, now))
-        return answer
+        waits = not fetch.attempt() and fetch.max_wait_s > 0 and (bool(fetch.session.rows) or not is_kafka)
+        if not (waits or fetch.lacks_memory or fetch.is_cold):
+            response = fetch.answer()
+            if is_paced:
+                self._pace(asked_at, fetch)
+            return response
+        if waits and not fetch.lacks_memory:
+            context.pace, is_paced = None, False
+        is_follower = fetch.session.is_follower
+        delayed = DelayedFetch(
+            fetch,
+            woken=self._followers if is_follower else self._woken,
+            granted=self._followers if is_follower else self._granted,
+            on_answer=partial(self._pace, asked_at) if is_paced else None,
+        )
+        return delayed.wait() if waits or fetch.lacks_memory else delayed.read_cold()
 
     def _on_change(self, image: Image, changes: Changes) -> None:
-        before, self._image = self._image, image
-        if changes.topics_created or changes.topics_deleted:
-            self._sessions.topics_changed(before, image, [*changes.topics_created, *changes.topics_deleted])
-        if changes.acls:
-            self._sessions.rights_changed()
+        topics = bool(changes.topics_created or changes.topics_deleted)
+        if topics or changes.acls:
+            self._sessions.metadata_changed(topics=topics, rights=bool(changes.acls))
 
-    def _pace(self, context: RequestContext, read: FetchRequest, asked_at: float) -> None:
+    def _pace(self, asked_at: float, fetch: FetchRequest) -> None:
         """Delay the connection's next request if the consumer's queue would otherwise fill up."""
-        if not read.leaves_backlog:
+        context = fetch.context
+        if not fetch.leaves_backlog:
             context.pace = None
             return
         now = self._now()
         if context.pace is None:
             context.pace = ConsumerPace(now)
-        delay_s = context.pace.delay_s(records=read.offsets, size_bytes=read.size_bytes, asked_at=asked_at, now=now)
-        context.throttled_s = max(context.throttled_s, delay_s)
+        delay_s = context.pace.delay_s(records=fetch.offsets, size_bytes=fetch.size_bytes, asked_at=asked_at, now=now)
+        if delay_s:
+            self._probe.fetch_paced(delay_s)
+            context.throttled_s = max(context.throttled_s, delay_s)
 
     def _why_no_replica(self, context: RequestContext, request: Fetch) -> ErrorCode:
         """Only an authenticated node may fetch as a replica, and only as itself in its present incarnation (KIP-903)."""
@@ -113,7 +150,7 @@ class FetchHandler:
 
     def _note_progress(self, session: FetchSession, request: Fetch) -> None:
         """Record the follower's progress from its fetch offsets, in partitions where the logs agree up to that offset."""
-        for wanted in request.partitions:
+        for wanted in sliced_rows(request.partitions):
             key = TopicIdPartition(wanted.topic_id, wanted.partition)
             partition = self.reader.replicas.get(key)
             if partition is not None and partition.leader is not None and key in session.rows:
@@ -138,9 +175,9 @@ class FetchHandler:
             log_start_offset=wanted.log_start_offset,
         )
 
-    def _look_at_all(self, session: FetchSession, request: Fetch) -> None:
+    def _look_at(self, rows: Sequence[FetchRow], session: FetchSession, request: Fetch) -> None:
         """Treat unlisted partitions as requested again: the follower is alive and at the same offset."""
-        for row in session.rows.values():
+        for row in sliced(rows):
             partition = row.partition
             if partition is None:
                 continue
@@ -175,5 +212,14 @@ def routes(services: Services) -> Routes:
         slots=settings.fetch_session_slots,
         random=services.random,
         hurries=settings.replica_selector is not ReplicaSelector.LEADER,
+        # An idle follower must be noted as caught up well within the time after which it would leave the ISR.
+        round_max_s=settings.replica.lag_time_max_ms / 4000,
     )
-    return {Fetch: FetchHandler(reader=reader, sessions=sessions, paces=settings.network.fetch_pacing)}
+    handler = FetchHandler(
+        reader=reader,
+        sessions=sessions,
+        memory_max_bytes=settings.fetch_memory_max_bytes,
+        probe=services.probe,
+        paces=settings.network.fetch_pacing,
+    )
+    return {Fetch: handler}

@@ -6,7 +6,6 @@ waits (I18: the outcome of a produce that was appended is then unknown, and the 
 
 from __future__ import annotations
 
-import asyncio
 from collections import deque
 from collections.abc import Callable
 from typing import Final, Protocol
@@ -15,10 +14,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import Offset
 
 WAIT_MAX_S: Final = 60.0
-"""Caps every request's wait, because the waits of a disconnected client remain until they expire."""
-
-PARTITIONS_PER_TURN: Final = 256
-"""Partitions that delayed fetches may reread per loop iteration: a few milliseconds of work."""
+"""Caps every request's wait, because the node may not notice that a client is gone."""
 
 
 class CommitWait:
@@ -31,18 +27,24 @@ class CommitWait:
         self.on_done = on_done
 
 
+_NEVER_USED: Final[deque[CommitWait]] = deque()
+"""Stays empty. A deque takes 760 bytes, and most replicas never have a waiting batch."""
+
+
 class CommitQueue:
     """The batches of one partition that wait, in offset order: appends come in that order, so completion is a pop."""
 
     __slots__ = ("_queue",)
 
     def __init__(self) -> None:
-        self._queue: deque[CommitWait] = deque()
+        self._queue = _NEVER_USED
 
     def __len__(self) -> int:
         return len(self._queue)
 
     def add(self, wait: CommitWait) -> None:
+        if self._queue is _NEVER_USED:
+            self._queue = deque()
         self._queue.append(wait)
 
     def complete(self, high_watermark: Offset) -> None:
@@ -53,7 +55,7 @@ class CommitQueue:
 
     def fail(self, code: ErrorCode) -> None:
         """Answer every batch with `code`."""
-        queue, self._queue = self._queue, deque()
+        queue, self._queue = self._queue, _NEVER_USED
         for wait in queue:
             wait.on_done(code)
 
@@ -63,101 +65,6 @@ class CommitQueue:
             self._queue.remove(wait)
         except ValueError:
             return
-
-
-class Turns:
-    """Retries woken fetches in order, PARTITIONS_PER_TURN partitions per loop iteration, so that many or large fetches
-    do not starve Raft.
-    """
-
-    __slots__ = ("_loop", "_queue", "_scheduled")
-
-    def __init__(self) -> None:
-        self._loop = asyncio.get_running_loop()
-        self._queue: deque[tuple[Callable[[], None], int]] = deque()
-        self._scheduled = False
-
-    def add(self, work: Callable[[], None], partitions: int) -> None:
-        """Schedule `work`, which reads `partitions` partitions."""
-        self._queue.append((work, partitions))
-        self._schedule()
-
-    def _schedule(self) -> None:
-        if not self._scheduled:
-            self._scheduled = True
-            self._loop.call_soon(self._run)
-
-    def _run(self) -> None:
-        self._scheduled = False
-        queue, left = self._queue, PARTITIONS_PER_TURN
-        try:
-            while queue and left > 0:
-                work, partitions = queue.popleft()
-                left -= partitions
-                work()
-        finally:
-            if queue:
-                self._schedule()
-
-
-class DelayedFetch:
-    """A fetch that found too little; `attempt(final)` reads again and returns True once it has answered.
-
-    Wake-ups are coalesced into one attempt, so that a burst of appends costs one read. `size` returns how many
-    partitions that attempt will read.
-    """
-
-    __slots__ = ("_attempt", "_done", "_leave", "_scheduled", "_size", "_timer", "_turns")
-
-    def __init__(
-        self,
-        *,
-        attempt: Callable[[bool], bool],
-        leave: Callable[[DelayedFetch], None],
-        max_wait_s: float,
-        turns: Turns,
-        size: Callable[[], int],
-    ) -> None:
-        self._turns = turns
-        self._size = size
-        self._attempt = attempt
-        self._leave = leave
-        self._done = False
-        self._scheduled = False
-        self._timer = asyncio.get_running_loop().call_later(max_wait_s, self._time_is_up)
-
-    def wake(self) -> None:
-        """Something changed on a partition that this fetch waits for."""
-        if not self._scheduled and not self._done:
-            self._scheduled = True
-            self._turns.add(self._try, self._size())
-
-    def cancel(self) -> None:
-        """Abandon the fetch without a response."""
-        if not self._done:
-            self._finish()
-
-    def answer_now(self) -> None:
-        """Make the last attempt at once."""
-        if not self._done:
-            # The wait ends even if the attempt raises.
-            try:
-                self._attempt(True)
-            finally:
-                self._finish()
-
-    def _time_is_up(self) -> None:
-        self._turns.add(self.answer_now, self._size())
-
-    def _try(self) -> None:
-        self._scheduled = False
-        if not self._done and self._attempt(False):
-            self._finish()
-
-    def _finish(self) -> None:
-        self._done = True
-        self._timer.cancel()
-        self._leave(self)
 
 
 class Watcher(Protocol):

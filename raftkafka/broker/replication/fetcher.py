@@ -4,16 +4,18 @@ Layer 3. `replica.follower` decides how to handle a response (append, truncate, 
 sends the requests, carries out those decisions, and reports the log end and flushed offset in the next request.
 Truncation uses only leader epochs, never the high watermark (KIP-101).
 
-Fetches are incremental (KIP-227). Each examines only the partitions touched since the last one, with a full scan every
-`LOOK_AT_ALL_S`, so idle partitions cost almost nothing. A session grows by up to `ROWS_MAX` partitions per request, and
-the next request of a session interrupts ("calls back") a waiting one, so adding partitions never needs a full fetch.
+Fetches are incremental (KIP-227). Each examines only the partitions touched since the last one. Idle partitions are
+checked in slow rounds: their log start may have moved, or they may be offline. A session grows by up to `ROWS_MAX`
+partitions per request, and the next request of a session interrupts ("calls back") a waiting one, so adding partitions
+never needs a full fetch. Building a request and applying a response may pause between two partitions or appends.
 """
 
 from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable
+from collections import OrderedDict
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from math import ceil
 from typing import Final
@@ -22,13 +24,18 @@ from raftkafka.broker import background
 from raftkafka.broker.logs.flusher import Flusher
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.throttle import ReplicaThrottle
+from raftkafka.broker.turns import in_reserved_slices
 from raftkafka.model.api.fetch import EpochEndOffset, Fetch, FetchPartition, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, ErrorCode, StorageError
 from raftkafka.model.ids import BrokerEpoch, NodeId, Offset, TimestampMs, TopicIdPartition
 from raftkafka.model.settings.values import FlushPolicy, ReplicaSettings
+from raftkafka.model.slices import pause, sliced
 from raftkafka.ports.peer import Peers, PeerUnavailableError
+from raftkafka.record.header import HEADER_BYTES
 from raftkafka.replica import follower
 from raftkafka.replica.fetch_session import AskingSession, next_epoch
+from raftkafka.replica.pauses import Pauses
+from raftkafka.replica.rounds import Rounds
 from raftkafka.storage.batches import walk
 
 _log = logging.getLogger("raftkafka.fetcher")
@@ -37,7 +44,10 @@ ROWS_MAX: Final = 500
 """Maximum partitions listed in one request of a session: a few milliseconds of work on each side."""
 
 CALL_BACK_S: Final = 1.0
-"""How long an interrupted fetch may take before its connection is considered broken."""
+"""How long an interrupted fetch may take before its connection is considered broken. A large session gets this time
+once more for every PATIENT_ROWS partitions, because it is expensive to build again.
+"""
+PATIENT_ROWS: Final = 2_000
 
 CONNECTIONS: Final = 8
 """Without a session, a changed set of partitions is fetched on another connection: responses arrive in order, and the
@@ -48,8 +58,12 @@ NEW_LEADER_PAUSE_S: Final = 0.02
 
 _ASK_WHOLE: Final = frozenset({ErrorCode.FETCH_SESSION_ID_NOT_FOUND, ErrorCode.INVALID_FETCH_SESSION_EPOCH})
 
-LOOK_AT_ALL_S: Final = 0.25
-"""How often idle partitions are checked: their log start may have moved, or they may be offline."""
+RETRIES_PER_S: Final = 5_000
+"""Partitions that the leader keeps refusing back off until they are asked for at about this rate in total."""
+
+APPEND_BYTES: Final = 1 << 20
+APPEND_BATCHES: Final = 1_000
+"""The records of a partition are appended in pieces that end at one of these limits."""
 
 
 class LeaderFetcher:
@@ -78,12 +92,12 @@ class LeaderFetcher:
         self._flusher_of = flusher_of
         self._now_ms = now_ms
         self._partitions: dict[TopicIdPartition, Partition] = {}
-        self._pausing: dict[TopicIdPartition, float] = {}
+        self._pausing = Pauses()
         self._refusals: dict[TopicIdPartition, int] = {}  # consecutive errors per partition
         self._session = AskingSession()
-        self._touched: dict[TopicIdPartition, None] = {}
-        """Partitions to examine for the next request, unless a full scan is due."""
-        self._looked_at = float("-inf")
+        self._touched: OrderedDict[TopicIdPartition, None] = OrderedDict()
+        """Partitions to examine for the next requests, oldest first."""
+        self._rounds: Rounds[TopicIdPartition] = Rounds(now=0.0, longest_s=settings.lag_time_max_ms / 4000)
         self._rows: list[FetchPartition] = []
         self._has_more = False
         """Whether more partitions changed than fit in one request."""
@@ -98,7 +112,7 @@ class LeaderFetcher:
     def add(self, partition: Partition) -> None:
         """Follow `partition` from its log end, at once."""
         self._partitions[partition.topic_partition] = partition
-        self._pausing.pop(partition.topic_partition, None)
+        self._pausing.end(partition.topic_partition)
         self._refusals.pop(partition.topic_partition, None)
         self._touched[partition.topic_partition] = None
         self._changed.set()
@@ -107,7 +121,7 @@ class LeaderFetcher:
 
     def remove(self, key: TopicIdPartition) -> None:
         self._partitions.pop(key, None)
-        self._pausing.pop(key, None)
+        self._pausing.end(key)
         self._refusals.pop(key, None)
         self._touched[key] = None
 
@@ -123,9 +137,10 @@ class LeaderFetcher:
         backoff_s = self._settings.fetch_backoff_ms / 1000
         while True:
             self._changed.clear()
-            unsynced = self._look()
+            unsynced = await in_reserved_slices(self._look)
             if not self._session.rows:
-                await self._sleep(self._until_due(backoff_s))
+                if not self._has_more:
+                    await self._sleep(self._until_due(backoff_s))
                 continue
             # Do not long-poll while a sync or more partitions remain to be reported, or before there is a session in
             # which the fetch can be interrupted.
@@ -141,7 +156,7 @@ class LeaderFetcher:
                 if not self._session.answered(answer):
                     _log.debug("node %d: %s, sending a full fetch", self._leader_id, answer.error_code.name)
                     break
-                appended += self._take(rows, answer)
+                appended += await in_reserved_slices(self._take, rows, answer)
             # A large response suggests a backlog: fetch again at once, in parallel with the sync.
             if appended < self._settings.fetch_max_bytes // 2 and (appended or unsynced) and not self._has_more:
                 await self._synced()
@@ -160,49 +175,49 @@ class LeaderFetcher:
         Such partitions stay touched, because the leader must learn when they are synced.
         """
         session, now = self._session, asyncio.get_running_loop().time()
+        touched = self._touched
         if self._pausing:
-            for key in [key for key, until in self._pausing.items() if until <= now]:
-                del self._pausing[key]
-                self._touched[key] = None
-        if session.is_whole or now - self._looked_at >= LOOK_AT_ALL_S:
-            self._looked_at = now
-            for key in self._partitions:
-                self._touched[key] = None
-        touched, self._touched = self._touched, {}
-        self._rows, self._has_more = [], False
-        rows_max = len(touched) if session.refused else ROWS_MAX
-        left: dict[TopicIdPartition, None] = {}
-        for key in touched:
-            if len(self._rows) >= rows_max:
-                left[key] = None
-                continue
-            partition = self._partitions.get(key)
-            if partition is None or partition.offline is not None or partition.lacks_space or key in self._pausing:
-                session.forget(key)
-                continue
-            if self.throttle is not None and (pause_s := self._held_up_s(partition)) > 0:
-                self._pausing[key] = now + pause_s
-                session.forget(key)
-                continue
-            log, row = partition.log, session.rows.get(key)
-            if self._group and log.flushed_offset < log.log_end_offset:
-                self._touched[key] = None
-            if (
-                row is None
-                or row.fetch_offset != log.log_end_offset
-                or row.flushed_offset != log.flushed_offset
-                or row.log_start_offset != log.log_start_offset
-                or row.current_leader_epoch != partition.leader_epoch
-                or row.last_fetched_epoch != log.epochs.latest
-            ):
-                changed = self._position(partition)
-                session.ask(key, changed)
-                self._rows.append(changed)
-        unsynced = bool(self._touched)
-        if left:
-            self._has_more = True
-            self._touched = {**left, **self._touched}
-        return unsynced
+            for key in sliced(self._pausing.take_ended(now)):
+                touched[key] = None
+        for key in sliced(list(self._partitions) if session.is_whole else self._rounds.due(self._partitions, now)):
+            touched[key] = None
+        self._rows = []
+        unsynced: list[TopicIdPartition] = []
+        # A partition that is touched again during a pause goes behind these, into the next request.
+        for _ in sliced(range(len(touched))):
+            if len(self._rows) >= ROWS_MAX and not session.refused:
+                break
+            key, _ = touched.popitem(last=False)
+            if self._examine(key, now):
+                unsynced.append(key)
+        self._has_more = bool(touched)
+        for key in unsynced:
+            touched[key] = None
+        return bool(unsynced)
+
+    def _examine(self, key: TopicIdPartition, now: float) -> bool:
+        """List the partition in the next request if it has changed. Returns True if it has unsynced records."""
+        session, partition = self._session, self._partitions.get(key)
+        if partition is None or partition.offline is not None or partition.lacks_space or key in self._pausing:
+            session.forget(key)
+            return False
+        if self.throttle is not None and (pause_s := self._held_up_s(partition)) > 0:
+            self._pausing.begin(key, until=now + pause_s)
+            session.forget(key)
+            return False
+        log, row = partition.log, session.rows.get(key)
+        if (
+            row is None
+            or row.fetch_offset != log.log_end_offset
+            or row.flushed_offset != log.flushed_offset
+            or row.log_start_offset != log.log_start_offset
+            or row.current_leader_epoch != partition.leader_epoch
+            or row.last_fetched_epoch != log.epochs.latest
+        ):
+            changed = self._position(partition)
+            session.ask(key, changed)
+            self._rows.append(changed)
+        return self._group and log.flushed_offset < log.log_end_offset
 
     def _held_up_s(self, partition: Partition) -> float:
         """Seconds for which this replica is throttled. ISR members are never throttled (KIP-73)."""
@@ -214,8 +229,7 @@ class LeaderFetcher:
 
     def _until_due(self, longest_s: float) -> float:
         """Seconds until the first paused partition may be fetched again."""
-        now = asyncio.get_running_loop().time()
-        return max(0.0, min([longest_s, *(until - now for until in self._pausing.values())]))
+        return max(0.0, min(longest_s, self._pausing.next_end() - asyncio.get_running_loop().time()))
 
     def _question(self, *, wait: bool) -> Fetch:
         settings = self._settings
@@ -250,7 +264,7 @@ class LeaderFetcher:
             if not asked[0].done() and not (self._session.is_whole and question.max_wait_ms):
                 if question.max_wait_ms:
                     asked.append(self._send(self._call_back(question), timeout_s))
-                await asyncio.wait(asked, timeout=CALL_BACK_S)
+                await asyncio.wait(asked, timeout=CALL_BACK_S * (1 + len(self._session.rows) // PATIENT_ROWS))
             if not all(each.done() for each in asked):
                 self._connection_number += 1
                 self._session.lost()
@@ -315,11 +329,10 @@ class LeaderFetcher:
     def _take(self, rows: dict[TopicIdPartition, FetchPartition], answer: FetchResponse) -> int:
         """Apply a response and return the bytes appended. `rows` has all requested partitions."""
         appended = 0
-        for response in answer.partitions:
+        for response in sliced(answer.partitions):
             key = TopicIdPartition(response.topic_id, response.partition)
             partition, wanted = self._partitions.get(key), rows.get(key)
-            # Removed, or moved to another leader, while the fetch was in flight.
-            if partition is None or wanted is None or partition.is_leader or partition.offline is not None:
+            if partition is None or wanted is None or not self._follows(partition):
                 continue
             self._touched[key] = None
             try:
@@ -331,15 +344,20 @@ class LeaderFetcher:
                 if not isinstance(error, DiskFullError) or partition.log.offline is not None:
                     partition.device_failed(error)
                     continue
-                # Nothing was changed and nothing is lost: the follower falls behind until there is space again.
+                # The refused append changed nothing: the follower falls behind until there is space again.
                 partition.disk_is_full(error)
                 self._pause(partition, ErrorCode.KAFKA_STORAGE_ERROR)
                 continue
-            if count:
+            if count and key in self._partitions:
                 # A full fetch is served in request order, so move served partitions to the end.
                 self._partitions[key] = self._partitions.pop(key)
             appended += count
         return appended
+
+    def _follows(self, partition: Partition) -> bool:
+        """False if the partition was removed, or has moved to another leader, since the request."""
+        is_listed = self._partitions.get(partition.topic_partition) is partition
+        return is_listed and not partition.is_leader and partition.offline is None
 
     def _take_partition(self, partition: Partition, wanted: FetchPartition, response: FetchPartitionResponse) -> int:
         log = partition.log
@@ -357,20 +375,27 @@ class LeaderFetcher:
         return 0
 
     def _append(self, partition: Partition, response: FetchPartitionResponse) -> int:
-        appended = 0
-        if len(response.records):
+        appended, epoch, log = 0, partition.leader_epoch, partition.log
+        for piece in _pieces(response.records):
+            if appended:
+                end = log.log_end_offset
+                pause()
+                is_same = partition.log is log and (partition.leader_epoch, log.log_end_offset) == (epoch, end)
+                if not is_same or not self._follows(partition):
+                    return appended
             try:
-                if partition.log.log_start_offset == partition.log.log_end_offset:
-                    _begin_with_batch(partition, response.records)
-                appended = partition.log.append_as_follower(response.records, now_ms=self._now_ms()).bytes
+                if log.log_start_offset == log.log_end_offset:
+                    _begin_with_batch(partition, piece)
+                count = log.append_as_follower(piece, now_ms=self._now_ms()).bytes
             except ApiError as error:
                 # The records do not continue this log: fetch again from the log end.
                 _log.warning("%s: the leader's response does not continue the log: %s", partition, error)
                 self._pause(partition, error.code)
-                return 0
+                return appended
+            appended += count
             if self.throttle is not None:
-                self.throttle.record(partition, appended)
-            if self._group or partition.log.wants_sync:
+                self.throttle.record(partition, count)
+            if self._group or log.wants_sync:
                 self._flusher_of(partition).request(partition)
         if self._refusals:
             self._refusals.pop(partition.topic_partition, None)
@@ -415,8 +440,9 @@ class LeaderFetcher:
         if code in (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.UNKNOWN_LEADER_EPOCH, ErrorCode.UNKNOWN_TOPIC_ID):
             # A new leader learns of its partition within one Raft round, so retry soon: writes wait for this. Then back
             # off: frequent retries slow down a leader that is opening many logs.
+            pause_s = max(pause_s, len(self._refusals) / RETRIES_PER_S)
             pause_s = min(pause_s, NEW_LEADER_PAUSE_S * 2 ** min(refusals - 1, 10))
-        self._pausing[key] = asyncio.get_running_loop().time() + pause_s
+        self._pausing.begin(key, until=asyncio.get_running_loop().time() + pause_s)
 
     async def _synced(self) -> None:
         """Wait until the appended records are durable, so that the next fetch can report that."""
@@ -425,6 +451,20 @@ class LeaderFetcher:
             touched = [each for key in self._touched if (each := self._partitions.get(key)) is not None]
             for flusher in dict.fromkeys(map(self._flusher_of, touched)):
                 await flusher.next_sync()
+
+
+def _pieces(records: bytes | memoryview) -> Iterator[bytes | memoryview]:
+    """Split the records between batches. Bytes that are not a batch stay in the last piece, whose append rejects them."""
+    start = 0
+    if len(records) > APPEND_BATCHES * HEADER_BYTES:
+        view, batches = memoryview(records), 0
+        for batch in walk(view):
+            if batches >= APPEND_BATCHES or batch.position - start >= APPEND_BYTES:
+                yield view[start : batch.position]
+                start, batches = batch.position, 0
+            batches += 1
+    if start < len(records):
+        yield memoryview(records)[start:] if start else records
 
 
 def _begin_with_batch(partition: Partition, records: bytes | memoryview) -> None:

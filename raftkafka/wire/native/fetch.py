@@ -33,7 +33,7 @@ from raftkafka.model.shape import (
     malformed,
     nullable,
 )
-from raftkafka.model.slices import sliced
+from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.record.committed import without_aborted
 from raftkafka.wire.native.codec import Api, Buffer, split_records
 
@@ -121,7 +121,7 @@ def decode_fetch(body: object, records: memoryview) -> Fetch:
         isolation_level=_ISOLATION.decode(isolation),
         session_id=session_id,
         session_epoch=session_epoch,
-        partitions=tuple([_decode_fetch_partition(item) for item in sliced(rows)]),
+        partitions=tuple([_decode_fetch_partition(item) for item in sliced_rows(rows)]),
         forgotten=() if gone == [] else _FORGOTTEN_ALL.decode(gone),
         rack_id="" if rack == "" else STRING.decode(rack),
     )

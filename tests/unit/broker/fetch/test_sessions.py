@@ -287,7 +287,7 @@ async def test_a_new_session_ends_the_old_one_and_its_wait(world, topics, follow
     assert follower.ask(follower.row(topics[0], 0)).session_id not in (0, old)
     assert waiting.done()
     assert len(world.sessions) == 1
-    assert len(topics[0].waiting_fetches) == 1
+    await world.until(lambda: len(topics[0].waiting_fetches) == 1)
 
 
 async def test_the_next_question_of_a_session_ends_the_wait_of_the_one_before(world, topics, follower):

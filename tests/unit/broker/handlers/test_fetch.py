@@ -121,7 +121,7 @@ async def test_a_cancelled_long_poll_leaves_nothing_behind(world, orders):
     waiting = world.ask(orders, 0, max_wait_ms=10_000)
     assert waiters(orders) == 1
     waiting.cancel()
-    await asyncio.sleep(0)
+    await asyncio.sleep(0.001)
     assert waiters(orders) == 0
 
 
@@ -238,6 +238,8 @@ async def test_librdkafka_is_paced_from_its_pause_until_it_has_caught_up(
         await world.send(orders)
     if cold:
         monkeypatch.setattr(orders.log, "read", lambda *args, **kwargs: None)
+    counted = []
+    monkeypatch.setattr(world.fetch._probe, "fetch_paced", counted.append)
     context = RequestContext(listener="PLAINTEXT", client_address="test", kafka_version=16, software=(software, "1"))
     delayed = []
     for offset in range(6):
@@ -247,6 +249,7 @@ async def test_librdkafka_is_paced_from_its_pause_until_it_has_caught_up(
         assert (await answer if cold else answer).throttle_time_ms == 0
         delayed.append(context.throttled_s > 0)
     assert delayed == [False, False, False, paced, paced, False]
+    assert len(counted) == delayed.count(True)
     assert context.pace is None
 
 
@@ -295,8 +298,6 @@ async def test_damaged_bytes_are_not_served(world, orders, monkeypatch, error, c
 
 
 async def test_a_fault_in_a_woken_fetch_is_heard_by_who_waits(world, orders, monkeypatch):
-    seen = []
-    asyncio.get_running_loop().set_exception_handler(lambda loop, context: seen.append(context["exception"]))
     waiting = world.ask(orders, 0, max_wait_ms=1_000)
     fault = InvariantViolationError("never")
 
@@ -305,8 +306,8 @@ async def test_a_fault_in_a_woken_fetch_is_heard_by_who_waits(world, orders, mon
 
     monkeypatch.setattr(orders.log, "read", broken)
     await world.send(orders)
-    with pytest.raises(InvariantViolationError):
+    with pytest.raises(InvariantViolationError) as raised:
         await waiting
-    await asyncio.sleep(2)
-    assert seen[0] is fault
+    assert raised.value is fault
+    assert world.fetch.memory.statistics()[0].used_bytes == 0
     assert waiters(orders) == 0

@@ -535,3 +535,19 @@ async def test_a_session_ends_with_its_connection(world, leader, orders):
     leader.whole = None
     leader.append(orders, epoch=0)
     await world.until(lambda: orders.log.log_end_offset == 1)
+
+
+async def test_many_batches_are_appended_in_pieces(world, leader, orders, monkeypatch):
+    monkeypatch.setattr(fetcher, "APPEND_BATCHES", 4)
+    append, counts = orders.log.append_as_follower, []
+
+    def counted(records, **named):
+        appended = append(records, **named)
+        counts.append(appended.records)
+        return appended
+
+    monkeypatch.setattr(orders.log, "append_as_follower", counted)
+    for _ in range(10):
+        leader.append(orders, epoch=0)
+    await world.until(lambda: orders.log.log_end_offset == 10)
+    assert counts == [4, 4, 2]

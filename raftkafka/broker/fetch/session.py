@@ -1,0 +1,236 @@
+"""One fetch session: the state kept between the fetches of a client (KIP-227).
+
+Layer 3. A row is one requested partition. It watches the partition and adds itself to its session's due list on every
+change, so a response examines only changed partitions. A fetch without a session also has rows, which last until it
+completes. Loops over rows may pause, and another request of the session may run meanwhile.
+
+Invariant: a row that is not due has nothing to report. A served row moves to the end of the list, so rows that did not
+fit in one response come first in the next.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from enum import Enum, auto
+from typing import Protocol
+
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.metadata.image import Image
+from raftkafka.model.api.fetch import FetchPartition
+from raftkafka.model.ids import (
+    NO_EPOCH,
+    NO_NODE,
+    NO_OFFSET,
+    LeaderEpoch,
+    NodeId,
+    Offset,
+    PartitionIndex,
+    TopicId,
+    TopicIdPartition,
+)
+from raftkafka.model.slices import sliced, sliced_rows
+from raftkafka.model.topics import absent_id, absent_name
+from raftkafka.replica.fetch_session import INITIAL_EPOCH, NO_SESSION, next_epoch
+from raftkafka.replica.rounds import Rounds
+
+
+class Waiting(Protocol):
+    """The delayed fetch of a session."""
+
+    def wake(self) -> None: ...
+
+    def interrupt(self) -> None: ...
+
+
+class Topics(Enum):
+    """How the client of a session refers to topics."""
+
+    NATIVE_IDS = auto()
+    KAFKA_IDS = auto()
+    KAFKA_NAMES = auto()
+
+
+class FetchRow:
+    """One partition of a session. `sent_*` hold the values last sent to the client."""
+
+    __slots__ = (
+        "_session",
+        "asked",
+        "deleted_topic",
+        "hears",
+        "key",
+        "noted_epoch",
+        "partition",
+        "sent_log_start",
+        "sent_watermark",
+        "topic",
+    )
+
+    def __init__(self, session: FetchSession, key: TopicIdPartition, asked: FetchPartition) -> None:
+        self._session = session
+        self.key = key
+        self.asked = asked
+        self.topic: str | None = None
+        """The name of the topic, if it existed when a Kafka client added it to a session."""
+        self.deleted_topic: str | None = None
+        """The name of the topic, if it was deleted during a session with `Topics.KAFKA_IDS`."""
+        self.partition: Partition | None = None
+        """The partition that this row last read."""
+        self.hears = False
+        """Whether this row is subscribed to the partition. An urgent notification ends the subscription."""
+        self.sent_watermark: Offset = NO_OFFSET
+        self.sent_log_start: Offset = NO_OFFSET
+        self.noted_epoch: LeaderEpoch = NO_EPOCH
+        """The leader epoch in which the follower's fetch offset was recorded as its progress."""
+
+    def news(self, *, urgent: bool) -> None:
+        session = self._session
+        session.due[self] = None
+        if urgent:
+            self.hears = False
+        if urgent or session.hurries:
+            session.has_news = True
+            if session.delayed is not None:
+                session.delayed.wake()
+
+    def hear_of(self, partition: Partition) -> None:
+        """Subscribe to future changes. The caller is reading the partition's current state."""
+        if self.partition is not partition:
+            self.hear_no_more()
+            self.partition = partition
+        self.hears = True
+        partition.waiting_fetches.join(self, follower=self._session.is_follower)
+
+    def hear_no_more(self) -> None:
+        if self.partition is not None:
+            self.partition.waiting_fetches.leave(self)
+            self.partition = None
+        self.hears = False
+
+
+class FetchSession:
+    """`due` holds the rows to examine for the next response. With `hurries`, a new high watermark alone triggers a
+    response. If the client names its topics, a row follows its name from one topic to the next. Only `user` may
+    continue or close the session, because its responses name its topics.
+    """
+
+    __slots__ = (
+        "counted_rows",
+        "created_at",
+        "delayed",
+        "due",
+        "epoch",
+        "has_news",
+        "hurries",
+        "is_behind",
+        "is_follower",
+        "is_kept",
+        "isolation_level",
+        "last_used_at",
+        "replica_id",
+        "rounds",
+        "rows",
+        "session_id",
+        "topics",
+        "user",
+    )
+
+    def __init__(
+        self,
+        *,
+        session_id: int,
+        replica_id: NodeId,
+        now: float,
+        hurries: bool,
+        topics: Topics,
+        user: str,
+        round_max_s: float,
+    ) -> None:
+        self.user = user
+        self.topics = topics
+        self.session_id = session_id
+        self.replica_id = replica_id
+        self.is_follower = replica_id != NO_NODE
+        self.hurries = hurries and self.is_follower
+        self.isolation_level = 0
+        self.epoch = next_epoch(INITIAL_EPOCH)
+        self.created_at = self.last_used_at = now
+        self.rows: dict[tuple[TopicId, PartitionIndex], FetchRow] = {}
+        self.due: dict[FetchRow, None] = {}
+        self.rounds: Rounds[FetchRow] = Rounds(now=now, longest_s=round_max_s)
+        self.delayed: Waiting | None = None
+        self.is_kept = session_id != NO_SESSION
+        """Whether the session outlasts its current fetch."""
+        self.counted_rows = 0
+        """The rows that count against the limit of all sessions."""
+        self.has_news = False
+        """Whether something has happened since the current attempt began that would wake a delayed fetch."""
+        self.is_behind = False
+        """Whether topics or rights have changed since the last `catch_up`."""
+
+    def ask(self, partitions: Sequence[FetchPartition], image: Image | None) -> None:
+        """Add new partitions and update changed ones."""
+        rows, due = self.rows, self.due
+        if not self.is_kept or self.topics is Topics.NATIVE_IDS:
+            image = None  # the rows need no names
+        for asked in sliced_rows(partitions):
+            row = rows.get((asked.topic_id, asked.partition))
+            if row is None:
+                key = TopicIdPartition(asked.topic_id, asked.partition)
+                row = rows[key] = FetchRow(self, key, asked)
+                if image is not None and (topic := image.topics.get(asked.topic_id)) is not None:
+                    row.topic = topic.name
+            else:
+                if asked.current_leader_epoch != row.asked.current_leader_epoch:
+                    # The follower discards responses for an older epoch, including their high watermark.
+                    row.sent_watermark = NO_OFFSET
+                row.asked = asked
+                row.noted_epoch = NO_EPOCH
+            due[row] = None
+
+    def forget(self, key: TopicIdPartition) -> None:
+        row = self.rows.pop(key, None)
+        if row is not None:
+            row.hear_no_more()
+            self.due.pop(row, None)
+
+    def move_to_end(self, row: FetchRow) -> None:
+        if row in self.due:
+            del self.due[row]
+            self.due[row] = None
+
+    def catch_up(self, image: Image) -> None:
+        """Make every row due, and follow the topics that were deleted or created."""
+        self.is_behind = False
+        rows = self.rows
+        for row in sliced(list(rows.values())):
+            if rows.get(row.key) is not row:
+                continue
+            self.due[row] = None
+            topic_id = row.key.topic_id
+            if self.topics is Topics.NATIVE_IDS or topic_id in image.topics:
+                continue
+            if self.topics is Topics.KAFKA_IDS:
+                row.deleted_topic = row.topic
+            elif (name := row.topic or absent_name(topic_id)) is not None:
+                self._rebind(row, image.topic_ids.get(name) or absent_id(name), name)
+
+    def _rebind(self, old: FetchRow, topic_id: TopicId, name: str) -> None:
+        """The row keeps its fetch offset, as in Kafka."""
+        if topic_id != old.key.topic_id:
+            self.forget(old.key)
+            key = TopicIdPartition(topic_id, old.key.partition)
+            row = self.rows.setdefault(key, FetchRow(self, key, replace(old.asked, topic_id=topic_id)))
+            row.topic = name
+            self.due[row] = None
+
+    def clear(self) -> None:
+        """Drop the rows. They refer to the session, so they would otherwise wait for the garbage collector."""
+        rows = self.rows
+        for _ in sliced_rows(range(len(rows))):
+            if rows:
+                row = rows.popitem()[1]
+                row.hear_no_more()
+                self.due.pop(row, None)
+        self.rounds.clear()
