@@ -40,8 +40,8 @@ SCENARIOS: Final = (
     "transactions",
     "fixture",
 )
-ON_DEMAND: Final = ("kafka", "tls", "transactions", "fixture")
-"""These scenarios need Java and the jars from `make conformance`."""
+ON_DEMAND: Final = ("large_cluster", "kafka", "tls", "transactions", "fixture")
+"""The first takes many minutes and a million files. The others need Java and the jars from `make conformance`."""
 
 
 def main() -> int:

@@ -432,7 +432,7 @@ class OsDisk:
     def read_file(self, path: str) -> bytes:
         with _failures("read", path):
             fd = self.spare.for_a_moment(lambda: os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC))
-            with os.fdopen(fd, "rb") as file:
+            with open(fd, "rb", buffering=0) as file:
                 return file.read()
 
     def write_atomic(self, path: str, data: Bytes) -> None:

@@ -22,6 +22,9 @@ LONG_S: Final = 0.005
 """A full collection that takes longer than this freezes its survivors."""
 MIDDLE_PER_FULL: Final = 2
 """A full collection follows so many of the middle generation. With CPython's 10, a growing node waits for 40 ms."""
+YOUNG_MAX: Final = 5_000
+LOOK_S: Final = 1.0
+"""CPython counts allocations minus deallocations, so young objects pile up unnoticed while they replace old ones."""
 THAW_INTERVAL_S: Final = 3_600.0
 
 
@@ -57,5 +60,13 @@ class Collector:
 
     async def _run(self) -> None:
         while True:
-            await asyncio.sleep(THAW_INTERVAL_S)
-            await in_slices(collect_frozen, [sys.modules, asyncio.get_running_loop(), *asyncio.all_tasks()])
+            for _ in range(round(THAW_INTERVAL_S / LOOK_S)):
+                await asyncio.sleep(LOOK_S)
+                if len(gc.get_objects(0)) > YOUNG_MAX:
+                    gc.collect()
+            await thaw()
+
+
+async def thaw() -> None:
+    """Collect the cycles among the frozen objects."""
+    await in_slices(collect_frozen, [sys.modules, asyncio.get_running_loop(), *asyncio.all_tasks()])

@@ -1,4 +1,4 @@
-"""Collects the garbage among frozen objects in slices. CPython can examine a generation only as a whole.
+"""Collects the garbage among frozen objects in slices (ADR 39). CPython can examine a generation only as a whole.
 
 Layer 5. An object that is untracked and tracked again joins the youngest generation, so objects can be moved one by one:
 

@@ -32,8 +32,8 @@ from raftkafka.storage import abort_index, swap
 from raftkafka.storage.batches import shape_at
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.epoch_file import load_epochs
+from raftkafka.storage.lookup import load_indexes
 from raftkafka.storage.producer_state import SNAPSHOT_SUFFIX, load, snapshot_offsets
-from raftkafka.storage.reading import load_indexes
 from raftkafka.storage.scan import Walk, valid_after, walk_segment
 from raftkafka.storage.segment import (
     ABORT_INDEX_SUFFIX,

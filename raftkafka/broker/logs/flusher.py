@@ -20,7 +20,7 @@ from raftkafka.ports.probe import Probe
 
 _log = logging.getLogger("raftkafka.log")
 
-SHARE: Final = 64
+SHARE: Final = 32
 """Maximum partitions per sync. Larger groups use parallel syncs; this also bounds the descriptors needed."""
 SYNCS_AT_ONCE: Final = 4
 RETRY_S: Final = 0.05

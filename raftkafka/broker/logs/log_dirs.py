@@ -7,10 +7,12 @@ be lost even if a retry succeeds. The other directories keep working. A full dis
 
 from __future__ import annotations
 
+import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
+from typing import Final
 
 from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.logs.disk_space import DiskSpace
@@ -37,7 +39,7 @@ from raftkafka.model.ids import (
     TopicIdPartition,
 )
 from raftkafka.model.settings.values import FlushPolicy, LogSettings
-from raftkafka.model.slices import sliced
+from raftkafka.model.slices import pause, sliced
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.disk import Disk
 from raftkafka.ports.probe import LogDirectoryStatistics, Probe
@@ -48,6 +50,11 @@ from raftkafka.storage.log import Log
 from raftkafka.storage.open_segments import OpenSegments
 
 _log = logging.getLogger("raftkafka.log")
+
+SEGMENTS_AT_ONCE: Final = 8
+"""Segments that retention deletes between two marks."""
+STRAYS_AT_ONCE: Final = 32
+"""Logs that are deleted concurrently share the device's commits."""
 
 
 class LogDirs:
@@ -327,21 +334,23 @@ class LogDirs:
     async def delete_strays(self, image: Image) -> None:
         """Delete the logs that the image does not assign to this broker: those found at the start, and unfinished ones."""
         for opened in self._online():
-            for key, topic in await in_slices(self._strays, opened, image):
-                opened.found.pop(key, None)
-                opened.unfinished.pop(key, None)
-                self._dir_of.pop(key, None)
-                path = opened.directory.partition_path(topic, key.partition)
-                if not opened.directory.has(topic, key):
-                    continue
-                opened.drop_offsets([(topic, int(key.partition))])
-                _log.info(
-                    "%s-%d: deleting the log, the partition is no longer assigned to this broker", topic, key.partition
-                )
-                with suppress(StorageError), opened.taking_offline(StorageError):
-                    await self._delete_directory(opened, path)
-                if opened.failed is not None:
-                    break
+            strays = await in_slices(self._strays, opened, image)
+            for start in range(0, len(strays), STRAYS_AT_ONCE):
+                if opened.failed is None:
+                    some = strays[start : start + STRAYS_AT_ONCE]
+                    await asyncio.gather(*[self._delete_stray(opened, key, topic) for key, topic in some])
+
+    async def _delete_stray(self, opened: OpenLogDir, key: TopicIdPartition, topic: str) -> None:
+        opened.found.pop(key, None)
+        opened.unfinished.pop(key, None)
+        self._dir_of.pop(key, None)
+        if opened.directory.has(topic, key):
+            opened.drop_offsets([(topic, int(key.partition))])
+            _log.info(
+                "%s-%d: deleting the log, the partition is no longer assigned to this broker", topic, key.partition
+            )
+            with suppress(StorageError), opened.taking_offline(StorageError):
+                await self._delete_directory(opened, opened.directory.partition_path(topic, key.partition))
 
     def _strays(self, opened: OpenLogDir, image: Image) -> list[tuple[TopicIdPartition, str]]:
         logs = {**opened.found, **opened.unfinished}
@@ -387,8 +396,14 @@ class LogDirs:
 
     def _delete_segments_of(self, opened: OpenLogDir, partitions: Iterable[Partition]) -> None:
         for partition in sliced(partitions):
-            if opened.holds(partition) and partition.offline is None:
-                self._delete_old_segments(partition)
+            gone = 0
+            while opened.holds(partition) and partition.offline is None:
+                gone += (count := self._delete_some_segments(partition))
+                if count < SEGMENTS_AT_ONCE:
+                    break
+                pause()
+            if gone:
+                _log.info("%s: %d old segments deleted, starts at %d", partition, gone, partition.log.log_start_offset)
 
     def contents(self) -> list[tuple[LogDirectoryStatistics, tuple[Partition, ...]]]:
         """Each directory with its partitions. Has marks."""
@@ -423,17 +438,15 @@ class LogDirs:
 
         await self._in_each(delete_in)
 
-    def _delete_old_segments(self, partition: Partition) -> None:
+    def _delete_some_segments(self, partition: Partition) -> int:
         try:
-            gone = partition.log.delete_old_segments(
-                now_ms=self._clock.now_ms(), high_watermark=partition.high_watermark
+            return partition.log.delete_old_segments(
+                now_ms=self._clock.now_ms(), high_watermark=partition.high_watermark, most=SEGMENTS_AT_ONCE
             )
         except (CorruptionError, StorageError) as error:
             # Retention reads batches for their timestamps. Damage takes this log offline, not the broker.
             partition.take_offline(error)
-            return
-        if gone:
-            _log.info("%s: %d old segments deleted, starts at %d", partition, gone, partition.log.log_start_offset)
+            return 0
 
     async def expire_producers(self) -> None:
         """Forget idempotent producers that have been idle for `producer.id.expiration.ms`."""

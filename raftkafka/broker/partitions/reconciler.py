@@ -31,8 +31,8 @@ from raftkafka.model.slices import sliced
 
 _log = logging.getLogger("raftkafka.reconciler")
 
-LOGS_AT_ONCE = 8
-"""Logs that are opened or deleted concurrently. Each step between two waits for the disk takes under a millisecond."""
+LOGS_AT_ONCE = 32
+"""Logs that are opened or deleted concurrently. A step between two waits for the disk takes about 0.2 ms."""
 
 ROLES_AT_ONCE = 64
 """A change of at most so many partitions takes effect before the listener returns."""

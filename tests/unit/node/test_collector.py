@@ -53,13 +53,30 @@ async def test_what_a_long_collection_leaves_is_set_aside():
 
 async def test_frozen_objects_are_examined_again_and_again(monkeypatch):
     runs = asyncio.Queue()
-    monkeypatch.setattr(module, "THAW_INTERVAL_S", 0)
+    monkeypatch.setattr(module, "THAW_INTERVAL_S", 0.002)
+    monkeypatch.setattr(module, "LOOK_S", 0.001)
     monkeypatch.setattr(module, "collect_frozen", runs.put_nowait)
     collector = Collector()
     collector.start()
     try:
         for _ in range(2):
             assert asyncio.current_task() in await runs.get()
+    finally:
+        collector.stop()
+
+
+async def test_young_objects_that_replace_old_ones_do_not_pile_up(monkeypatch):
+    monkeypatch.setattr(module, "LOOK_S", 0.001)
+    rows = [[number] for number in range(4 * module.YOUNG_MAX)]
+    collector = Collector()
+    collector.start()
+    try:
+        for number in range(len(rows)):
+            rows[number] = [number]
+        assert len(gc.get_objects(0)) > module.YOUNG_MAX
+        async with asyncio.timeout(10):
+            while len(gc.get_objects(0)) > module.YOUNG_MAX:
+                await asyncio.sleep(0.001)
     finally:
         collector.stop()
 
