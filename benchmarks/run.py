@@ -35,6 +35,7 @@ SCENARIOS: Final = (
     "backlog",
     "watches",
     "scrape",
+    "stalls",
     "kafka",
     "tls",
     "transactions",

@@ -20,11 +20,10 @@ from types import FrameType
 from typing import Any, Final
 
 from raftkafka.adapters.clock import SystemClock
-from raftkafka.broker.turns import in_slices
 from raftkafka.cli.main import run
 from raftkafka.model.ids import TimestampMs
 from raftkafka.node import main
-from raftkafka.node.frozen_cycles import collect_frozen
+from raftkafka.node.collector import thaw
 from raftkafka.node.lifecycle import Node
 
 TICK_S: Final = 0.001
@@ -191,7 +190,7 @@ class ProbedNode(Node):
         return gc.collect()
 
     async def order_collect_frozen(self) -> None:
-        await in_slices(collect_frozen, [sys.modules, asyncio.get_running_loop(), *asyncio.all_tasks()])
+        await thaw()
 
     async def order_reap(self) -> None:
         upkeep = self.parts.controller._zookeeper
