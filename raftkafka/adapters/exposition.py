@@ -104,6 +104,7 @@ def _raft(raft: RaftStatistics) -> Iterator[str]:
     yield value(table.RAFT_LEADER_ID, raft.leader_id)
     silence_s = raft.leader_silence_s
     yield family(table.RAFT_LEADER_SILENCE, [] if silence_s is None else [((), silence_s)])
+    yield value(table.RAFT_BACKOFF, raft.backoff_s)
     yield value(table.RAFT_LEADER_CHANGES, raft.leader_changes)
     yield value(table.RAFT_LAST_INDEX, raft.last_index)
     yield value(table.RAFT_COMMIT_INDEX, raft.commit_index)

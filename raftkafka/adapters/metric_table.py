@@ -116,6 +116,11 @@ RAFT_HAS_QUORUM: Final = _row(
 RAFT_LEADER_SILENCE: Final = _row(
     "raft_leader_silence_seconds", "gauge", "time since the last message from the Raft leader; 0 on the leader"
 )
+RAFT_BACKOFF: Final = _row(
+    "raft_backoff_seconds",
+    "gauge",
+    "largest time that this node adds to a timeout because it or a peer stalls repeatedly; 0 in a healthy cluster",
+)
 RAFT_LEADER_CHANGES: Final = _row("raft_leader_changes_total", "counter", "Raft leader changes seen by this node")
 RAFT_VOTERS: Final = _row("raft_voters", "gauge", "size of the current voter set, according to this node's log")
 RAFT_VOTER_HAS_VOTE: Final = _row(
@@ -350,6 +355,7 @@ METRICS: Final = (
     RAFT_IS_LEADER,
     RAFT_LEADER_ID,
     RAFT_LEADER_SILENCE,
+    RAFT_BACKOFF,
     RAFT_LEADER_CHANGES,
     RAFT_LAST_INDEX,
     RAFT_COMMIT_INDEX,

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from ssl import SSLContext
 from typing import Final
 
+from raftkafka.adapters.patient_timeout import EXTENSION_MAX_S, PatientTimeout
 from raftkafka.client.connection.connection import (
     Connection,
     ConnectionClosedError,
@@ -45,7 +46,10 @@ class _PeerConnection:
 
 
 class NodePeers:
-    """`resolve` gives the inter-broker address of a node in the metadata image, None for an unknown node."""
+    """`resolve` gives the inter-broker address of a node in the metadata image, None for an unknown node.
+
+    `slack_s` lengthens every timeout for a node that is slow (ADR 38).
+    """
 
     def __init__(
         self,
@@ -56,11 +60,13 @@ class NodePeers:
         client_id: str,
         connect_timeout_s: float = 2.0,
         cluster_id: Callable[[], str] = lambda: "",
+        slack_s: Callable[[NodeId], float] = lambda _: 0.0,
         busy_poll: BusyPoll | None = None,
         tls: Tls | None = None,
     ) -> None:
         self._node_id = node_id
         self._tls = tls
+        self._slack_s = slack_s
         self._secret = cluster_secret
         self._cluster_id = cluster_id
         self._resolve = resolve
@@ -75,11 +81,11 @@ class NodePeers:
     ) -> Response:
         """See `ports.peer.Peers.request`. An error in place of a response is raised as ApiError."""
         try:
-            async with asyncio.timeout(timeout_s):
+            async with self._timeout(node_id, timeout_s):
                 connection = await self._connection(node_id, purpose)
                 sent_at = asyncio.get_running_loop().time()
                 try:
-                    return await connection.request(request, timeout_s=timeout_s)
+                    return await connection.request(request, timeout_s=timeout_s + EXTENSION_MAX_S)
                 except (asyncio.CancelledError, RequestTimedOutError):
                     if connection.last_received_at < sent_at and self._overdue(sent_at, timeout_s):
                         # No byte has arrived since the request, so the node may be suspended. Reconnect to find out.
@@ -89,6 +95,9 @@ class NodePeers:
             raise PeerUnavailableError(f"node {node_id} did not answer within {timeout_s:g} s") from error
         except (ConnectionFailedError, ConnectionClosedError, RequestTimedOutError) as error:
             raise PeerUnavailableError(f"node {node_id}: {error}") from error
+
+    def _timeout(self, node_id: NodeId, base_s: float) -> PatientTimeout:
+        return PatientTimeout(base_s, lambda: self._slack_s(node_id))
 
     @staticmethod
     def _overdue(sent_at: float, timeout_s: float) -> bool:
@@ -104,11 +113,12 @@ class NodePeers:
             return False
         connection: Connection | None = None
         try:
-            async with asyncio.timeout(timeout_s):
+            async with self._timeout(node_id, timeout_s):
+                longest_s = timeout_s + EXTENSION_MAX_S
                 connection = await Connection.open(
-                    *address, client_id=self._client_id, connect_timeout_s=timeout_s, tls=self._client_tls()
+                    *address, client_id=self._client_id, connect_timeout_s=longest_s, tls=self._client_tls()
                 )
-                await connection.request(ApiVersions(), timeout_s=timeout_s)
+                await connection.request(ApiVersions(), timeout_s=longest_s)
         except (TimeoutError, ConnectionFailedError, ConnectionClosedError, RequestTimedOutError, ApiError):
             return False
         else:
@@ -161,18 +171,7 @@ class NodePeers:
             if peer.connection is not None:
                 peer.connection.abort()
                 peer.connection = None
-            host, port = address
-            connection = await Connection.open(
-                host,
-                port,
-                client_id=self._client_id,
-                connect_timeout_s=self._connect_timeout_s,
-                node_auth=NodeCredentials(
-                    node_id=self._node_id, secret=self._secret, expected=node_id, cluster_id=self._cluster_id()
-                ),
-                busy_poll=self._busy_poll,
-                tls=self._client_tls(),
-            )
+            connection = await self._log_in(node_id, *address)
         except ConnectionFailedError:
             peer.not_before = loop.time() + min(BACKOFF_MAX_S, BACKOFF_MIN_S * 2 ** min(peer.failures, 10))
             peer.failures += 1
@@ -183,3 +182,22 @@ class NodePeers:
             return connection
         finally:
             peer.opening = None
+
+    async def _log_in(self, node_id: NodeId, host: str, port: int) -> Connection:
+        try:
+            async with self._timeout(node_id, self._connect_timeout_s):
+                return await Connection.open(
+                    host,
+                    port,
+                    client_id=self._client_id,
+                    connect_timeout_s=self._connect_timeout_s + EXTENSION_MAX_S,
+                    node_auth=NodeCredentials(
+                        node_id=self._node_id, secret=self._secret, expected=node_id, cluster_id=self._cluster_id()
+                    ),
+                    busy_poll=self._busy_poll,
+                    tls=self._client_tls(),
+                )
+        except TimeoutError as error:
+            raise ConnectionFailedError(
+                f"cannot connect to {host}:{port}: no answer within {self._connect_timeout_s:g} s"
+            ) from error

@@ -97,6 +97,7 @@ class StatisticsReader:
             applied_index=consensus.applied_index,
             last_index=last_index,
             leader_silence_s=consensus.leader_silence_s,
+            backoff_s=consensus.slack_s(),
             leader_changes=self._leader_changes,
             voters=len(voters),
             votes=tuple([(each.node_id, each.has_vote) for each in voters]) if consensus.is_leader else (),

@@ -65,7 +65,7 @@ class StateMachine(Protocol):
     def snapshot(self) -> Iterable[bytes]:
         """Serialize the state at the last applied index, in pieces that take a few milliseconds each.
 
-        The caller takes one piece per loop turn. Commands applied meanwhile must not affect the pieces.
+        The caller may pause between two pieces. Commands applied meanwhile must not affect the pieces.
         """
         ...
 
@@ -104,6 +104,12 @@ class Consensus(Protocol):
     def leader_silence_s(self) -> float | None:
         """Seconds since the last message from a leader of the current or a later term; 0 on the leader, None before the
         first.
+        """
+        ...
+
+    def slack_s(self, node_id: NodeId | None = None) -> float:
+        """The seconds to add to a timeout for a node, because it or this node is slow (ADR 38); 0 in a healthy cluster.
+        Without `node_id`, the largest for any node.
         """
         ...
 
@@ -152,6 +158,15 @@ class Consensus(Protocol):
 
         Raises:
             NotLeaderError, OutcomeUnknownError: neither could be confirmed.
+        """
+        ...
+
+    async def confirm_leadership(self, witness: NodeId, *, timeout_s: float) -> None:
+        """Leader only: confirm that no later leader had been elected when `witness` sent the request that is being
+        handled. `witness` counts towards the majority, because a node sends requests only to the leader of its term.
+
+        Raises:
+            NotLeaderError, OutcomeUnknownError: it could not be confirmed.
         """
         ...
 

@@ -181,6 +181,7 @@ class RaftStatistics:
     applied_index: int
     last_index: int = 0
     leader_silence_s: float | None = None
+    backoff_s: float = 0.0
     votes: tuple[tuple[int, bool], ...] = ()
     leader_changes: int = 0
     voters: int = 0

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from random import Random
 from typing import TYPE_CHECKING
 
+from tests.simulation.starvation import PERIODS_S, Starvation
 from tests.simulation.world import CLIENTS, SimNode
 
 if TYPE_CHECKING:
@@ -59,6 +60,7 @@ class Faults:
             "bit_flip": self._bit_flip,
             "new_disk": self._new_disk,
             "lost_log": self._lost_log,
+            "starve": self._starve,
         }
         if names is None:
             names = tuple(name for name in self._table if random.random() < FAULT_CHANCE)
@@ -111,7 +113,7 @@ class Faults:
             self._down_until.pop(node.node_id, None)
         world.tell("everything is healed")
 
-    def _later(self, undo: Undo) -> None:
+    def _later(self, undo: Undo, *, at_least_s: float = 0.0) -> None:
         """Undo after a random time, or at `heal`."""
         self._next += 1
         number = self._next
@@ -121,7 +123,7 @@ class Faults:
             if self._undo.pop(number, None) is not None:
                 undo()
 
-        self.world.loop.call_later(self.random.expovariate(1 / self.mean_repair_s), run)
+        self.world.loop.call_later(at_least_s + self.random.expovariate(1 / self.mean_repair_s), run)
 
     def _count(self, name: str) -> None:
         self.world.faults_injected[name] = self.world.faults_injected.get(name, 0) + 1
@@ -174,6 +176,15 @@ class Faults:
                     self.world.resume(node.node_id)
 
             self._later(resume)
+
+    def _starve(self) -> None:
+        nodes = self._some() if self.random.random() < 0.7 else [self._one()]
+        period_s = self.random.choice(PERIODS_S)
+        self._count("starve")
+        starvation = Starvation(
+            self.world, self.random, [node.node_id for node in nodes], period_s, together=self.random.random() < 0.25
+        )
+        self._later(starvation.end, at_least_s=3 * period_s)
 
     def _crash_loop(self) -> None:
         """Crash a node repeatedly during startup."""

@@ -22,6 +22,23 @@ class Acknowledged(NamedTuple):
     value: bytes
 
 
+class Starved(NamedTuple):
+    """Nodes were starved between two times, and there was no other fault."""
+
+    began: float
+    ended: float
+    period_s: float
+    elections: int
+
+
+class Expired(NamedTuple):
+    """A broker was fenced because its session had expired."""
+
+    at: float
+    node: str
+    has_lease: bool
+
+
 class Keyed(NamedTuple):
     """A producer was told that `value` (None: a tombstone) of `key` is at `offset` of a compacted topic."""
 
@@ -226,6 +243,8 @@ class History:
     members: list[Member] = field(default_factory=list)
     damaged: list[Damaged] = field(default_factory=list)
     loads: list[Load] = field(default_factory=list)
+    starved: list[Starved] = field(default_factory=list)
+    expired: list[Expired] = field(default_factory=list)
     sent: set[bytes] = field(default_factory=set)
     """Every value given to a producer for a topic that is not in `deleted`; empty if the run does not record them."""
     deleted: set[str] = field(default_factory=set)

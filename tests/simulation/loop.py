@@ -221,14 +221,15 @@ class SimLoop(asyncio.BaseEventLoop):
 
     # Processes
 
-    def resume(self, incarnation: Incarnation) -> None:
-        """SIGCONT: first what was ready, then what arrived, then the timers that are due."""
+    def resume(self, incarnation: Incarnation, *, timers_first: bool = False) -> None:
+        """SIGCONT: first what was ready or arrived, then the timers that are due. A real loop runs its timers first if
+        the signal interrupts its wait for events.
+        """
         incarnation.paused = False
         backlog, incarnation.backlog = incarnation.backlog, deque()
         timers = [each for each in backlog if type(each) is Timer]
         arrived = [each for each in backlog if type(each) is not Timer]
-        self._ready.extend(arrived)
-        self._ready.extend(timers)
+        self._ready.extend(timers + arrived if timers_first else arrived + timers)
 
     def _make_task(self, loop: Any, coroutine: Any, **kwargs: Any) -> asyncio.Task[Any]:
         task = asyncio.Task(coroutine, loop=loop, **kwargs)

@@ -11,7 +11,11 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Any
 
+from raftkafka.adapters import patient_timeout
+from raftkafka.adapters.raft.backoff import Backoff
 from raftkafka.adapters.raft.core import RaftCore
+from raftkafka.adapters.raft.patience import Patience
+from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.fetch import request as fetch_request
 from raftkafka.broker.groups.shard import GroupShard
@@ -462,6 +466,22 @@ def take_a_lost_log_for_a_new_one() -> contextlib.AbstractContextManager[None]:
     return _replaced(FoundLogs, "admit_losses", lambda _: lambda self, image: False)
 
 
+@contextlib.contextmanager
+def take_slow_for_dead() -> Iterator[None]:
+    """Timeouts do not back off, and a node counts its own stalls as the silence of its peers."""
+    with (
+        _replaced(Backoff, "slack_s", lambda _: lambda self, now: 0.0),
+        _replaced(Patience, "take_missed_s", lambda _: lambda self, now: 0.0),
+        _replaced(patient_timeout, "LATE_S", lambda _: float("inf")),
+    ):
+        yield
+
+
+def renew_leases_unconfirmed() -> contextlib.AbstractContextManager[None]:
+    """A controller answers heartbeats for as long as it believes that it leads."""
+    return _replaced(Controller, "_confirm_office", lambda _: lambda self, broker_id: _do_not_wait(self))
+
+
 MUTATIONS: dict[str, Callable[[], contextlib.AbstractContextManager[None]]] = {
     each.__name__: each
     for each in (
@@ -496,5 +516,7 @@ MUTATIONS: dict[str, Callable[[], contextlib.AbstractContextManager[None]]] = {
         take_commits_of_any_generation,
         assign_before_it_is_stored,
         take_a_lost_log_for_a_new_one,
+        take_slow_for_dead,
+        renew_leases_unconfirmed,
     )
 }

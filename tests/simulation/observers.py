@@ -12,6 +12,8 @@ from typing import TYPE_CHECKING, Any
 
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.metadata.command_codec import decode
+from raftkafka.metadata.commands import FenceBroker
 from raftkafka.model.errors import CorruptionError
 from raftkafka.model.ids import NodeId, TopicIdPartition
 from raftkafka.record.header import crc_ok, iter_headers
@@ -22,6 +24,7 @@ from tests.simulation.history import (
     Applied,
     Counted,
     Damaged,
+    Expired,
     Led,
     Load,
     Member,
@@ -83,6 +86,8 @@ def observing(world: World) -> Iterator[None]:
         host, life = who()
         history.applied.append(Applied(loop.now, host, life, index, command))
         world.trace("apply", host, index, len(command))
+        if index > world.newest_index:
+            _note_expiries(world, self, command)
         return apply(self, index, command)
 
     def observed_restore(self: MetadataStore, index: Any, data: bytes) -> None:
@@ -114,6 +119,16 @@ def observing(world: World) -> Iterator[None]:
         Partition.lead = lead  # type: ignore[method-assign]
         Partition._watermark_moved = moved  # type: ignore[method-assign]
         Log.append_as_follower = append  # type: ignore[method-assign]
+
+
+def _note_expiries(world: World, store: MetadataStore, entry: bytes) -> None:
+    for command in decode(entry):
+        if isinstance(command, FenceBroker) and command.silent and not store.image.brokers[command.node_id].fenced:
+            node = world.nodes[command.node_id]
+            if node.is_up and node.node is not None and node.node._parts is not None:
+                registration = node.node.parts.registration
+                has_lease = registration.broker_epoch == command.epoch and registration.has_lease()
+                world.history.expired.append(Expired(world.loop.now, node.host, has_lease))
 
 
 def _has(leader: LeaderState, node_id: NodeId) -> bool:

@@ -19,7 +19,7 @@ from raftkafka.model.settings.values import (
     ReplicaSettings,
 )
 from raftkafka.model.topics import OFFSETS_TOPIC
-from tests.simulation import observers
+from tests.simulation import observers, starvation
 from tests.simulation.checkers.catalogue import violations
 from tests.simulation.faults import UNSYNCED_WRITES_VANISH, Faults
 from tests.simulation.groups import Group
@@ -111,6 +111,8 @@ async def scenario(
         history.not_healed = "the cluster did not form"
         return
     await world.as_client(workload.create_topic())
+    if "starve" in storm.names:
+        await starvation.trial(world, workload, Random(world.seed ^ 0x510))
     if Random(world.seed ^ 0xC0DE).random() < 0.4:
         await world.as_client(workload.create_compacted_topic())
     group = Group(world, Random(world.seed ^ 0x6209), topic=TOPIC, partitions=PARTITIONS)

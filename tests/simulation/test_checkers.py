@@ -15,6 +15,7 @@ from tests.simulation.history import (
     CommittedTo,
     Counted,
     Damaged,
+    Expired,
     FoundCommitted,
     History,
     Keyed,
@@ -26,6 +27,7 @@ from tests.simulation.history import (
     Replica,
     Restored,
     Seen,
+    Starved,
     Unacknowledged,
     Watermark,
 )
@@ -253,6 +255,18 @@ def assign_something_else_in_the_same_generation(history: History) -> None:
     history.assigned.append(Assigned(2.5, 2, "m2", ()))
 
 
+def keep_the_lease(history: History) -> None:
+    history.expired.append(Expired(5.0, "node1", has_lease=True))
+
+
+def elect_all_the_time(history: History) -> None:
+    history.starved.append(Starved(100.0, 105.0, period_s=1.0, elections=6))
+
+
+def acknowledge_nothing(history: History) -> None:
+    history.starved.append(Starved(100.0, 111.0, period_s=1.0, elections=0))
+
+
 PLANTED: list[tuple[str, Callable[[History], None]]] = [
     ("I1", lose_everywhere),
     ("I2", lead_twice),
@@ -290,6 +304,9 @@ PLANTED: list[tuple[str, Callable[[History], None]]] = [
     ("I17 bounds", open_too_many_files),
     ("I17 bounds", let_a_produce_wait_for_ever),
     ("I18", call_the_unknown_failed),
+    ("I19", keep_the_lease),
+    ("I20", elect_all_the_time),
+    ("I20", acknowledge_nothing),
 ]
 
 

@@ -403,6 +403,22 @@ class Workload:
         await producer.stop(flush=False)
         return not any(isinstance(result, BaseException) for result in results)
 
+    async def write_patiently(self, duration_s: float) -> None:
+        """Write to every partition twice a second, with the client's default timeouts."""
+        world = self.world
+        producer = Producer(
+            world.bootstrap, client_id="patient", busy_poll_us=0, random=self._random(), clock=world.client_clock
+        )
+        await producer.start()
+        for number in range(int(2 * duration_s)):
+            for partition in range(PARTITIONS):
+                value = b"patient%d-%06d" % (partition, number)
+                world.history.sent.add(value)
+                future = producer.send(TOPIC, value, partition=partition)
+                future.add_done_callback(self._settled((TOPIC, partition), value))
+            await asyncio.sleep(0.5)
+        await producer.stop()
+
     async def read_everything(self, ends: dict[int, int], *, timeout_s: float) -> bool:
         """Read every partition to its end with a new consumer."""
         world = self.world

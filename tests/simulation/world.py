@@ -268,11 +268,11 @@ class World:
             self.tell(f"{node.host} is paused")
             node.process.paused = True
 
-    def resume(self, node_id: int) -> None:
+    def resume(self, node_id: int, *, timers_first: bool = False) -> None:
         node = self.nodes[node_id]
         if node.is_up and node.process is not None and node.process.paused:
             self.tell(f"{node.host} goes on")
-            self.loop.resume(node.process)
+            self.loop.resume(node.process, timers_first=timers_first)
 
     # Scenarios
 

@@ -79,9 +79,10 @@ _LEADER: Final = Row(
             unit="s",
             queries={
                 "{{instance}}": 'raftkafka_raft_leader_silence_seconds{cluster="$cluster"}',
+                "{{instance}} back-off": 'raftkafka_raft_backoff_seconds{cluster="$cluster"}',
             },
             description="Time since each node heard from the leader. If one node is high, check its network. If all "
-            "are, the leader is stalling.",
+            "are, the leader is stalling. The back-off is the time that a node adds to its timeouts for slow nodes.",
             runbook="election-storm",
             steps=bad_from(1),
         ),

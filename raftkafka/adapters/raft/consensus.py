@@ -20,6 +20,7 @@ from raftkafka.adapters.raft.messages import COMMAND_MAX_BYTES, Message, PreVote
 from raftkafka.adapters.raft.moves import Moves
 from raftkafka.adapters.raft.network import Network
 from raftkafka.adapters.raft.parts import Parts, Surroundings
+from raftkafka.adapters.raft.patience import Patience
 from raftkafka.adapters.raft.proposals import Proposals
 from raftkafka.adapters.raft.pysyncobj_fixes import Fixes
 from raftkafka.adapters.raft.transfer import CHUNK_BYTES
@@ -34,7 +35,7 @@ from raftkafka.model.errors import (
 )
 from raftkafka.model.ids import NodeId, RaftIndex, Term
 from raftkafka.model.settings.values import ControllerSettings, Listener, Voter
-from raftkafka.ports.consensus import NotLeaderError, RaftVoter, StateMachine, VoterState
+from raftkafka.ports.consensus import NotLeaderError, OutcomeUnknownError, RaftVoter, StateMachine, VoterState
 from raftkafka.ports.disk import Disk, Lock
 from raftkafka.ports.probe import Probe
 from raftkafka.ports.tls import Tls
@@ -91,6 +92,7 @@ class RaftConsensus:
         self._directory = directory
         self._probe = probe
         self._on_fatal = on_fatal
+        self._patience = Patience(stall_min_s=settings.election_timeout_min_ms / 2000)
         self._network = Network(
             node_id=node_id,
             cluster_secret=cluster_secret,
@@ -98,6 +100,8 @@ class RaftConsensus:
             random=random,
             on_message=self._message,
             on_peer=self._peer,
+            patience=self._patience,
+            heartbeat_s=settings.raft_heartbeat_ms / 1000,
             tls=tls,
         )
         self._quorum = Quorum(
@@ -117,6 +121,7 @@ class RaftConsensus:
             probe=probe,
             random=random,
             network=self._network,
+            patience=self._patience,
             fixes=fixes if fixes is not None else Fixes(),
             append_batch_bytes=append_batch_bytes,
             snapshot_chunk_bytes=snapshot_chunk_bytes,
@@ -265,6 +270,7 @@ class RaftConsensus:
 
     def _halt(self, parts: Parts) -> None:
         self._running = False
+        parts.transport.confirmations.refuse_all()
         if parts.driver is not None:
             parts.driver.stop()
         if self._following_moves is not None:
@@ -316,6 +322,25 @@ class RaftConsensus:
         assert isinstance(index, int)
         return RaftIndex(index)
 
+    async def confirm_leadership(self, witness: NodeId, *, timeout_s: float) -> None:
+        """See `ports.consensus`."""
+        parts = self._parts
+        if parts is None or not self.is_leader:
+            raise NotLeaderError(f"node {self._node_id} does not lead Raft")
+        confirmed = parts.transport.confirm(witness)
+        if not confirmed.done():
+            parts.kick()
+            try:
+                await asyncio.wait_for(confirmed, self._with_slack(timeout_s))
+            except TimeoutError as error:
+                raise OutcomeUnknownError("no majority has answered in time") from error
+        if not confirmed.result():
+            raise NotLeaderError(f"node {self._node_id} no longer leads Raft")
+
+    def _with_slack(self, timeout_s: float) -> float:
+        """A commit takes a round trip, and a sync on the way."""
+        return timeout_s + 2 * self._patience.majority_slack_s(self._quorum.others, self._loop.time())
+
     async def _submit(self, payload: bytes, kind: int, timeout_s: float) -> object:
         parts = self._parts
         if parts is None or not self.is_leader:
@@ -326,7 +351,7 @@ class RaftConsensus:
         started = self._loop.time()
         future = self._proposals.submit(parts.core, payload, kind)
         parts.kick()
-        result = await self._proposals.outcome(future, timeout_s=timeout_s)
+        result = await self._proposals.outcome(future, timeout_s=self._with_slack(timeout_s))
         self._probe.raft_commit(self._loop.time() - started)
         return result
 
@@ -467,6 +492,11 @@ class RaftConsensus:
             return 0.0
         heard_at = None if self._parts is None else self._parts.transport.leader_heard_at
         return None if heard_at is None else self._loop.time() - heard_at
+
+    def slack_s(self, node_id: NodeId | None = None) -> float:
+        """See `ports.consensus`."""
+        now = asyncio.get_running_loop().time()
+        return self._patience.largest_slack_s(now) if node_id is None else self._patience.slack_s(node_id, now)
 
     def voters(self) -> tuple[VoterState, ...]:
         """All voters, sorted by id. The match indexes of other voters are known only on the leader."""

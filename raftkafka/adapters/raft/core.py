@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Collection, Iterable
+from itertools import takewhile
 from random import Random
-from typing import Any
+from typing import Any, Final
 
 from raftkafka.adapters.raft.library import (
-    ENTRIES_MAX,
     FAIL_REASON,
     FOLLOWER,
     Entry,
@@ -23,6 +23,10 @@ from raftkafka.adapters.raft.library import (
     monotonic,
 )
 from raftkafka.model.ids import NodeId
+
+APPLIED_PER_TICK: Final = 32
+SENT_PER_MESSAGE: Final = 512
+"""Entries in one message: a few milliseconds of work for either side."""
 
 Outcome = Callable[[object, int], None]
 """Called with the result of apply and a FAIL_REASON."""
@@ -41,7 +45,8 @@ class RaftNode(Node):
 class RaftCore(SyncObj):
     """The library's Raft, with an injected clock, random source, log, snapshots and state machine.
 
-    `apply` takes the index and the entry bytes (with the type byte) and returns the result. `durable_index` returns how
+    `apply` takes the index and the entry bytes (with the type byte) and returns the result. It is called only
+    after `is_ready` has agreed. `durable_index` returns how
     far the local log is synced. `is_committable` tells whether a majority of the current voters has an entry. The
     library's constructor reads every attribute of the object, so values that are not yet set then are methods, not
     properties.
@@ -56,14 +61,19 @@ class RaftCore(SyncObj):
         transport: Transport,
         random: Random,
         apply: Callable[[int, bytes], object],
+        is_ready: Callable[[int, bytes], bool],
         durable_index: Callable[[], int],
         is_committable: Callable[[int], bool],
     ) -> None:
         self._core_random = random
         self._core_apply = apply
+        self._core_is_ready = is_ready
+        self._core_applying = False
         self._core_durable_index = durable_index
         self._core_is_committable = is_committable
         self._core_counting = False
+        self._core_slack_s = 0.0
+        self._core_fallback_s = conf.leaderFallbackTimeout
         nodes = [RaftNode(other) for other in others]
         super().__init__(RaftNode(node_id), nodes, conf, transport=transport, nodeClass=RaftNode)
         # The library looks for a dump with os.path; ours is loaded by `load_snapshot`.
@@ -73,7 +83,10 @@ class RaftCore(SyncObj):
 
     def _SyncObj__generateRaftTimeout(self) -> float:  # noqa: N802
         conf = self.conf
-        return float(self._core_random.uniform(conf.raftMinTimeout, conf.raftMaxTimeout))
+        return (
+            float(self._core_random.uniform(conf.raftMinTimeout, conf.raftMaxTimeout + self._core_slack_s / 2))
+            + self._core_slack_s
+        )
 
     def _SyncObj__parseChangeClusterRequest(self, command: bytes) -> None:  # noqa: N802
         """Ignore the entry: this package handles voter changes, and informs the library through `use_peers`."""
@@ -87,14 +100,34 @@ class RaftCore(SyncObj):
 
     def _SyncObj__applyLogEntries(self) -> bool:  # noqa: N802
         self._core_counting = False
-        return bool(super()._SyncObj__applyLogEntries())
+        self._core_applying = True
+        try:
+            return bool(super()._SyncObj__applyLogEntries())
+        finally:
+            self._core_applying = False
+
+    def _SyncObj__sendAppendEntries(self) -> None:  # noqa: N802
+        # The library sends a follower's whole backlog, unless that takes longer than this period. With a period that
+        # is over at once, each follower gets one message, and its answer asks for the next.
+        conf = self.conf
+        period_s, conf.appendEntriesPeriod = conf.appendEntriesPeriod, -1.0
+        try:
+            super()._SyncObj__sendAppendEntries()
+        finally:
+            conf.appendEntriesPeriod = period_s
+            self._SyncObj__newAppendEntriesTime = monotonic() + period_s
 
     def _SyncObj__getEntries(  # noqa: N802
         self,
         fromIDx: int,  # noqa: N803
         count: int | None = None,
         maxSizeBytes: int | None = None,  # noqa: N803
-    ) -> list[Entry]:
+    ) -> Iterable[Entry]:
+        if self._core_applying:
+            # The library applies each entry before it takes the next, so `is_ready` sees the state before its entry.
+            self._core_applying = False
+            due = super()._SyncObj__getEntries(fromIDx, min(count or 0, APPLIED_PER_TICK))
+            return takewhile(lambda entry: self._core_is_ready(entry[1], entry[0]), due)
         # Between the start of a tick and apply, the library requests a single entry only to count its replicas, and
         # does not commit the entry if it is withheld. Withhold it unless it is durable locally and a majority of the
         # current voters has it; the library's own count always includes this node.
@@ -102,7 +135,7 @@ class RaftCore(SyncObj):
         if counted and (fromIDx > self._core_durable_index() or not self._core_is_committable(fromIDx)):
             return []
         if maxSizeBytes is not None:
-            count = ENTRIES_MAX  # per message; otherwise the library would copy the rest of the log
+            count = SENT_PER_MESSAGE  # otherwise the library would copy the rest of the log
         entries: list[Entry] = super()._SyncObj__getEntries(fromIDx, count, maxSizeBytes)
         return entries
 
@@ -224,6 +257,19 @@ class RaftCore(SyncObj):
 
     def next_election_timeout(self) -> float:
         return self._SyncObj__generateRaftTimeout()
+
+    def use_slack(self, slack_s: float) -> None:
+        """Lengthen the election timeouts that start from now on, and a leader's wait for a majority."""
+        self._core_slack_s = slack_s
+        self.conf.leaderFallbackTimeout = self._core_fallback_s + slack_s
+
+    def excuse_silence(self, seconds: float) -> None:
+        """This node did not run for so long. What the others sent meanwhile may still be unread."""
+        if self._SyncObj__raftElectionDeadline > 0:
+            self._SyncObj__raftElectionDeadline += seconds
+        heard = self._SyncObj__lastResponseTime
+        for node in heard:
+            heard[node] = min(heard[node] + seconds, monotonic())
 
     def forget_leader(self) -> None:
         self._SyncObj__raftLeader = None

@@ -3,20 +3,23 @@
 Layer 4. The library expects to be polled. Here a message, a proposal, a completed sync or a closed link schedules a
 turn, and a turn that advances the log or the commit index sends its messages immediately. An idle node therefore rarely
 wakes up. Invariants: a turn starts writing its journal changes before it ends; between turns, a timer is set for no
-later than the next heartbeat or election.
+later than the next heartbeat or election; a turn applies and sends a bounded number of entries.
 """
 
 from __future__ import annotations
 
 import asyncio
 import logging
+import math
 from collections.abc import Callable
 from typing import Final
 
 from raftkafka.adapters.raft.core import RaftCore
 from raftkafka.adapters.raft.journal import Journal
+from raftkafka.adapters.raft.patience import Patience
 from raftkafka.adapters.raft.prevote import PreVote
 from raftkafka.adapters.raft.transport import RaftTransport
+from raftkafka.adapters.raft.voters import Quorum
 from raftkafka.model.errors import InvariantViolationError, RaftKafkaError
 
 _log = logging.getLogger("raftkafka.raft")
@@ -43,6 +46,8 @@ class Driver:
         transport: RaftTransport,
         journal: Journal,
         pre_vote: PreVote | None,
+        quorum: Quorum,
+        patience: Patience,
         after_turn: Callable[[], None],
         on_failure: Callable[[BaseException], None],
     ) -> None:
@@ -50,6 +55,8 @@ class Driver:
         self._transport = transport
         self._journal = journal
         self._pre_vote = pre_vote
+        self._quorum = quorum
+        self._patience = patience
         self._after_turn = after_turn
         self._on_failure = on_failure
         self._loop = asyncio.get_running_loop()
@@ -58,6 +65,9 @@ class Driver:
         self._turn_asked = False
         self._running = False
         self._sent = (0, 0)
+        self._term = core.term
+        self._leaderless_since: float | None = None
+        """When the current term began, unless it has had a leader or began before this process."""
 
     def start(self) -> None:
         self._running = True
@@ -65,6 +75,7 @@ class Driver:
 
     def stop(self) -> None:
         self._running = False
+        self._patience.sleep_until(math.inf)
         if self._timer is not None:
             self._timer.cancel()
 
@@ -92,12 +103,14 @@ class Driver:
                 return
             self._timer.cancel()
         self._timer_at = at
+        self._patience.sleep_until(at)
         self._timer = self._loop.call_at(at, self._on_timer)
 
     def _turn(self) -> None:
         if not self._running:
             return
         try:
+            self._back_off()
             self._tick()
             self._after_turn()
             self._aim_timer()
@@ -109,6 +122,24 @@ class Driver:
         finally:
             self._journal.kick()
 
+    def _back_off(self) -> None:
+        """Note this node's stalls and failed elections, and adjust the timeouts (ADR 38)."""
+        core, patience, now = self._core, self._patience, self._loop.time()
+        if missed_s := patience.take_missed_s(now):
+            core.excuse_silence(missed_s)
+        if core.term != self._term:
+            if self._leaderless_since is not None:
+                # Without a majority a term lasts until one returns, which says nothing about speed.
+                patience.election_failed(min(now - self._leaderless_since, core.next_election_timeout()), now)
+            self._term, self._leaderless_since = core.term, now
+        leader = core.leader_id()
+        if leader is not None:
+            self._leaderless_since = None
+        if leader is None or core.is_leader:
+            core.use_slack(patience.majority_slack_s(self._quorum.others, now))
+        else:
+            core.use_slack(patience.slack_s(leader, now))
+
     def _tick(self) -> None:
         core = self._core
         if self._pre_vote is not None:
@@ -118,10 +149,16 @@ class Driver:
         if self._journal.refusal is not None and core.is_leader and core.has_other_voters():
             _log.warning("this node steps down as Raft leader because its disk is full: %s", self._journal.refusal)
             core.step_down()
+        self._transport.resume_snapshot()
+        applied_index = core.applied_index
         core.doTick(0.0)
+        if applied_index < core.applied_index < core.commit_index:
+            self.kick()
         if core.is_leader:
             state = core.last_entry()[1], core.commit_index
             if state != self._sent or self._transport.must_send:
                 self._sent = state
                 core.send_append_entries()
+        else:
+            self._transport.confirmations.refuse_all()
         self._transport.must_send = False

@@ -38,7 +38,7 @@ class LinkOwner(Protocol):
         ...
 
     def link_frame(self, link: Link, frame: bytes) -> None:
-        """Handle a frame. Raises ProtocolError if it is not a valid message."""
+        """Handle a frame, which is empty for a keepalive. Raises ProtocolError if it is not a valid message."""
         ...
 
     def link_closed(self, link: Link) -> None: ...
@@ -47,7 +47,7 @@ class LinkOwner(Protocol):
 class Link(asyncio.Protocol):
     """`auth` determines the role; the dialling side is the client. `peer` is None until the peer has authenticated.
 
-    `on_failed_login` gets the host and the reason if the peer fails to authenticate.
+    `on_failed_login` gets the host and the reason if the peer fails to authenticate. `slack_s` lengthens the handshake.
     """
 
     def __init__(
@@ -56,7 +56,9 @@ class Link(asyncio.Protocol):
         auth: NodeAuthClient | NodeAuthServer,
         complaints: LimitedLog | None = None,
         on_failed_login: Callable[[str, str], None] | None = None,
+        slack_s: float = 0.0,
     ) -> None:
+        self._handshake_timeout_s = HANDSHAKE_TIMEOUT_S + slack_s
         self._on_failed_login = on_failed_login
         self._owner = owner
         self._complaints = complaints if complaints is not None else LimitedLog(_log)
@@ -68,6 +70,7 @@ class Link(asyncio.Protocol):
         self._remote = self._remote_address = "?"
         self._challenged = False
         self._aborted = False
+        self.timed_out = False
         self.peer: NodeId | None = None
         self.closed: asyncio.Future[None] = self._loop.create_future()
         self.heard_at = self._loop.time()
@@ -84,7 +87,9 @@ class Link(asyncio.Protocol):
             self._remote, self._remote_address = str(name[0]), f"{name[0]}:{name[1]}"
         else:
             self._remote = self._remote_address = str(name)
-        self._handshake_timer = self._loop.call_later(HANDSHAKE_TIMEOUT_S, self._refuse, "authentication timed out")
+        self._handshake_timer = self._loop.call_later(
+            self._handshake_timeout_s, self._refuse, "authentication timed out"
+        )
         if isinstance(self._auth, NodeAuthClient):
             self.send(self._auth.first())
 
@@ -111,7 +116,7 @@ class Link(asyncio.Protocol):
             position = end
             if self.peer is None:
                 self._on_handshake(frame)
-            elif frame:
+            else:
                 self._owner.link_frame(self, frame)
         del received[:position]
 
@@ -166,10 +171,11 @@ class Link(asyncio.Protocol):
         transport.write(_LENGTH.pack(len(payload)) + payload)
         return True
 
-    def check_idle(self, now: float) -> None:
+    def check_idle(self, now: float, slack_s: float = 0.0) -> None:
         """Send a keepalive, and close the link if the peer has been silent for too long."""
-        if now - self.heard_at > IDLE_TIMEOUT_S:
-            self._refuse(f"silent for {IDLE_TIMEOUT_S:.0f} s")
+        if now - self.heard_at > IDLE_TIMEOUT_S + slack_s:
+            self.timed_out = True
+            self._refuse(f"silent for {IDLE_TIMEOUT_S + slack_s:.0f} s")
         else:
             self.send(b"")
 

@@ -24,7 +24,8 @@ from raftkafka._accepting import stop_accepting
 from raftkafka.adapters.raft.address_check import answers
 from raftkafka.adapters.raft.link import Link
 from raftkafka.adapters.raft.log_limit import LimitedLog
-from raftkafka.adapters.raft.messages import Message, decode, encode
+from raftkafka.adapters.raft.messages import Answer, AppendEntries, Message, decode, encode
+from raftkafka.adapters.raft.patience import Patience
 from raftkafka.broker.access.audit import Refusals, visitor
 from raftkafka.model.api.sasl import CLUSTER_SECRET
 from raftkafka.model.errors import StartupError
@@ -65,8 +66,12 @@ class Network:
         random: Random,
         on_message: Callable[[NodeId, Message], None],
         on_peer: Callable[[NodeId, bool], None],
+        patience: Patience,
+        heartbeat_s: float,
         tls: Tls | None = None,
     ) -> None:
+        self._patience = patience
+        self._heartbeat_s = heartbeat_s
         self._node_id = node_id
         self._tls = tls
         self._secret = cluster_secret
@@ -117,7 +122,7 @@ class Network:
     def start(self) -> None:
         self._open = True
         self._open_dials()
-        self._keepalive = asyncio.get_running_loop().call_later(KEEPALIVE_S, self._watch)
+        self._watch(asyncio.get_running_loop().time())
 
     def dial(self, voters: Iterable[RaftVoter], *, patiently: Collection[NodeId] = ()) -> None:
         """Keep a connection to each of `voters` and dial no other node; existing links stay open. Nodes in `patiently`
@@ -195,20 +200,29 @@ class Network:
         old = self._links.pop(peer, None)
         if old is not None:
             old.abort()
+            self._patience.left(peer)
             self._on_peer(peer, False)
         self._links[peer] = link
+        self._patience.heard(peer, link.heard_at, next_within_s=KEEPALIVE_S)
         _log.info("connected to node %d", peer)
         self._on_peer(peer, True)
         return True
 
     def link_frame(self, link: Link, frame: bytes) -> None:
-        if link.peer is not None and self._links.get(link.peer) is link and self._open:
-            self._on_message(link.peer, decode(frame))
+        if link.peer is None or self._links.get(link.peer) is not link or not self._open:
+            return
+        message = decode(frame) if frame else None
+        is_beat = isinstance(message, AppendEntries | Answer)
+        self._patience.heard(link.peer, link.heard_at, next_within_s=self._heartbeat_s if is_beat else KEEPALIVE_S)
+        if message is not None:
+            self._on_message(link.peer, message)
 
     def link_closed(self, link: Link) -> None:
         self._strangers.discard(link)
         if link.peer is not None and self._links.get(link.peer) is link:
             del self._links[link.peer]
+            if not link.timed_out:
+                self._patience.left(link.peer)
             if self._open:
                 _log.info("lost the connection to node %d", link.peer)
                 self._on_peer(link.peer, False)
@@ -228,6 +242,7 @@ class Network:
             ),
             self._complaints,
             self._audit,
+            slack_s=self._patience.largest_slack_s(asyncio.get_running_loop().time()),
         )
         self._strangers.add(link)
         return link
@@ -241,7 +256,8 @@ class Network:
         self._refusals.login(visitor(LISTENER, host), now, user="", mechanism=mechanism, reason=reason)
 
     def _dialled(self, voter: RaftVoter) -> Link:
-        link = Link(self, self._proof_for(voter, secrets.token_bytes(NONCE_BYTES)), self._complaints)
+        proof = self._proof_for(voter, secrets.token_bytes(NONCE_BYTES))
+        link = Link(self, proof, self._complaints, slack_s=self._slack_s(voter.node_id))
         self._strangers.add(link)
         return link
 
@@ -297,7 +313,7 @@ class Network:
     async def _connect(self, voter: RaftVoter) -> Link:
         link = self._dialled(voter)
         try:
-            async with asyncio.timeout(CONNECT_TIMEOUT_S):
+            async with asyncio.timeout(CONNECT_TIMEOUT_S + self._slack_s(voter.node_id)):
                 await asyncio.get_running_loop().create_connection(
                     lambda: link, voter.host, voter.port, ssl=self._client_tls()
                 )
@@ -306,12 +322,17 @@ class Network:
             raise
         return link
 
-    def _watch(self) -> None:
+    def _slack_s(self, peer: NodeId) -> float:
+        return self._patience.slack_s(peer, asyncio.get_running_loop().time())
+
+    def _watch(self, due: float) -> None:
         loop = asyncio.get_running_loop()
-        for link in list(self._links.values()):
-            link.check_idle(loop.time())
+        now = loop.time()
+        for peer, link in list(self._links.items()):
+            # If this timer is late, what arrived since it was due may still be unread.
+            link.check_idle(due, self._slack_s(peer))
         if self._open:
-            self._keepalive = loop.call_later(KEEPALIVE_S, self._watch)
+            self._keepalive = loop.call_later(KEEPALIVE_S, self._watch, now + KEEPALIVE_S)
 
 
 class _Closed(asyncio.Protocol):

@@ -17,6 +17,7 @@ from raftkafka.adapters.raft.driver import Driver
 from raftkafka.adapters.raft.journal import Journal
 from raftkafka.adapters.raft.library import COMMAND_REGULAR, SyncObjConf
 from raftkafka.adapters.raft.network import Network
+from raftkafka.adapters.raft.patience import Patience
 from raftkafka.adapters.raft.prevote import PreVote
 from raftkafka.adapters.raft.proposals import PROPOSALS_MAX
 from raftkafka.adapters.raft.pysyncobj_fixes import Fixes
@@ -50,6 +51,7 @@ class Surroundings:
     probe: Probe
     random: Random
     network: Network
+    patience: Patience
     fixes: Fixes
     append_batch_bytes: int
     snapshot_chunk_bytes: int
@@ -96,9 +98,9 @@ class Parts:
             store=store,
             machine=given.machine,
             book=given.quorum.book,
-            applied_index=lambda: parts.core.applied_index,
+            commit_index=lambda: parts.core.commit_index,
             on_failure=on_failure,
-            on_written=parts.kick,
+            on_progress=parts.kick,
             refuse_bad=given.fixes.refuse_bad_snapshots,
         )
         parts.core.use_serializer(parts.serializer)
@@ -124,6 +126,9 @@ class Parts:
         def apply(index: int, entry: bytes) -> object:
             return given.machine.apply(RaftIndex(index), entry[1:]) if entry[0] == COMMAND_REGULAR else index
 
+        def is_ready(index: int, entry: bytes) -> bool:
+            return entry[0] != COMMAND_REGULAR or given.machine.prepare(RaftIndex(index), entry[1:], self.kick)
+
         def durable_index() -> int:
             return self.journal.durable_index if given.fixes.own_sync_counts else self.journal.entries[-1][1]
 
@@ -140,6 +145,7 @@ class Parts:
             transport=self.transport,
             random=given.random,
             apply=apply,
+            is_ready=is_ready,
             durable_index=durable_index,
             is_committable=is_committable,
         )
@@ -155,12 +161,14 @@ class Parts:
             random=given.random,
             send=given.network.send,
         )
-        self.transport.attach(self.core, pre_vote)
+        self.transport.attach(self.core, pre_vote, self.serializer.is_ready_for)
         self.driver = Driver(
             core=self.core,
             transport=self.transport,
             journal=self.journal,
             pre_vote=pre_vote if given.fixes.pre_vote else None,
+            quorum=given.quorum,
+            patience=given.patience,
             after_turn=given.after_turn,
             on_failure=on_failure,
         )

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable
 from typing import Any, Final
 
@@ -17,6 +16,7 @@ from raftkafka.adapters.raft.journal import Journal
 from raftkafka.adapters.raft.library import SERIALIZER_STATE, Entry
 from raftkafka.adapters.raft.snapshot import SNAPSHOT_MAX_BYTES, Snapshot, SnapshotStore, decode
 from raftkafka.adapters.raft.voters import VoterBook
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import (
     CorruptionError,
     DiskFullError,
@@ -25,6 +25,7 @@ from raftkafka.model.errors import (
     StorageError,
 )
 from raftkafka.model.ids import RaftIndex
+from raftkafka.model.slices import sliced
 from raftkafka.ports.consensus import StateMachine
 
 _log = logging.getLogger("raftkafka.raft")
@@ -84,7 +85,9 @@ class LibraryJournal:
 
 
 class SnapshotSerializer:
-    """`applied_index` returns the library's last applied index. `on_failure` stops the node."""
+    """`commit_index` returns the library's commit index. `on_failure` stops the node. `on_progress` is
+    called when a snapshot is written, or ready to be installed.
+    """
 
     def __init__(
         self,
@@ -92,19 +95,20 @@ class SnapshotSerializer:
         store: SnapshotStore,
         machine: StateMachine,
         book: VoterBook,
-        applied_index: Callable[[], int],
+        commit_index: Callable[[], int],
         on_failure: Callable[[BaseException], None],
-        on_written: Callable[[], None],
+        on_progress: Callable[[], None],
         refuse_bad: bool = True,
     ) -> None:
         self._store = store
         self._machine = machine
         self._book = book
-        self._applied_index = applied_index
+        self._commit_index = commit_index
         self._on_failure = on_failure
-        self._on_written = on_written
+        self._on_progress = on_progress
         self._refuse_bad = refuse_bad
         self._to_load: Snapshot | None = None
+        self._received: tuple[bytes, Snapshot] | None = None
         self._writing: asyncio.Task[None] | None = None
         self._writing_id = 0
         self._finished: int | None = None
@@ -132,7 +136,7 @@ class SnapshotSerializer:
         loop = asyncio.get_running_loop()
         began = loop.time()
         try:
-            state = await _gathered(pieces)
+            state = await in_slices(_gathered, pieces)
             snapshot = Snapshot(previous=previous, last=last, voters=voters, state=state)
             if await self._write_when_there_is_space(snapshot):
                 self._finished = SERIALIZER_STATE.SUCCESS
@@ -143,7 +147,7 @@ class SnapshotSerializer:
         except (StorageError, InvariantViolationError) as error:
             self._finished = SERIALIZER_STATE.FAILED
             self._on_failure(error)
-        self._on_written()
+        self._on_progress()
 
     async def _write_when_there_is_space(self, snapshot: Snapshot) -> bool:
         """Write the snapshot, retrying while the disk is full; the journal keeps its entries meanwhile. Return False if
@@ -197,8 +201,20 @@ class SnapshotSerializer:
             self._on_failure(error)
             raise
 
+    def is_ready_for(self, content: bytes) -> bool:
+        """Whether `setTransmissionData` takes one short step. If not, the state is being decoded in slices."""
+        if self._received is None or self._received[0] is not content:
+            try:
+                self._received = content, decode(content)
+            except CorruptionError:
+                return True
+        snapshot = self._received[1]
+        is_refused = self._writing is not None or snapshot.index <= self._commit_index()
+        return is_refused or self._machine.prepare_restore(snapshot.state, self._on_progress)
+
     def setTransmissionData(self, content: bytes) -> bool:  # noqa: N802
         """Install the leader's snapshot. Return False to refuse it; the library then sends the leader no answer."""
+        self._received = None
         if self._writing is not None:
             # A local snapshot is being written to the same file. The leader will send its snapshot again.
             return False
@@ -207,7 +223,7 @@ class SnapshotSerializer:
         except CorruptionError as error:
             _log.warning("refusing a snapshot from the leader: %s", error)
             return False
-        if self._refuse_bad and snapshot.index <= self._applied_index():
+        if self._refuse_bad and snapshot.index <= self._commit_index():
             _log.info("refusing a snapshot at entry %d: it is older than this node", snapshot.index)
             return False
         try:
@@ -225,16 +241,15 @@ class SnapshotSerializer:
     def cancelTransmisstion(self, node: RaftNode) -> None: ...  # noqa: N802
 
 
-async def _gathered(pieces: Iterable[bytes]) -> bytes:
-    """Join the pieces of a serialized state, yielding to the event loop between pieces.
+def _gathered(pieces: Iterable[bytes]) -> bytes:
+    """Join the pieces of a serialized state.
 
     Raises:
         InvariantViolationError: the state is too large.
     """
     state = bytearray()
-    for piece in pieces:
+    for piece in sliced(pieces):
         state += piece
         if len(state) > SNAPSHOT_MAX_BYTES // 2:
             raise InvariantViolationError(f"a snapshot of {len(state)} bytes can never be sent to another voter")
-        await sleep(0)
     return bytes(state)

@@ -6,11 +6,13 @@ the fixes have checked and adjusted it.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable
 from typing import Any
 
 from raftkafka.adapters.raft import pysyncobj_fixes
 from raftkafka.adapters.raft.after_sync import Promises, Question
+from raftkafka.adapters.raft.confirmations import Confirmations
 from raftkafka.adapters.raft.core import RaftCore, RaftNode
 from raftkafka.adapters.raft.journal import Journal
 from raftkafka.adapters.raft.library import Transport
@@ -64,16 +66,29 @@ class RaftTransport(Transport):
         self._votes = OneVotePerVoter()
         self._outgoing: dict[NodeId, OutgoingTransfer] = {}
         self._incoming = IncomingTransfer()
+        self._is_installable: Callable[[bytes], bool]
+        self._held: tuple[NodeId, SnapshotChunk, bytes] | None = None
+        """The sender, the last chunk and the content of a snapshot that is being decoded."""
         self._question: Question | None = None
+        self.confirmations = Confirmations(quorum)
         self.leader_heard_at: float | None = None
         """The loop time of the last message from a leader, in seconds. Used for metrics."""
         self.must_send = False
         """True if a follower needs entries although none was appended. The driver sends them at the end of the turn."""
 
-    def attach(self, core: RaftCore, pre_vote: PreVote) -> None:
+    def attach(self, core: RaftCore, pre_vote: PreVote, is_installable: Callable[[bytes], bool]) -> None:
+        self._is_installable = is_installable
         self._core = core
         self._pre_vote = pre_vote
         self._promises = Promises(core=core, network=self._network, journal=self._journal, fixes_in_force=self._fixes)
+
+    def confirm(self, witness: NodeId) -> asyncio.Future[bool]:
+        """As leader, ask for a confirmation; see `Confirmations.request`."""
+        future = self.confirmations.request(
+            term=self._core.term, after_number=self._resets.last_number, witness=witness
+        )
+        self.must_send = self.must_send or not future.done()
+        return future
 
     # From the library
 
@@ -151,7 +166,7 @@ class RaftTransport(Transport):
                     self._on_append(voter, message)
             case SnapshotChunk():
                 if self._is_from_a_leader(voter, message.term):
-                    self._on_chunk(voter, message)
+                    self._on_chunk(voter, message, self._incoming.add(message))
             case Answer():
                 self._on_answer(voter, message)
             case VoteRequest():
@@ -194,6 +209,7 @@ class RaftTransport(Transport):
             if self._fixes.pre_vote:
                 self._network.send(voter, HigherTerm(term=self._core.term))
             return False
+        self._held = None
         self.leader_heard_at = now = self._now()
         self._pre_vote.heard_from_leader(now)
         return True
@@ -221,16 +237,27 @@ class RaftTransport(Transport):
         )
         self._question = None
 
-    def _on_chunk(self, voter: NodeId, message: SnapshotChunk) -> None:
+    def resume_snapshot(self) -> None:
+        """Handle the last chunk of a held snapshot again, as if the network had delayed it until now."""
+        held, self._held = self._held, None
+        if held is not None and self._is_from_a_leader(held[0], held[1].term):
+            self._on_chunk(*held)
+
+    def _on_chunk(self, voter: NodeId, message: SnapshotChunk, content: bytes | None) -> None:
+        number = message.number
+        if content is not None and not self._is_installable(content):
+            # An answer to the previous chunk shows that this node is alive, and keeps the leader waiting for the last.
+            self._held = voter, message, content
+            content, number = None, max(0, number - 1)
         commit_index = message.commit_index
         if self._fixes.own_commit_during_snapshot:
             commit_index = pysyncobj_fixes.own_commit_during_snapshot(self._core, commit_index)
-        question = self._question = Question(number=message.number, previous_index=-1)
+        question = self._question = Question(number=number, previous_index=-1)
         received = {
             "type": "append_entries",
             "term": message.term,
             "commit_index": commit_index,
-            "serialized": self._incoming.add(message),
+            "serialized": content,
         }
         self._core.receive(voter, received)
         # Every entry in a snapshot is committed.
@@ -244,6 +271,7 @@ class RaftTransport(Transport):
             self._fixes.answers_of_own_term and not pysyncobj_fixes.answers_of_own_term(core, answer)
         ):
             return
+        self.confirmations.answered(voter, term=answer.term, number=answer.number)
         transfer = self._outgoing.get(voter)
         if transfer is not None:
             transfer.answered(answer.number)
@@ -274,9 +302,13 @@ class RaftTransport(Transport):
         else:
             # The library rewinds to the acknowledged index and would resend the entries in flight.
             core.set_next_index(voter, max(before, core.next_index(voter)))
+            if answer.success and core.next_index(voter) <= core.last_entry()[1]:
+                self.must_send = True
 
     def peer_changed(self, voter: NodeId, connected: bool) -> None:
         self._outgoing.pop(voter, None)
+        if self._held is not None and self._held[0] == voter:
+            self._held = None
         if connected:
             self._core.peer_up(voter)
             self._connected.add(voter)

@@ -12,6 +12,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from asyncio.tasks import sleep
+from collections import Counter
 from collections.abc import Callable
 from functools import partial
 from random import Random
@@ -22,6 +23,7 @@ from raftkafka.broker.controller.leader_balance import LeaderBalance
 from raftkafka.broker.controller.liveness import BrokerLiveness
 from raftkafka.broker.controller.queue import ControllerQueue, Decide
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.turns import in_slices
 from raftkafka.broker.zookeeper.upkeep import ZooKeeperUpkeep
 from raftkafka.metadata.decide import (
     Decision,
@@ -73,6 +75,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import SUPPORTED, FeatureRange
 from raftkafka.model.ids import NodeId, Term, TimestampMs, TopicId
 from raftkafka.model.settings.values import Settings
+from raftkafka.model.slices import sliced
 from raftkafka.ports.consensus import Consensus, NotLeaderError, OutcomeUnknownError, RaftVoter
 from raftkafka.ports.peer import Peers
 from raftkafka.ports.probe import Probe
@@ -131,14 +134,16 @@ class Controller:
         self._features = known_features
         self._new_cluster_id = new_cluster_id
         self._new_topic_id = new_topic_id
-        self._liveness = BrokerLiveness(timeout_s=settings.controller.broker_session_timeout_ms / 1000)
+        self._liveness = BrokerLiveness(
+            timeout_s=settings.controller.broker_session_timeout_ms / 1000, slack_s=consensus.slack_s
+        )
         self._tasks = Tasks("controller")
         self._suspected: dict[NodeId, int] = {}
         self._fencing: set[NodeId] = set()
+        self._fence_attempts: Counter[NodeId] = Counter()
         self._timer: asyncio.TimerHandle | None = None
         self._term: Term | None = None
         self._next_tick = 0.0
-        self._woke_at = self._confirmed_at = 0.0
         self._in_office_since = 0.0
         self._vacated = -1
         self._balance = LeaderBalance(settings=settings.controller, store=store, submit=queue.submit, probe=probe)
@@ -364,14 +369,15 @@ class Controller:
         return await self._peers.probe(request.broker_id, timeout_s=self._probe_timeout_s)
 
     async def _heartbeat(self, request: BrokerHeartbeat) -> BrokerHeartbeatResponse:
-        await self._confirm_office()
+        await self._confirm_office(request.broker_id)
         broker = self._store.image.brokers.get(request.broker_id)
         if broker is None:
             return BrokerHeartbeatResponse(error_code=ErrorCode.BROKER_ID_NOT_REGISTERED)
         if broker.epoch != request.broker_epoch:
             return BrokerHeartbeatResponse(error_code=ErrorCode.STALE_BROKER_EPOCH)
         self._liveness.touch(request.broker_id, self._now())
-        if any(True for _ in partitions.losses(self._store.image, request)):
+        losses = partitions.losses(self._store.image, request)
+        if request.offline_replicas and await in_slices(lambda: any(losses)):
             await self._submit(lambda image: partitions.decide_lose_replicas(image, request))
         if request.want_shut_down and not broker.in_controlled_shutdown:
             await self._submit(lambda image: brokers.decide_controlled_shutdown(image, request.broker_id))
@@ -386,7 +392,8 @@ class Controller:
         """Fence this registration of a broker, but not a later one. Returns True if no retry is needed."""
         node_id = broker.node_id
         _log.warning("fencing broker %d: %s", node_id, reason)
-        led = sum(1 for _ in self._store.image.led_by(node_id))
+        before = self._store.image
+        self._fence_attempts[node_id] += 1
         try:
             await self._submit(lambda image: brokers.decide_fence(image, node_id, broker.epoch, silent=silent))
         except ApiError as error:
@@ -395,9 +402,14 @@ class Controller:
         after = self._store.image.brokers.get(node_id)
         if after is None or after.fenced:
             self._liveness.forget(node_id)
-        for _ in range(led):
-            self._probe.leader_election()
+        await in_slices(self._count_elections, before, node_id)
         return True
+
+    def _count_elections(self, image: Image, fenced: NodeId) -> None:
+        for topic in sliced(image.topics.values()):
+            for partition in sliced(topic.partitions):
+                if partition.leader == fenced:
+                    self._probe.leader_election()
 
     def _peer_changed(self, node_id: NodeId, connected: bool) -> None:
         if self.active and not connected:
@@ -473,28 +485,24 @@ class Controller:
 
     # Time
 
-    async def _confirm_office(self) -> None:
-        """Confirm leadership with a majority before renewing any lease, including this node's: a paused node may have
-        been replaced.
+    async def _confirm_office(self, broker_id: NodeId) -> None:
+        """Make sure that no other controller can have started this broker's session before its heartbeat was sent, and
+        that this controller has not ended it. Only then may the broker renew its lease (I19).
 
         Raises:
             ApiError: NOT_CONTROLLER.
         """
-        self._notice_sleep()
-        while self._confirmed_at < self._woke_at:
-            asked_at = self._now()
-            try:
-                await self._consensus.barrier(timeout_s=self._settings.controller.request_timeout_ms / 1000)
-            except (NotLeaderError, OutcomeUnknownError) as error:
-                raise ApiError(
-                    ErrorCode.NOT_CONTROLLER, f"this node was paused and may no longer be the leader: {error}"
-                ) from error
-            self._confirmed_at = asked_at
-            self._notice_sleep()
-
-    def _notice_sleep(self) -> None:
-        if self._now() - self._next_tick > self._tick_s:
-            self._woke_at = self._now()
+        timeout_s = self._settings.controller.request_timeout_ms / 1000
+        try:
+            await self._consensus.confirm_leadership(broker_id, timeout_s=timeout_s)
+            while (attempts := self._fence_attempts.get(broker_id)) is not None:
+                # The fence may still be queued, or proposed with an unknown outcome.
+                await self._submit(lambda _: Decision(respond=lambda _: BrokerHeartbeatResponse()))
+                await self._consensus.barrier(timeout_s=timeout_s)
+                if self._fence_attempts.get(broker_id) == attempts:
+                    del self._fence_attempts[broker_id]
+        except (NotLeaderError, OutcomeUnknownError) as error:
+            raise ApiError(ErrorCode.NOT_CONTROLLER, f"this node may no longer be the leader: {error}") from error
 
     @property
     def _tick_s(self) -> float:
@@ -512,7 +520,6 @@ class Controller:
         """Check for expired broker sessions, ten times per session timeout."""
         now = self._now()
         timeout_s = self._settings.controller.broker_session_timeout_ms / 1000
-        self._notice_sleep()
         late_s, self._next_tick = now - self._next_tick, now + self._tick_s
         self._timer = asyncio.get_running_loop().call_at(self._next_tick, self._tick)
         if late_s > timeout_s / 2:

@@ -6,13 +6,16 @@ fencing it by the clock of another node is not.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 from raftkafka.model.ids import NodeId
 
 
 class BrokerLiveness:
-    def __init__(self, *, timeout_s: float) -> None:
+    """`slack_s` lengthens the session of a slow broker. No session is shorter than `timeout_s`, the length of a lease."""
+
+    def __init__(self, *, timeout_s: float, slack_s: Callable[[NodeId], float] = lambda _: 0.0) -> None:
+        self._slack_s = slack_s
         self._timeout_s = timeout_s
         self._heard: dict[NodeId, float] = {}
 
@@ -26,10 +29,8 @@ class BrokerLiveness:
     def forget(self, node_id: NodeId) -> None:
         self._heard.pop(node_id, None)
 
-    def heard_within(self, node_id: NodeId, now: float, seconds: float) -> bool:
-        heard = self._heard.get(node_id)
-        return heard is not None and now - heard <= seconds
-
     def expired(self, now: float) -> list[NodeId]:
         """Nodes whose session has expired. A node stays listed until it is forgotten or sends a heartbeat."""
-        return [node_id for node_id, heard in self._heard.items() if now - heard > self._timeout_s]
+        return [
+            node_id for node_id, heard in self._heard.items() if now - heard > self._timeout_s + self._slack_s(node_id)
+        ]

@@ -1,7 +1,8 @@
 """Registers this broker, sends its heartbeats and tracks its lease to lead.
 
 Layer 3. A leader that has not reached the controller for longer than the session time-out stops acknowledging, because
-the controller may have fenced it and elected another (I2).
+the controller may have fenced it and elected another (I2). The lease has the same length however slow the cluster is,
+because a new controller knows nothing of its predecessor's back-off (I19).
 """
 
 from __future__ import annotations
@@ -164,9 +165,11 @@ class Registration:
         while True:
             self._wake.clear()
             registered = self.broker_epoch != NO_BROKER_EPOCH
+            began = self._now()
             ok = await self._heartbeat() if registered else await self._register(listeners)
             settled = ok and registered and (not self.fenced) and not self._shutting_down
-            await self._pause(self._heartbeat_s if settled else RETRY_S)
+            # A slow response has used up a part of the lease, so the interval counts from the request.
+            await self._pause(max(0.0, began + self._heartbeat_s - self._now()) if settled else RETRY_S)
 
     async def _pause(self, seconds: float) -> None:
         try:

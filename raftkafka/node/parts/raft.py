@@ -59,6 +59,7 @@ def build_raft(
         client_id=f"node-{settings.node_id}",
         connect_timeout_s=CONNECT_TIMEOUT_S,
         cluster_id=cluster_id,
+        slack_s=consensus.slack_s,
         busy_poll=given.busy_poll,
         # Brokers use the first listener among themselves.
         tls=security.tls.get(settings.listeners[0].name),

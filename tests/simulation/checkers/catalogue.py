@@ -11,12 +11,14 @@ from tests.simulation.checkers import (
     compaction_keeps,
     damage_stays,
     heals,
+    lease_within_session,
     members_complete,
     metadata_linear,
     offsets_ordered,
     one_copy,
     one_leader,
     one_owner,
+    progresses,
     reads_stable,
     replicas_alike,
     unknown_not_failed,
@@ -43,6 +45,8 @@ CHECKERS: dict[str, Callable[[History], Iterable[str]]] = {
     "I17": heals.check,
     "I17 bounds": bounded.check,
     "I18": unknown_not_failed.check,
+    "I19": lease_within_session.check,
+    "I20": progresses.check,
 }
 
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+import itertools
 from collections.abc import Callable, Coroutine, Iterator
 from dataclasses import dataclass, field
 from random import Random
@@ -14,6 +15,7 @@ from typing import Any
 
 from raftkafka.adapters.raft.consensus import RaftConsensus
 from raftkafka.adapters.raft.pysyncobj_fixes import Fixes
+from raftkafka.broker.turns import FIRST_SLICE_S, OF_PROCESS, Turns
 from raftkafka.model.ids import NodeId, RaftIndex, Term
 from raftkafka.model.settings.values import ControllerSettings, Listener, Voter
 from raftkafka.ports.probe import NullProbe
@@ -36,6 +38,22 @@ class Machine:
         self.node_id = node_id
         self.log: list[tuple[int, bytes]] = []
         self.restores = 0
+        self.ready_at = 0.0
+        self.random = Random(world.seed + node_id)
+
+    def prepare(self, index: RaftIndex, command: bytes, when_ready: Callable[[], None]) -> bool:
+        return self._is_ready(when_ready, share=0.05, delay_s=0.002)
+
+    def prepare_restore(self, snapshot: bytes, when_ready: Callable[[], None]) -> bool:
+        return self._is_ready(when_ready, share=0.5, delay_s=0.05)
+
+    def _is_ready(self, when_ready: Callable[[], None], *, share: float, delay_s: float) -> bool:
+        """A share of the calls begins work that takes `delay_s`."""
+        loop = self.world.loop
+        if loop.now >= self.ready_at and self.random.random() < share:
+            self.ready_at = loop.now + delay_s
+            loop.call_at(self.ready_at + 1e-6, when_ready)
+        return loop.now >= self.ready_at
 
     def apply(self, index: RaftIndex, command: bytes) -> object:
         if self.log and index <= self.log[-1][0]:
@@ -120,6 +138,7 @@ class World:
         node.machine = Machine(self, node_id)
         node.context = contextvars.copy_context()
         node.context.run(OWNER.set, node.incarnation)
+        node.context.run(OF_PROCESS.set, Turns(now=itertools.count(step=FIRST_SLICE_S / 3).__next__))
         host, port = self.addresses[node_id]
         consensus = node.context.run(
             lambda: RaftConsensus(

@@ -63,6 +63,7 @@ RAFT = RaftStatistics(
     applied_index=16,
     last_index=18,
     leader_silence_s=0.25,
+    backoff_s=1.5,
     leader_changes=3,
     voters=3,
     peers=(
@@ -205,6 +206,7 @@ def test_raft_and_the_cluster(probe: PrometheusProbe) -> None:
     probe.watch(statistics)
     assert value(probe, "raftkafka_raft_has_quorum") == 1
     assert value(probe, "raftkafka_raft_leader_silence_seconds") == 0.25
+    assert value(probe, "raftkafka_raft_backoff_seconds") == 1.5
     assert value(probe, "raftkafka_raft_leader_changes_total") == 3
     assert value(probe, "raftkafka_raft_voters") == 3
     assert value(probe, "raftkafka_raft_observers") == 1

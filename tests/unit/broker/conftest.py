@@ -32,6 +32,7 @@ from raftkafka.broker.replication.fetcher import Fetchers, LeaderFetcher
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.broker.transactions.marking import MarkerSender, MarkerWriter
 from raftkafka.broker.transactions.verifying import Verifier
+from raftkafka.broker.turns import OF_LOOPS, Turns
 from raftkafka.metadata.command_codec import encode
 from raftkafka.metadata.commands import (
     BeginControlledShutdown,
@@ -80,6 +81,7 @@ class VirtualLoop(asyncio.SelectorEventLoop):
     def __init__(self) -> None:
         super().__init__()
         self._virtual_time = 1_000.0
+        OF_LOOPS[self] = Turns(now=lambda: 0.0)  # work pauses only in tests that set a clock for it
         select = self._selector.select
 
         def advance(timeout: float | None = None):
@@ -147,6 +149,7 @@ class FakeConsensus:
         self.barrier_gate.set()
         self._leader_callbacks: list[Callable] = []
         self._peer_callbacks: list[Callable] = []
+        self.slacks_s: dict[int, float] = {}
 
     @property
     def is_leader(self) -> bool:
@@ -154,6 +157,12 @@ class FakeConsensus:
 
     commit_index = applied_index = last_index = property(lambda self: self.index)
     leader_silence_s = None
+
+    def slack_s(self, node_id: NodeId | None = None) -> float:
+        return self.slacks_s.get(node_id, 0.0)
+
+    async def confirm_leadership(self, witness: NodeId, *, timeout_s: float) -> None:
+        await self.barrier(timeout_s=timeout_s)
 
     def observers(self) -> tuple[VoterState, ...]:
         return ()

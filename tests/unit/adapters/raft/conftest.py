@@ -47,6 +47,11 @@ class FakeNetwork:
 class ListMachine:
     applied: list[tuple[int, bytes]] = field(default_factory=list)
 
+    def prepare(self, *_):
+        return True
+
+    prepare_restore = prepare
+
     def apply(self, index: RaftIndex, command: bytes) -> object:
         self.applied.append((index, command))
         return index
@@ -117,6 +122,7 @@ class LoneVoter:
             transport=self.transport,
             random=Random(1),
             apply=lambda index, entry: self.machine.apply(RaftIndex(index), entry),
+            is_ready=lambda index, entry: True,
             durable_index=lambda: (
                 self.journal.durable_index if self.fixes.own_sync_counts else self.journal.entries[-1][1]
             ),
@@ -132,9 +138,9 @@ class LoneVoter:
             store=self.store,
             machine=self.machine,
             book=self.book,
-            applied_index=lambda: self.core.applied_index,
+            commit_index=lambda: self.core.commit_index,
             on_failure=self.failures.append,
-            on_written=lambda: None,
+            on_progress=lambda: None,
             refuse_bad=self.fixes.refuse_bad_snapshots,
         )
         self.core.use_serializer(self.serializer)
@@ -145,7 +151,7 @@ class LoneVoter:
             random=Random(1),
             send=self.network.send,
         )
-        self.transport.attach(self.core, self.pre_vote)
+        self.transport.attach(self.core, self.pre_vote, self.serializer.is_ready_for)
         for other in self.others:
             self.transport.peer_changed(other, True)
         await self.settle()

@@ -33,6 +33,11 @@ class Machine:
     def __init__(self):
         self.log = []
 
+    def prepare(self, *_):
+        return True
+
+    prepare_restore = prepare
+
     def apply(self, index, command):
         self.log.append(command)
         return index, command

@@ -226,7 +226,8 @@ async def test_9_a_damaged_snapshot_is_refused_and_not_acknowledged(lone_voter, 
 async def test_9_an_older_snapshot_does_not_set_the_state_back(lone_voter, entries, fixed):
     voter = await lone_voter(fixes=replace(ALL, refuse_bad_snapshots=fixed)).open(entries=entries(2, 40, 1), term=1)
     voter.receive(2, append(1, (40, 1), commit=40))
-    voter.core.doTick(0.0)
+    while voter.core.applied_index < 40:
+        voter.core.doTick(0.0)
     snapshot = Snapshot(previous=entries(29, 29, 1)[0], last=entries(30, 30, 1)[0], state=b"old")
     voter.receive(2, snapshot_chunk(snapshot))
     assert voter.core.applied_index == (40 if fixed else 30)

@@ -297,8 +297,28 @@ async def test_a_controller_that_slept_renews_no_lease_before_a_majority_has_con
         assert refused.value.code is ErrorCode.NOT_CONTROLLER
     office.consensus.leader_id = NodeId(1)
     assert (await heartbeat(office, 1)).error_code is ErrorCode.NONE
-    office.consensus.barrier_gate.clear()
-    assert (await heartbeat(office, 1)).error_code is ErrorCode.NONE, "confirmed once, until it sleeps again"
+
+
+async def test_the_session_of_a_slow_broker_is_longer(office):
+    office.consensus.slacks_s[2] = 4.0
+    alive = asyncio.ensure_future(keep_alive(office, 1))
+    await asyncio.sleep(12)
+    assert fenced(office) == {3}
+    await asyncio.sleep(3)
+    assert fenced(office) == {2, 3}
+    alive.cancel()
+
+
+async def test_no_lease_is_renewed_while_the_fence_of_its_broker_is_under_way(office):
+    office.consensus.gate.clear()
+    alive = asyncio.ensure_future(keep_alive(office, 1, 3))
+    await asyncio.sleep(10)
+    late = asyncio.ensure_future(heartbeat(office, 2, applied=0))
+    await asyncio.sleep(0.5)
+    assert not late.done()
+    office.consensus.gate.set()
+    assert (await late).is_fenced is True
+    alive.cancel()
 
 
 # Registration and heartbeats

@@ -28,6 +28,4 @@ def test_a_new_controller_gives_everybody_a_fresh_session():
     sessions.begin([1, 2], 100)
     sessions.begin([2], 200)
     assert sessions.expired(205) == []
-    assert not sessions.heard_within(1, 205, 9)
-    assert sessions.heard_within(2, 205, 5)
-    assert not sessions.heard_within(2, 206, 5)
+    assert sessions.expired(210) == [2]
