@@ -29,6 +29,7 @@ FIRST_SLICE_S: Final = 0.0002
 """Enough for a small request. A burst of large ones thus delays a small one only a little."""
 SHARES_S: Final = (*[FIRST_SLICE_S * 4**level for level in range(7)], 1.0)
 """The time that work gets at each level. In the last level it goes to the back of the queue instead of sinking."""
+_RENEW_BELOW_S: Final = TURN_S * 0.75
 IDLE_MAX: Final = 4
 """Greenlets are reused, because creating one costs more than a small request."""
 
@@ -36,41 +37,44 @@ _T = TypeVar("_T")
 _P = ParamSpec("_P")
 
 
-class _Worker(greenlet):
-    """Runs one function after another. While idle it refers to nothing, because the collector cannot free a greenlet."""
-
-    function: Callable[[], object] | None = None
-    """None once it has returned."""
-    raised: BaseException | None = None
-    caller: greenlet | None = None
-
-
-def _work() -> None:
-    while True:
-        try:
-            getcurrent().function()  # type: ignore[attr-defined]
-        except GreenletExit:
-            return
-        except BaseException as error:  # noqa: BLE001 - raised again in the caller's greenlet
-            getcurrent().raised = error  # type: ignore[attr-defined]
-        getcurrent().function = None  # type: ignore[attr-defined]
-        getcurrent().caller.switch()  # type: ignore[attr-defined]
-
-
 class Job:
     """The context of some work, and its place in a scheduler. It runs one function at a time, and may be reused."""
 
-    __slots__ = ("context", "function", "level", "result", "share_s", "worker")
+    __slots__ = ("caller", "context", "function", "level", "raised", "result", "share_s", "worker")
 
     def __init__(self, if_due: Callable[[], None]) -> None:
         self.context = contextvars.copy_context()
         self.context.run(PAUSE.set, if_due)
         self.function: Callable[[], object] | None = None
         """None unless the work is queued, running or paused."""
-        self.worker: _Worker | None = None
+        self.worker: greenlet | None = None
+        self.caller = getcurrent()
+        self.raised: BaseException | None = None
         self.result: asyncio.Future[Any] | None = None
         self.level = 0
         self.share_s = 0.0
+
+
+def _idle_worker() -> greenlet:
+    """The arguments of a greenlet's first switch live as long as it does, so they must not be a job."""
+    worker = greenlet(_work)
+    worker.switch(getcurrent())
+    return worker
+
+
+def _work(caller: greenlet) -> None:
+    """A worker runs one job after another. While idle it keeps none, because the collector cannot free a greenlet."""
+    while True:
+        job: Job = caller.switch()
+        try:
+            job.function()  # type: ignore[misc]
+        except GreenletExit:
+            return
+        except BaseException as error:  # noqa: BLE001 - raised again in the caller's greenlet
+            job.raised = error
+        caller = job.caller
+        job.function = None
+        del job
 
 
 class Turns:
@@ -83,9 +87,10 @@ class Turns:
         self._now = now
         self._lone_slice_s = lone_slice_s
         self._levels: list[deque[Job]] = [deque() for _ in SHARES_S]
+        self._new = self._levels[0]
         self._waiting = 0
         self._rotation = deque(self._levels[1:])
-        self._idle: list[_Worker] = []
+        self._idle: list[greenlet] = []
         self._running: Job | None = None
         self._until = 0.0
         self._left_s = TURN_S
@@ -114,21 +119,24 @@ class Turns:
 
         Work that other work starts begins when that slice has ended.
         """
-        job.function, job.level, job.share_s = function, 0, FIRST_SLICE_S
-        new = self._levels[0]
+        job.function = function
+        job.level = 0
+        new = self._new
+        left_s = self._left_s
+        if new or left_s <= 0 or self._running is not None:
+            new.append(job)
+            self._waiting += 1
+            self._schedule()
+            return False
         try:
-            if new or self._left_s <= 0 or self._running is not None:
-                new.append(job)
-                self._waiting += 1
-                return False
-            self._advance(job, FIRST_SLICE_S if self._waiting else min(self._lone_slice_s, self._left_s))
+            self._advance(job, FIRST_SLICE_S if self._waiting or left_s < self._lone_slice_s else self._lone_slice_s)
             while new and self._left_s > 0:
                 self._advance_first(new)
-            return job.function is None
         finally:
             # Small requests share a budget across iterations, which saves each of them a callback.
-            if self._waiting or self._left_s < TURN_S * 0.75:
+            if self._waiting or self._left_s < _RENEW_BELOW_S:
                 self._schedule()
+        return job.function is None
 
     def is_due(self) -> bool:
         """Whether the running slice is used up. Work that can simply end asks this instead of pausing."""
@@ -140,37 +148,39 @@ class Turns:
         job = self._running
         # Tasks and callbacks inherit the context of the work that made them, but they do not run in its greenlet.
         if job is not None and job.worker is getcurrent():
-            job.worker.caller.switch()  # type: ignore[union-attr]
+            job.caller.switch()
             if job.result is not None and job.result.cancelled():
                 raise asyncio.CancelledError
 
     def _advance_first(self, level: deque[Job]) -> None:
         job = level.popleft()
         self._waiting -= 1
-        self._advance(job, min(job.share_s, TURN_S / 4))
+        self._advance(job, min(job.share_s, TURN_S / 4) if job.level else FIRST_SLICE_S)
 
     def _advance(self, job: Job, slice_s: float) -> None:
-        worker = job.worker
+        worker, idle = job.worker, self._idle
         if worker is None:
-            worker = job.worker = self._idle.pop() if self._idle else _Worker(_work)
-            worker.function, worker.gr_context = job.function, job.context
-        worker.caller = getcurrent()
-        began = self._now()
-        self._running, self._until = job, began + slice_s
+            worker = job.worker = idle.pop() if idle else _idle_worker()
+            worker.gr_context = job.context
+        job.caller = getcurrent()
+        now = self._now
+        began = now()
+        self._running = job
+        self._until = began + slice_s
         try:
-            worker.switch()
+            worker.switch(job)
         finally:
-            self._running = worker.caller = None
-        spent_s = self._now() - began
+            self._running = None
+        spent_s = now() - began
         self._left_s -= spent_s
-        if worker.function is not None:
+        if job.function is not None:
             self._put_back(job, spent_s)
             return
-        job.function = job.worker = job.result = worker.gr_context = None
-        if len(self._idle) < IDLE_MAX:
-            self._idle.append(worker)
-        if worker.raised is not None:
-            error, worker.raised = worker.raised, None
+        job.worker = job.result = worker.gr_context = None
+        if len(idle) < IDLE_MAX:
+            idle.append(worker)
+        if job.raised is not None:
+            error, job.raised = job.raised, None
             raise error
 
     def _put_back(self, job: Job, spent_s: float) -> None:
@@ -193,17 +203,17 @@ class Turns:
         self._is_scheduled = False
         self._left_s = TURN_S
         try:
-            if self._levels[0]:
-                self._advance_first(self._levels[0])  # even if one step of the other work takes a whole turn
+            if self._new:
+                self._advance_first(self._new)  # even if one step of the other work takes a whole turn
             while self._left_s > TURN_S * 0.75 and any(self._rotation):
                 self._rotation.rotate(-1)
                 if self._rotation[-1]:
                     self._advance_first(self._rotation[-1])
             # Begun work leaves some time for the requests that arrive in this iteration.
-            while self._waiting and self._left_s > (0 if self._levels[0] else TURN_S / 4):
+            while self._waiting and self._left_s > (0 if self._new else TURN_S / 4):
                 self._advance_first(next(filter(None, self._levels)))
         finally:
-            if self._waiting or self._left_s < TURN_S * 0.75:
+            if self._waiting or self._left_s < _RENEW_BELOW_S:
                 self._schedule()
 
 

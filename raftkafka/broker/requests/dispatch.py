@@ -11,7 +11,7 @@ from raftkafka.broker.requests.pending import Outcome, Pending, adapted, mapped
 from raftkafka.broker.requests.services import Routes
 from raftkafka.model.api import Request, name_of
 from raftkafka.model.api.fetch import Fetch
-from raftkafka.model.api.produce import Produce
+from raftkafka.model.api.produce import Produce, ProduceResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced_rows
@@ -61,7 +61,10 @@ class Dispatch:
             outcome = handler(context, request)
         if type(outcome) is Pending:
             return outcome.map(partial(self._counted, api, began, requests))
-        self._counted(api, began, requests, outcome)
+        if requests == 1:
+            self._probe.request(api, error_of(outcome), self._now() - began)
+        else:
+            self._counted(api, began, requests, outcome)
         return outcome
 
     def _counted(self, api: str, began: float, requests: int, response: Any) -> Any:
@@ -99,6 +102,8 @@ def _parts(response: object) -> tuple[Any, ...]:
 def error_of(response: object) -> ErrorCode:
     """The error that the metrics count for a response: its own, or else the first error of its rows."""
     none = _NONE
+    if type(response) is ProduceResponse and len(rows := response.partitions) == 1:
+        return rows[0].error_code
     own = getattr(response, "error_code", none)
     if own is not none:
         return ErrorCode(own)

@@ -8,7 +8,6 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Generator
-from functools import partial
 from typing import Any, Final, Self, TypeVar
 
 from raftkafka.model.api import Response
@@ -16,6 +15,8 @@ from raftkafka.model.errors import ApiError
 
 _LOG: Final = logging.getLogger("raftkafka.broker")
 _R = TypeVar("_R")
+_Future: Final = asyncio.Future
+"""Calls through `super()` take twice as long, and every acknowledged write makes three of them."""
 
 
 class Pending(asyncio.Future[_R]):
@@ -29,7 +30,7 @@ class Pending(asyncio.Future[_R]):
     __slots__ = ("_changed", "_changes", "_listeners", "_on_cancel")
 
     def __init__(self, *, on_cancel: Callable[[], object] | None = None) -> None:
-        super().__init__()
+        _Future.__init__(self)
         self._on_cancel = on_cancel
         self._listeners: list[Callable[[Pending[_R]], object]] = []
         self._changes: list[Callable[[_R], _R]] = []
@@ -56,16 +57,16 @@ class Pending(asyncio.Future[_R]):
             self._listeners.append(listener)
 
     def result(self) -> _R:
-        response = super().result() if self._changed is None else self._changed
-        changes = self._changes
-        while changes:
-            response = self._changed = changes[0](response)
-            del changes[0]
-        return response
+        if self._changed is None:
+            response = _Future.result(self)
+            for change in self._changes:
+                response = change(response)
+            self._changed = response
+        return self._changed
 
     def set_result(self, response: _R, /) -> None:
         if not self.cancelled():
-            super().set_result(response)
+            _Future.set_result(self, response)
             self._notify()
 
     def set_exception(self, error: type | BaseException, /) -> None:
@@ -88,9 +89,9 @@ class Pending(asyncio.Future[_R]):
 
     def _notify(self) -> None:
         self._on_cancel = None
-        listeners = self._listeners
-        while listeners:
-            listeners.pop(0)(self)
+        for listener in self._listeners:
+            listener(self)
+        self._listeners.clear()
 
     def _follow(self, done: asyncio.Future[_R]) -> None:
         if done.cancelled():
@@ -116,14 +117,14 @@ def mapped(outcome: Outcome, change: Callable[[Any], Any]) -> Outcome:
 
 def adapted(handler: Callable[[Any, Any], Any], *, is_pure: bool = False) -> Callable[[Any, Any], Outcome]:
     """A handler that may return a coroutine or a future, as one that returns an `Outcome`."""
-    return partial(_call, handler, is_pure)
 
+    def call(context: Any, request: Any) -> Any:
+        outcome = handler(context, request)
+        # isinstance(outcome, Awaitable) would take ten times as long.
+        if type(outcome) is Pending or not hasattr(outcome, "__await__"):
+            return outcome
+        if isinstance(outcome, asyncio.Future) and outcome.done() and not outcome.cancelled():
+            return outcome.result()
+        return Pending.of(outcome, is_pure=is_pure)
 
-def _call(handler: Callable[[Any, Any], Any], is_pure: bool, context: Any, request: Any) -> Outcome:
-    outcome = handler(context, request)
-    # isinstance(outcome, Awaitable) would take ten times as long.
-    if type(outcome) is Pending or not hasattr(outcome, "__await__"):
-        return outcome  # type: ignore[no-any-return]
-    if isinstance(outcome, asyncio.Future) and outcome.done() and not outcome.cancelled():
-        return outcome.result()  # type: ignore[no-any-return]
-    return Pending.of(outcome, is_pure=is_pure)
+    return call
