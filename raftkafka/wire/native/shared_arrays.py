@@ -12,6 +12,10 @@ from raftkafka.model.shared import Shared, map_once
 from raftkafka.model.slices import sliced
 from raftkafka.wire.native.codec import Buffer
 
+PARTS_PER_PIECE: Final = 32
+COPY_MAX_BYTES: Final = 256 << 10
+"""Larger parts are sent as they are, so a thousand responses hold one copy of the topics."""
+
 _FRAME: Final = struct.Struct(">II")
 _T = TypeVar("_T")
 
@@ -27,7 +31,12 @@ def packed_array(
 
 
 def framed(correlation_id: int, body: list[bytes]) -> list[Buffer]:
-    """The frame with the header `[correlation id, body]`."""
+    """The frame with the header `[correlation id, body]`. May pause."""
     start = b"\x82" + cbor.encode(correlation_id)
     size = len(start) + sum(map(len, body))
-    return [b"".join((_FRAME.pack(4 + size, size), start, *body))]
+    parts = [_FRAME.pack(4 + size, size), start, *body]
+    pieces: list[Buffer] = []
+    for first in sliced(range(0, len(parts), PARTS_PER_PIECE)):
+        some = parts[first : first + PARTS_PER_PIECE]
+        pieces += some if sum(map(len, some)) > COPY_MAX_BYTES else [b"".join(some)]
+    return pieces
