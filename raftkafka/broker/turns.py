@@ -30,6 +30,8 @@ FIRST_SLICE_S: Final = 0.0002
 SHARES_S: Final = (*[FIRST_SLICE_S * 4**level for level in range(7)], 1.0)
 """The time that work gets at each level. In the last level it goes to the back of the queue instead of sinking."""
 _RENEW_BELOW_S: Final = TURN_S * 0.75
+BURST: Final = 32
+"""With more new jobs than this, they no longer begin in order. Work from `start` always does."""
 IDLE_MAX: Final = 4
 """Greenlets are reused, because creating one costs more than a small request."""
 
@@ -94,6 +96,7 @@ class Turns:
         self._running: Job | None = None
         self._until = 0.0
         self._left_s = TURN_S
+        self._takes_newest = False
         self._is_scheduled = False
 
     @cached_property
@@ -153,7 +156,9 @@ class Turns:
                 raise asyncio.CancelledError
 
     def _advance_first(self, level: deque[Job]) -> None:
-        job = level.popleft()
+        # In a burst, every other slice goes to the newest request, which would otherwise wait for the whole burst.
+        self._takes_newest = len(level) > BURST and not self._takes_newest and level is self._new
+        job = level.pop() if self._takes_newest and level[-1].result is None else level.popleft()
         self._waiting -= 1
         self._advance(job, min(job.share_s, TURN_S / 4) if job.level else FIRST_SLICE_S)
 

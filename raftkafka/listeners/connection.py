@@ -28,10 +28,8 @@ from raftkafka.model.api.cluster import ApiVersions
 from raftkafka.model.api.fetch import FetchResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
-from raftkafka.model.fetch_memory import Reserved
 from raftkafka.model.hosts import host_of
 from raftkafka.model.slices import pause
-from raftkafka.wire.native.codec import Buffer
 from raftkafka.wire.native.versions import API_VERSIONS_RESPONSE
 from raftkafka.wire.opening import speaks_kafka
 from raftkafka.wire.session import Incoming, ServerSession, api_name
@@ -52,10 +50,20 @@ PARTS_WAITING_MAX: Final = 20_000
 more memory than on the wire.
 """
 
+_NONE: Final = ErrorCode.NONE
 _ANSWERED_HERE: Final = SASL_APIS | {ApiVersions.api_key}
 
 
 class ServerConnection(asyncio.BufferedProtocol):
+    # Without slots, CPython reads the attributes of so large an object by a slower path.
+    __slots__ = (
+        "_active_at", "_address", "_admitted", "_answered", "_appending", "_appending_bytes", "_around",
+        "_authentication", "_busy_poll", "_closing", "_complaint", "_context", "_established", "_hold", "_is_closed",
+        "_is_lost", "_is_tls", "_is_turn_due", "_job", "_logging_in", "_login", "_loop", "_merging", "_muted",
+        "_muted_until", "_reads", "_responses", "_ring", "_session", "_settings", "_speaks_kafka", "_stalled", "_timer",
+        "_transport", "_transport_max_bytes", "_turn_scheduled", "_turns", "_write_max_bytes", "_writing_paused",
+    )  # fmt: skip
+
     def __init__(self, surroundings: ConnectionSurroundings) -> None:
         self._around = surroundings
         self._settings = surroundings.settings
@@ -305,8 +313,11 @@ class ServerConnection(asyncio.BufferedProtocol):
             self.abort()
         if self._closing and not self._answered and not self._responses.sendable_bytes:
             self._close_transport()
-        is_lost = self._is_lost and self._appending is None
-        if (self._is_turn_due or is_lost or (self._stalled and self._has_requests_left())) and not self._turn_scheduled:
+        if (
+            self._is_turn_due
+            or (self._stalled and self._has_requests_left())
+            or (self._is_lost and self._appending is None)
+        ) and not self._turn_scheduled:
             self._turn_scheduled = True
             self._loop.call_soon(self._turn)
 
@@ -361,12 +372,12 @@ class ServerConnection(asyncio.BufferedProtocol):
 
     def _on_appended(self, incoming: Incoming, done: asyncio.Future[object]) -> None:
         self._appending, self._appending_bytes = None, 0
-        unanswered, self._context.unanswered = self._context.unanswered, ErrorCode.NONE
+        unanswered, self._context.unanswered = self._context.unanswered, _NONE
         if done.cancelled():
             self.close()
         elif (error := done.exception()) is not None:
             self._on_bug(incoming, error)
-        elif unanswered is not ErrorCode.NONE and self._session.must_close(incoming, unanswered):
+        elif unanswered is not _NONE and self._session.must_close(incoming, unanswered):
             self.close()
         if self._stalled or self._is_lost:
             self._schedule_turn()
@@ -430,10 +441,10 @@ class ServerConnection(asyncio.BufferedProtocol):
             if type(response) is Pending:
                 self._await(incoming, response)
             elif response is not None:
-                self._ready(incoming, cast("Response", response))
+                self._ready(incoming, response)  # type: ignore[arg-type]
             elif self._session.must_close(incoming, self._context.unanswered):
                 self.close()
-            self._context.unanswered = ErrorCode.NONE
+            self._context.unanswered = _NONE
             if self._context.throttled_s:
                 self._mute()
 
@@ -486,24 +497,21 @@ class ServerConnection(asyncio.BufferedProtocol):
     def _await(self, incoming: Incoming, pending: Pending[Any]) -> None:
         pending.listen(partial(self._on_answer, self._responses.reserve(incoming, pending)))
 
-    def _ready(self, incoming: Incoming, response: Response | ApiError) -> None:
-        if (frame := self._encode(incoming, response)) is not None:
-            self._responses.add(incoming, frame, self._reserved(response, frame))
-
-    def _encode(self, incoming: Incoming, response: Response | ApiError) -> list[Buffer] | None:
+    def _ready(self, incoming: Incoming, response: Response | ApiError, slot: Slot | None = None) -> None:
+        """Encode a response into its slot, or else to the end of the queue."""
         try:
-            return self._session.encode_response(incoming, response)
+            frame = self._session.encode_response(incoming, response)
         except Exception as error:  # noqa: BLE001 - a response that cannot be written is a handler's bug like any other
             self._on_bug(incoming, error)
-            return None
-
-    def _reserved(self, response: Response | ApiError, frame: list[Buffer]) -> Reserved | None:
-        """The memory of a fetch is released when the transport holds no more than the tail of its frame."""
-        if type(response) is not FetchResponse or response.reserved is None:
-            return None
-        if not self._is_tls and response.reserved.size_bytes > LIGHT_BYTES:
+            return
+        # The memory of a fetch is released when the transport holds no more than the tail of its frame.
+        reserved = response.reserved if type(response) is FetchResponse else None
+        if reserved is not None and not self._is_tls and reserved.size_bytes > LIGHT_BYTES:
             copy_tail(frame, self._transport_max_bytes)
-        return response.reserved
+        if slot is None:
+            self._responses.add(incoming, frame, reserved)
+        else:
+            self._responses.fill(slot, frame, reserved)
 
     def _on_answer(self, slot: Slot, pending: Pending[Response]) -> None:
         """It dispatches no request, because its caller may be in the middle of changing a partition."""
@@ -533,8 +541,7 @@ class ServerConnection(asyncio.BufferedProtocol):
                 continue
             if self._context.throttled_s and not self._closing:
                 self._mute()
-            if (frame := self._encode(slot.incoming, response)) is not None:
-                responses.fill(slot, frame, self._reserved(response, frame))
+            self._ready(slot.incoming, response, slot)
             if responses.bytes >= LIGHT_BYTES:
                 self._report_held()
             if answered:

@@ -8,7 +8,7 @@ import weakref
 
 import pytest
 
-from raftkafka.broker.turns import OF_LOOPS, TURN_S, Turns, in_slices
+from raftkafka.broker.turns import OF_LOOPS, TURN_S, Turns, in_slices, turns
 from raftkafka.model.slices import pause, sliced
 
 ITEM_S = TURN_S / 40
@@ -67,6 +67,34 @@ async def test_small_work_overtakes_large_work(clock):
     await in_slices(clock.work, 1)
     assert clock.now - asked <= 2.5 * TURN_S
     await asyncio.gather(*large)
+
+
+async def test_a_small_request_overtakes_a_burst(clock):
+    burst = [turns().job() for _ in range(500)]
+    for job in burst:
+        turns().run(job, lambda: clock.work(2))
+    asked, answered = clock.now, asyncio.get_running_loop().create_future()
+    turns().run(turns().job(), lambda: answered.set_result(clock.now))
+    assert await answered - asked <= TURN_S
+    while any(job.function for job in burst):
+        await asyncio.sleep(0)
+
+
+async def test_medium_work_overtakes_work_that_has_had_more_time(clock):
+    large = [in_slices(clock.work, 2_000) for _ in range(20)]
+    while clock.now < 200 * TURN_S:
+        await asyncio.sleep(0)
+    asked = clock.now
+    await in_slices(clock.work, 30)
+    assert clock.now - asked <= 5 * TURN_S
+    await asyncio.gather(*large)
+
+
+async def test_the_error_of_a_job_reaches_its_caller_and_the_job_can_run_again(clock):
+    job = turns().job()
+    with pytest.raises(ZeroDivisionError):
+        turns().run(job, lambda: 1 / 0)
+    assert turns().run(job, lambda: clock.work(1))
 
 
 async def test_a_stream_of_new_work_does_not_starve_begun_work(clock):

@@ -3,12 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+import contextvars
+from dataclasses import replace
 
 import pytest
 
+from raftkafka.broker.handlers.produce import ProduceHandler
 from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
+from raftkafka.model.api.produce import Produce, ProducePartition
+from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import PartitionIndex, TopicId, TopicIdPartition
+from raftkafka.model.slices import FEW_ROWS, PAUSE
 from raftkafka.record.build import encode_values
 
 
@@ -267,3 +273,25 @@ async def test_wrong_numbers_are_refused_in_kafkas_words(world, orders):
         (response,) = world.send(orders, records=records).partitions
         assert response.error_code is code
     assert orders.log.log_end_offset == 1
+
+
+@pytest.mark.parametrize("is_committed", [True, False], ids=["committed", "deposed"])
+async def test_the_fate_of_a_batch_during_a_pause_reaches_the_response(world, shared, is_committed):
+    key, marks = shared.topic_partition, []
+    records = memoryview(bytearray(encode_values([b"a"], timestamp_ms=5)))
+    row = ProducePartition(topic_id=key.topic_id, partition=key.partition, records=records)
+    unknown = replace(row, partition=99)
+
+    def at_mark():
+        if not marks:
+            shared.waiting_commits.complete(1) if is_committed else shared.waiting_commits.fail(expected)
+        marks.append(None)
+
+    expected = ErrorCode.NONE if is_committed else ErrorCode.NOT_LEADER_OR_FOLLOWER
+    handler = ProduceHandler(replicas=world.replicas, store=world.store, clock=world.clock, has_lease=lambda: True)
+    request = Produce(acks=-1, timeout_ms=1_000, partitions=(row, *[unknown] * FEW_ROWS))
+    context = contextvars.copy_context()
+    context.run(PAUSE.set, at_mark)
+    response = context.run(handler, RequestContext(listener="", client_address=""), request)
+    assert response.partitions[0].error_code is expected
+    assert len(marks) > FEW_ROWS
