@@ -20,6 +20,7 @@
 #define DELETE_HORIZON 0x40
 #define TIME_MAX_MS ((INT64_C(1) << 62) - 1)
 #define SLOTS_MIN 64
+#define WINDOW_RECORDS 32
 #define ENTRY_HEAD_BYTES 12 /* the offset and the length of the key */
 #define RETIMED_BYTES_MAX 15 /* the new length and the new time delta of a record */
 #define LIMIT_BYTES_MAX INT32_MAX /* a slot has 32 bits for the place of its entry */
@@ -204,6 +205,43 @@ static inline int64_t last_offset(const KeyMap *map, const Key *key)
     return offset;
 }
 
+/* The next records of a batch. Their slots and entries are fetched together, because a large map exceeds the cache. */
+typedef struct {
+    const uint8_t *at, *end;
+    int count;
+    Outline records[WINDOW_RECORDS];
+    Key keys[WINDOW_RECORDS];
+} Window;
+
+static inline void open_window(Window *window, const Batch *batch)
+{
+    window->at = start_of(batch);
+    window->end = end_of(batch);
+}
+
+/* Returns false if no record follows. */
+static int move_window(Window *window, const KeyMap *map)
+{
+    size_t mask = map->slot_count - 1;
+    int at;
+
+    for (at = 0; at < WINDOW_RECORDS && outline(window->at, window->end, &window->records[at]); at++) {
+        window->at = window->records[at].stop;
+        window->records[at].has_key = key_of(&window->records[at], &window->keys[at]);
+        if (window->records[at].has_key)
+            __builtin_prefetch(&map->slots[window->keys[at].hash & mask]);
+    }
+    window->count = at;
+    for (at = 0; at < window->count; at++) {
+        uint32_t entry_end = window->records[at].has_key ? map->slots[window->keys[at].hash & mask].entry_end : 0;
+        if (entry_end != 0) {
+            __builtin_prefetch(map->entries.bytes + entry_end - ENTRY_HEAD_BYTES);
+            __builtin_prefetch(map->entries.bytes + Py_MIN(map->entries.size, (size_t)entry_end + 16));
+        }
+    }
+    return window->count > 0;
+}
+
 static int resize(KeyMap *map, size_t slot_count)
 {
     Slot *slots = PyMem_RawCalloc(slot_count, sizeof(Slot));
@@ -250,15 +288,15 @@ static int put(KeyMap *map, const Key *key, int64_t offset)
 
 static int add_batch(KeyMap *map, const Batch *batch)
 {
-    const uint8_t *at;
-    Outline record;
-    Key key;
+    Window window;
+    int at;
 
     if (!is_readable(batch))
         return 1;
-    for (at = start_of(batch); outline(at, end_of(batch), &record); at = record.stop)
-        if (key_of(&record, &key) && !put(map, &key, offset_of(batch, &record)))
-            return 0;
+    for (open_window(&window, batch); move_window(&window, map);)
+        for (at = 0; at < window.count; at++)
+            if (window.records[at].has_key && !put(map, &window.keys[at], offset_of(batch, &window.records[at])))
+                return 0;
     return 1;
 }
 
@@ -274,26 +312,28 @@ static int choose(const KeyMap *map, Batch *batch, const Sifting *sifting)
 {
     int has_horizon = (batch->attributes & DELETE_HORIZON) != 0;
     int expired = has_horizon && sifting->now_ms >= batch->base_ms && !sifting->keeps_tombstones;
-    const uint8_t *at = start_of(batch);
-    int64_t index, time_ms;
-    Outline record;
-    Key key;
+    int64_t index = 0, time_ms;
+    Window window;
+    int at;
 
     batch->newest_ms = -TIME_MAX_MS;
-    for (index = 0; index < batch->count; index++, at = record.stop) {
-        if (!outline(at, end_of(batch), &record) || __builtin_add_overflow(batch->base_ms, record.time_delta, &time_ms) ||
-            time_ms < -TIME_MAX_MS || time_ms > TIME_MAX_MS)
-            return 0;
-        sifting->stays.bytes[index] =
-            key_of(&record, &key) && last_offset(map, &key) <= offset_of(batch, &record) && !(key.is_tombstone && expired);
-        if (sifting->stays.bytes[index]) {
-            batch->kept++;
-            batch->is_retimed |= key.is_tombstone && !has_horizon;
-            if (time_ms > batch->newest_ms)
-                batch->newest_ms = time_ms;
+    for (open_window(&window, batch); move_window(&window, map);) {
+        for (at = 0; at < window.count; at++, index++) {
+            const Outline *record = &window.records[at];
+            const Key *key = &window.keys[at];
+            if (index == batch->count || __builtin_add_overflow(batch->base_ms, record->time_delta, &time_ms) ||
+                time_ms < -TIME_MAX_MS || time_ms > TIME_MAX_MS)
+                return 0;
+            sifting->stays.bytes[index] =
+                record->has_key && last_offset(map, key) <= offset_of(batch, record) && !(key->is_tombstone && expired);
+            if (sifting->stays.bytes[index]) {
+                batch->kept++;
+                batch->is_retimed |= key->is_tombstone && !has_horizon;
+                batch->newest_ms = Py_MAX(batch->newest_ms, time_ms);
+            }
         }
     }
-    return 1;
+    return index == batch->count;
 }
 
 /* Appends the chosen records to the output. Returns false without memory. */

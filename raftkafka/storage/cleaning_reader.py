@@ -21,9 +21,13 @@ from raftkafka.record.compression import UNFOLDED_BYTES_MAX
 from raftkafka.record.header import (
     COMPRESSION_MASK,
     CRC_START,
+    GZIP,
     HEADER,
     HEADER_BYTES,
     LENGTH_OVERHEAD,
+    LZ4,
+    SNAPPY,
+    ZSTD,
     BatchHeader,
     Buffer,
     read_header,
@@ -34,12 +38,13 @@ from raftkafka.storage.batches import BATCH_BYTES_MAX
 from raftkafka.storage.segment import Segment
 from raftkafka.storage.segments import Segments
 
-READ_BYTES: Final = 4 << 20
+READ_BYTES: Final = 16 << 20
+"""Each step waits for two threads and the loop, which takes long on a busy machine. Large steps make up for that."""
 STEP_BATCHES_MAX: Final = 4096
-STEP_UNFOLDED_BYTES: Final = 8 << 20
+STEP_UNFOLDED_BYTES: Final = 16 << 20
 """A step ends with the batch that reaches this decompressed size."""
-THREAD_FROM_BYTES: Final = 8 << 10
-"""The average stored size from which compressed batches are worth the switches between threads."""
+THREAD_FROM_BYTES: Final = {GZIP: 4 << 10, ZSTD: 4 << 10, SNAPPY: 64 << 10, LZ4: 64 << 10}
+"""For each codec, the stored size from which a batch is worth the switches between threads."""
 LOOP_UNFOLDED_BYTES_MAX: Final = 256 << 10
 """A batch with more is never decompressed or compressed on the loop."""
 
@@ -113,8 +118,8 @@ class CleaningReader:
 
 def are_large(batches: Sequence[Batch]) -> bool:
     """Whether the codecs should run in a thread."""
-    sizes = [len(content) for header, content in batches if header.attributes & COMPRESSION_MASK]
-    return 2 * len(sizes) > len(batches) and sum(sizes) >= THREAD_FROM_BYTES * len(sizes)
+    large = [len(content) >= THREAD_FROM_BYTES.get(header.compression, BATCH_BYTES_MAX) for header, content in batches]
+    return 2 * sum(large) > len(batches)
 
 
 def _first_size(chunk: memoryview) -> int:

@@ -207,7 +207,7 @@ def test_the_compiled_cleaner_writes_the_same_bytes_in_steps_of_any_size(logs, s
 @pytest.mark.skipif(not sifting.IS_COMPILED, reason="needs the compiled module")
 @pytest.mark.parametrize(
     ("codec", "value", "codecs_in_thread"),
-    [(0, bytes(9_000), False), (4, b"v", False), (4, Random(1).randbytes(9_000), True), (4, bytes(300_000), True)],
+    [(0, bytes(9_000), False), (4, b"v", False), (4, Random(1).randbytes(5_000), True), (4, bytes(300_000), True)],
     ids=["plain", "small", "large", "large when decompressed"],
 )
 async def test_keys_and_large_compressed_batches_are_handled_off_the_loop(logs, disk, codec, value, codecs_in_thread):
