@@ -46,6 +46,8 @@ from raftkafka.storage.producer_state import ProducerState
 from raftkafka.storage.reading import LogReader, ReadResult
 from raftkafka.storage.recovery import (
     Recovered,
+    RunsSteps,
+    at_once,
     drop_recovery_limit,
     recover,
     save_recovery_limit,
@@ -131,6 +133,7 @@ class Log:
         now_ms: TimestampMs,
         cleaned_until: Offset = NO_OFFSET,
         open_segments: OpenSegments | None = None,
+        run: RunsSteps = at_once,
     ) -> Log:
         """Open the log in `directory`, or create it if the directory is empty.
 
@@ -149,6 +152,7 @@ class Log:
             log_start_offset=log_start_offset,
             now_ms=now_ms,
             cleaned_until=cleaned_until,
+            run=run,
         )
         return cls(
             disk,

@@ -239,6 +239,7 @@ class LogDirs:
             now_ms=self._clock.now_ms(),
             cleaned_until=offsets[checkpoint.CLEANER_FILE],
             open_segments=self._open_segments,
+            run=in_slices,
         )
         partition = Partition(
             log=log,

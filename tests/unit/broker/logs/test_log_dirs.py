@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from raftkafka.broker.logs import log_dir
+from raftkafka.broker.logs import log_dir, log_dirs
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.metadata.commands import ElectUncleanLeader, UnfenceBroker
 from raftkafka.model.api.broker_lifecycle import HeldLogs, OfflineReplica
@@ -675,3 +675,32 @@ async def test_all_logs_of_a_failed_directory_refuse_appends_before_all_replicas
     (response,) = world.send(partitions[-1]).partitions
     assert response.error_code is ErrorCode.KAFKA_STORAGE_ERROR
     await world.until(lambda: len(world.reconciler.offline()) == len(partitions))
+
+
+async def test_a_log_of_many_segments_is_opened_and_shortened_in_slices(world, monkeypatch):
+    monkeypatch.setattr(log_dirs, "SEGMENTS_AT_ONCE", 2)
+    world.start_brokers(1)
+    world.run()
+    partition = await world.leading("orders", 1)
+    for _ in range(12):
+        await world.send(partition)
+        partition.log._segments.roll()
+    await stop(world)
+    pause_at_every_mark()
+    loaded = []
+    load_indexes = Segment.load_indexes
+    monkeypatch.setattr(Segment, "load_indexes", lambda self: loaded.append(self) or load_indexes(self))
+    await start(world)
+    seen = set()
+    while not world.replicas:
+        seen.add(len(loaded))
+        await asyncio.sleep(0)
+    assert len(seen) > 6
+    again = await reopened(world, partition.topic_partition)
+    again.delete_records_before(None)
+    deleting = asyncio.create_task(world.logs.delete_old_segments())
+    seen = set()
+    while not deleting.done():
+        seen.add(again.log.segment_count)
+        await asyncio.sleep(0)
+    assert seen == {13, 11, 9, 7, 5, 3, 1}
