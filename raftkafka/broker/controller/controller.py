@@ -376,14 +376,18 @@ class Controller:
         if broker.epoch != request.broker_epoch:
             return BrokerHeartbeatResponse(error_code=ErrorCode.STALE_BROKER_EPOCH)
         self._liveness.touch(request.broker_id, self._now())
-        losses = partitions.losses(self._store.image, request)
-        if request.offline_replicas and await in_slices(lambda: any(losses)):
+        if await self._reports_losses(request):
             await self._submit(lambda image: partitions.decide_lose_replicas(image, request))
         if request.want_shut_down and not broker.in_controlled_shutdown:
             await self._submit(lambda image: brokers.decide_controlled_shutdown(image, request.broker_id))
         elif broker.fenced and request.applied_index >= broker.epoch and not request.want_shut_down:
             await self._unfence(broker)
         return brokers.heartbeat_response(self._store.image, request.broker_id, request.broker_epoch)
+
+    async def _reports_losses(self, request: BrokerHeartbeat) -> bool:
+        if not request.offline_replicas:
+            return False
+        return await in_slices(any, partitions.losses(self._store.image, request))
 
     async def _unfence(self, broker: Broker) -> None:
         await self._submit(lambda image: brokers.decide_unfence(image, broker.node_id, broker.epoch))
