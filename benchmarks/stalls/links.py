@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import secrets
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from typing import Any, Self
 
 from benchmarks.stalls import kafka_forms
@@ -63,7 +64,10 @@ class Link:
     async def log_in(self, login: Login) -> None:
         await self.ask(SaslHandshake(mechanism=login.mechanism))
         exchange = login.exchange()
-        await self._step(exchange.send(await self._step(next(exchange))))
+        with suppress(StopIteration):
+            message = next(exchange)
+            while True:
+                message = exchange.send(await self._step(message))
 
     async def log_in_as_node(self, node_id: Any, secret: bytes) -> None:
         await self.ask(SaslHandshake(mechanism=CLUSTER_SECRET))

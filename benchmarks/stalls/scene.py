@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import secrets
+import socket
 import sys
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
@@ -13,7 +14,7 @@ from itertools import count
 from pathlib import Path
 from typing import Any, Final
 
-from benchmarks.nodes import NodeProcess, free_ports
+from benchmarks.nodes import NodeProcess
 from benchmarks.stalls.links import LINKS, Link, NativeLink, checked, demand
 from benchmarks.stalls.probe import CLOCK_FILE, PORT_FILE
 from raftkafka.client.connection.login import Login
@@ -22,12 +23,21 @@ SIZE: Final = 10_000
 SIZE_MIN: Final = 10
 USER: Final = "bench"
 PASSWORD: Final = "not-a-secret"
-LOGIN: Final = Login(mechanism="SCRAM-SHA-256", user=USER, password=PASSWORD)
+LOGIN: Final = Login(mechanism="PLAIN", user=USER, password=PASSWORD)
+"""The cheapest for both sides: the node remembers a correct password."""
 PATIENCE_S: Final = 300
 PATIENCE_MS: Final = 1000 * PATIENCE_S
 LOGINS_AT_ONCE: Final = 50
 
 Condition = Callable[[], Awaitable[Any]]
+
+
+def _reserved_port() -> socket.socket:
+    """A node can listen on this socket's port, but no outgoing connection takes it while the node is down."""
+    held = socket.socket()
+    held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    held.bind(("127.0.0.1", 0))
+    return held
 
 
 class ProbedProcess(NodeProcess):
@@ -36,7 +46,10 @@ class ProbedProcess(NodeProcess):
     program = (sys.executable, "-m", "benchmarks.stalls.probe")
 
     def __init__(self, number: int, directory: Path, voter: ProbedProcess | None, settings: dict[str, object]) -> None:
-        port, http_port, self.users_port, self.raft_port, self.zookeeper_port = free_ports(5)
+        self.reserved = [_reserved_port() for _ in range(5)]
+        port, http_port, self.users_port, self.raft_port, self.zookeeper_port = [
+            each.getsockname()[1] for each in self.reserved
+        ]
         self.home = directory / f"node-{number}"
         self.home.mkdir(mode=0o700)
         super().__init__(number, self.home / "server.properties", port, http_port)
@@ -113,6 +126,8 @@ class Scene:
         self.disconnect()
         for node in self.running():
             node.kill()
+        for held in (*self.node.reserved, *self.second.reserved):
+            held.close()
 
     def running(self) -> list[ProbedProcess]:
         return [node for node in (self.second, self.node) if node.is_running]

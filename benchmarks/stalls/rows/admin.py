@@ -8,7 +8,8 @@ from benchmarks.stalls import contents
 from benchmarks.stalls.kafka_forms import KafkaOnly
 from benchmarks.stalls.row import Kafka, Row, all_but_one, ask, in_protocols, nothing
 from benchmarks.stalls.rows.records import values
-from benchmarks.stalls.scene import LOGIN, PATIENCE_MS, Scene
+from benchmarks.stalls.scene import PASSWORD, PATIENCE_MS, USER, Scene
+from raftkafka.client.connection.login import Login
 from raftkafka.model.api.acls import CreateAcls, DeleteAcls, DescribeAcls
 from raftkafka.model.api.cluster import ApiVersions, DescribeCluster, DescribeQuorum
 from raftkafka.model.api.delegation_tokens import DescribeDelegationToken
@@ -25,6 +26,7 @@ from raftkafka.model.api.scram import AlterUserScramCredentials, DescribeUserScr
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import AclFilter
 
+SCRAM = Login(mechanism="SCRAM-SHA-256", user=USER, password=PASSWORD)
 EVERY_CLIENT = {"clients": 1_000, "items": nothing}
 """For APIs whose requests have one size: every connection sends one."""
 
@@ -32,7 +34,7 @@ EVERY_CLIENT = {"clients": 1_000, "items": nothing}
 async def _handshakes(scene: Scene, protocol: str) -> None:
     async def shake_hands() -> None:
         link = await scene.connect(protocol)
-        await link.ask(SaslHandshake(mechanism=LOGIN.mechanism))
+        await link.ask(SaslHandshake(mechanism=SCRAM.mechanism))
         link.close()
 
     async with scene.measured():
@@ -41,7 +43,7 @@ async def _handshakes(scene: Scene, protocol: str) -> None:
 
 async def _logins(scene: Scene, protocol: str) -> None:
     async def log_in() -> None:
-        await (await scene.connect(protocol)).log_in(LOGIN)
+        await (await scene.connect(protocol)).log_in(SCRAM)
 
     async with scene.measured():
         await asyncio.gather(*[log_in() for _ in range(scene.crowd)])
