@@ -1,4 +1,4 @@
-"""The node's budget for records that fetches have read and not yet sent (`fetch.memory.max.bytes`, ADR 38).
+"""The node's budget for records that fetches have read and not yet sent (`fetch.memory.max.bytes`, ADR 40).
 
 Layer 3. Followers and consumers have separate shares. Invariants:
 

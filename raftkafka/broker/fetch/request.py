@@ -14,7 +14,7 @@ from typing import Final
 
 from raftkafka.broker.fetch.memory import Reservation
 from raftkafka.broker.fetch.reader import FetchReader, aborted_in, diverging, respond
-from raftkafka.broker.fetch.records import PIECE_BYTES, read_records, trimmed
+from raftkafka.broker.fetch.records import PIECE_BYTES, keep_freed_buffers, read_records, trimmed
 from raftkafka.broker.fetch.session import FetchRow, FetchSession
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.throttle import ReplicaThrottle
@@ -218,6 +218,7 @@ class FetchRequest:
         else:
             self._found_bytes += max(max_bytes, size)
             self.leaves_backlog = True
+            keep_freed_buffers()
             # A read ends with its segment, so waiting would not add to it.
             self._is_cut_short = self._is_cut_short or read.ends_segment
             if not size:

@@ -1,6 +1,6 @@
 """Fetch (1), versions 4 to 18. The codec is written by hand because this is a hot path.
 
-Layer 2. Records are passed on unchanged, in one buffer per partition.
+Layer 2. Records are passed on unchanged, in the buffers that they were read into.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from raftkafka.model.api.fetch import (
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_EPOCH, NO_NODE, NO_OFFSET, LeaderEpoch, NodeId, Offset, PartitionIndex, TopicId
 from raftkafka.model.kafka_types import unsigned_varint
+from raftkafka.model.record_pieces import buffers_of
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import absent_name
 from raftkafka.wire.kafka.api import TopicNames
@@ -158,7 +159,7 @@ def write(
             size = 0 if one is None else len(one.records)
             pieces.append(unsigned_varint(size + 1) if flexible else size.to_bytes(4, "big"))
             if one is not None and size:
-                out += (b"".join(pieces), one.records)
+                out += (b"".join(pieces), *buffers_of(one.records))
                 pieces = []
             if flexible:
                 elsewhere = one is not None and one.error_code in _ELSEWHERE and one.current_leader != -1
@@ -211,7 +212,7 @@ def write_one(
             one.preferred_read_replica,
             size,
         )
-        return [before + topic.key + told, records]
+        return [before + topic.key + told, *buffers_of(records)]
     head = _ONE.pack(correlation_id, 0, response.throttle_time_ms, 0, response.session_id, 2) + topic.key
     told = _ONE_PARTITION.pack(
         2,
@@ -225,7 +226,7 @@ def write_one(
     )
     length = unsigned_varint(size + 1)
     whole = len(head) + len(told) + len(length) + size + 3
-    return [b"".join((whole.to_bytes(4, "big"), head, told, length)), records, b"\0\0\0"]
+    return [b"".join((whole.to_bytes(4, "big"), head, told, length)), *buffers_of(records), b"\0\0\0"]
 
 
 _Group = tuple[ErrorCode, bytes, list[tuple[int, FetchPartitionResponse | None]]]

@@ -19,6 +19,7 @@ from raftkafka.model.api.fetch import (
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.fields import INT32_MAX, INT64_MAX, Int8
 from raftkafka.model.ids import BrokerEpoch, LeaderEpoch, NodeId, Offset, PartitionIndex, TopicId
+from raftkafka.model.record_pieces import buffers_of
 from raftkafka.model.shape import (
     COUNT,
     ERROR,
@@ -166,12 +167,7 @@ def _decode_fetch_partition(item: object) -> FetchPartition:
 def encode_fetch_response(response: FetchResponse) -> tuple[object, list[Buffer]]:
     """Body `[partitions, error_code, throttle_time_ms, session_id]`; the last field of a partition is its byte count."""
     # Native clients get no list of aborted transactions.
-    records = [
-        p.records
-        if not p.aborted_transactions
-        else without_aborted(p.records, [(each.producer_id, each.first_offset) for each in p.aborted_transactions])
-        for p in sliced(response.partitions)
-    ]
+    records = [p.records if not p.aborted_transactions else _committed(p) for p in sliced(response.partitions)]
     partitions = [
         [
             bytes(p.topic_id),
@@ -189,7 +185,13 @@ def encode_fetch_response(response: FetchResponse) -> tuple[object, list[Buffer]
         for p, its in sliced(zip(response.partitions, records, strict=True))
     ]
     body = [partitions, int(response.error_code), response.throttle_time_ms, response.session_id]
-    return body, [its for its in records if len(its)]
+    return body, [each for its in records if len(its) for each in buffers_of(its)]
+
+
+def _committed(one: FetchPartitionResponse) -> bytes:
+    buffers = buffers_of(one.records)
+    aborted = [(each.producer_id, each.first_offset) for each in one.aborted_transactions]
+    return without_aborted(buffers[0] if len(buffers) == 1 else b"".join(buffers), aborted)
 
 
 def decode_fetch_response(body: object, records: memoryview) -> FetchResponse:
@@ -264,7 +266,7 @@ def pack_fetch_response(correlation_id: int, response: FetchResponse) -> list[Bu
         b"\x00\x00\x1a",
         response.session_id,
     )
-    return [header, one.records] if count else [header]
+    return [header, *buffers_of(one.records)] if count else [header]
 
 
 def unpack_fetch_response(header: memoryview, records: memoryview, correlation_id: int) -> FetchResponse | None:
