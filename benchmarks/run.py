@@ -36,6 +36,7 @@ SCENARIOS: Final = (
     "watches",
     "scrape",
     "stalls",
+    "starved",
     "kafka",
     "tls",
     "transactions",

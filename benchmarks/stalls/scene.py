@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import json
 import secrets
-import socket
 import sys
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
@@ -18,6 +17,7 @@ from benchmarks.nodes import NodeProcess
 from benchmarks.stalls.links import LINKS, Link, NativeLink, checked, demand
 from benchmarks.stalls.probe import CLOCK_FILE, PORT_FILE
 from raftkafka.client.connection.login import Login
+from raftkafka.testing.ports import ReservedPort
 
 SIZE: Final = 10_000
 SIZE_MIN: Final = 10
@@ -32,24 +32,15 @@ LOGINS_AT_ONCE: Final = 50
 Condition = Callable[[], Awaitable[Any]]
 
 
-def _reserved_port() -> socket.socket:
-    """A node can listen on this socket's port, but no outgoing connection takes it while the node is down."""
-    held = socket.socket()
-    held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    held.bind(("127.0.0.1", 0))
-    return held
-
-
 class ProbedProcess(NodeProcess):
     """`port` belongs to an anonymous super user, who sets the scene. The rows log in at `users_port`."""
 
     program = (sys.executable, "-m", "benchmarks.stalls.probe")
 
     def __init__(self, number: int, directory: Path, voter: ProbedProcess | None, settings: dict[str, object]) -> None:
-        self.reserved = [_reserved_port() for _ in range(5)]
-        port, http_port, self.users_port, self.raft_port, self.zookeeper_port = [
-            each.getsockname()[1] for each in self.reserved
-        ]
+        # An outgoing connection could otherwise take a port while the node is down.
+        self.reserved = [ReservedPort() for _ in range(5)]
+        port, http_port, self.users_port, self.raft_port, self.zookeeper_port = [each.number for each in self.reserved]
         self.home = directory / f"node-{number}"
         self.home.mkdir(mode=0o700)
         super().__init__(number, self.home / "server.properties", port, http_port)
@@ -64,6 +55,8 @@ class ProbedProcess(NodeProcess):
             "controller.quorum.voters": f"1@127.0.0.1:{(voter or self).raft_port}",
             "cluster.secret.file": directory / "secret",
             "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256",
+            "socket.connection.setup.timeout.ms": PATIENCE_MS,
             "super.users": "User:ANONYMOUS",
             "auto.leader.rebalance.enable": "false",
             "group.initial.rebalance.delay.ms": 0,
@@ -127,7 +120,7 @@ class Scene:
         for node in self.running():
             node.kill()
         for held in (*self.node.reserved, *self.second.reserved):
-            held.close()
+            held.release()
 
     def running(self) -> list[ProbedProcess]:
         return [node for node in (self.second, self.node) if node.is_running]
