@@ -33,6 +33,7 @@ SCENARIOS: Final = (
     "partitions",
     "large_cluster",
     "backlog",
+    "consumers",
     "watches",
     "scrape",
     "stalls",
@@ -42,8 +43,8 @@ SCENARIOS: Final = (
     "transactions",
     "fixture",
 )
-ON_DEMAND: Final = ("large_cluster", "kafka", "tls", "transactions", "fixture")
-"""The first takes many minutes and a million files. The others need Java and the jars from `make conformance`."""
+ON_DEMAND: Final = ("large_cluster", "starved", "kafka", "tls", "transactions", "fixture")
+"""The first two take many minutes. The others need Java and the jars from `make conformance`."""
 
 
 def main() -> int:
