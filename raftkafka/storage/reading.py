@@ -22,8 +22,6 @@ from raftkafka.storage.lookup import load_indexes
 from raftkafka.storage.segment import Segment
 from raftkafka.storage.segments import Segments
 
-__all__ = ["LogReader", "ReadResult", "load_indexes"]
-
 HINTS_MAX: Final = 64
 
 

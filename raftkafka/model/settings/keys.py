@@ -232,7 +232,7 @@ KEYS: Final = (
         "log.cleaner.dedupe.buffer.size",
         "log.cleaner_dedupe_buffer_bytes",
         integer(1 << 20, INT64_MAX),
-        "memory for the keys of one compaction pass, about 192 bytes per key; keys that do not fit wait for the next pass",
+        "memory for the keys of one compaction pass, each its length plus 48 bytes; keys that do not fit wait for the next pass",
     ),
     _row(
         "log.cleaner.delete.retention.ms",
