@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
-from typing import Protocol, TypeVar
+from typing import Final, Protocol, TypeVar
 
 from raftkafka.client.connection.router import Router
 from raftkafka.client.types import TopicPartition
@@ -29,6 +29,9 @@ Found = dict[TopicPartition, ListOffsetsPartitionResponse]
 _Target = TypeVar("_Target", bound=int)
 Row = tuple[TopicId, PartitionIndex, LeaderEpoch, _Target]
 """One partition's entry in a request."""
+
+ROWS_MAX: Final = 1_000
+"""Encoding a larger request would hold the event loop for long."""
 
 
 class PartitionAnswer(Protocol):
@@ -124,15 +127,17 @@ async def ask_leaders(
             return {}, str(error)
         nonlocal reason
         reason = f"broker {leader} does not answer"
+        answered: list[_Answer] = []
         try:
-            response = await channel.request(request(rows), timeout_s=timeout_s)
+            for at in range(0, len(rows), ROWS_MAX):
+                answered += answers(await channel.request(request(rows[at : at + ROWS_MAX]), timeout_s=timeout_s))
         except ApiError:
             raise
         except RaftKafkaError as error:
             if not may_repeat:
                 raise ApiError(ErrorCode.REQUEST_TIMED_OUT, f"no answer, the outcome is unknown: {error}") from error
             return {}, str(error)
-        return _sort(part, answers(response))
+        return _sort(part, answered)
 
     try:
         async with asyncio.timeout(timeout_s):

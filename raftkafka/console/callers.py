@@ -56,7 +56,7 @@ class Callers:
 
     def _open(self, caller: Caller) -> Context:
         node = self._node
-        clients = Clients(node.address, None if node.connect_as is None else node.connect_as(caller))
+        clients = Clients(node.address, node.connect if node.connect_as is None else node.connect_as(caller))
         return Context(node.facts, node.view_of(caller), clients)
 
     def _close_idle(self) -> None:

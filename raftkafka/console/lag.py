@@ -10,8 +10,10 @@ from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
+from raftkafka.broker.turns import in_slices
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.admin.group_lag import GroupReport, report
 from raftkafka.client.types import TopicPartition
@@ -20,6 +22,7 @@ from raftkafka.console.own_broker import OwnBroker
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.rights import AclOperation, AclResourceType
+from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
 
 INTERVAL_S: Final = 5.0
@@ -95,7 +98,8 @@ class LagSamples:
 async def group_names(broker: OwnBroker, admin: Admin) -> list[str]:
     """The groups that the caller may describe. A user who may describe the cluster gets a longer list from the brokers."""
     listed = [each.group_id for each in await admin.list_consumer_groups()]
-    return [each for each in listed if broker.view.offers(AclOperation.DESCRIBE, AclResourceType.GROUP, each)]
+    offers = partial(broker.view.offers, AclOperation.DESCRIBE, AclResourceType.GROUP)
+    return await in_slices(lambda: [each for each in sliced(listed) if offers(each)])
 
 
 async def reports_of(broker: OwnBroker, admin: Admin, names: Sequence[str]) -> list[GroupReport]:
@@ -116,10 +120,13 @@ async def reports_of(broker: OwnBroker, admin: Admin, names: Sequence[str]) -> l
         if group.state != "Dead"
     ]
     # The coordinator may learn of a withdrawn right later than this node.
-    return [
-        replace(found, partitions=tuple([each for each in found.partitions if shows(each.partition)]))
-        for found in await report(admin, groups)
-    ]
+    reports = await report(admin, groups)
+    return await in_slices(
+        lambda: [
+            replace(found, partitions=tuple([each for each in sliced(found.partitions) if shows(each.partition)]))
+            for found in reports
+        ]
+    )
 
 
 def total_lag(found: GroupReport) -> int:

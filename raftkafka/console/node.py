@@ -40,3 +40,5 @@ class ConsoleNode:
     view_of: Callable[[Caller], CallerView]
     connect_as: ConnectAs | None = None
     """None if the brokers do not identify callers."""
+    connect: Connect | None = None
+    """Opens the connections of all callers if there is no `connect_as`."""

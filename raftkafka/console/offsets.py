@@ -6,11 +6,13 @@ import asyncio
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 
+from raftkafka.broker.turns import in_slices
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.context import Context, or_none
 from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.api.offsets import EARLIEST, LATEST, ListOffsetsPartitionResponse
 from raftkafka.model.ids import NO_NODE
+from raftkafka.model.slices import sliced
 
 WAIT_S: Final = 3.0
 
@@ -38,12 +40,12 @@ async def _of(context: Context, partitions: list[TopicPartition]) -> dict[TopicP
     admin = await context.clients.admin()
 
     async def both() -> tuple[dict[TopicPartition, ListOffsetsPartitionResponse], ...]:
-        # Gather inside the awaited coroutine: asyncio logs an error for a cancelled gather that is never awaited.
-        asked = [admin.list_offsets(dict.fromkeys(partitions, timestamp)) for timestamp in (EARLIEST, LATEST)]
-        return tuple(await asyncio.gather(*asked))
+        return tuple([await admin.list_offsets(dict.fromkeys(partitions, each)) for each in (EARLIEST, LATEST)])
 
     found = await or_none(asyncio.wait_for(both(), WAIT_S))
     if found is None:
         return {}
     earliest, latest = found
-    return {each: Extent(int(earliest[each].offset), int(latest[each].offset)) for each in partitions}
+    return await in_slices(
+        lambda: {each: Extent(earliest[each].offset, latest[each].offset) for each in sliced(partitions)}
+    )

@@ -111,6 +111,13 @@ class Reading:
 
     async def _fill(self, lanes: Sequence[Lane]) -> TopicPartition | None:
         """Read each lane's next window. Return a partition that timed out, if any."""
+        # Each finished window changes the assignment, which costs time for every assigned partition.
+        for at in range(0, len(lanes), _ROUND):
+            if (late := await self._fill_some(lanes[at : at + _ROUND])) is not None:
+                return late
+        return None
+
+    async def _fill_some(self, lanes: Sequence[Lane]) -> TopicPartition | None:
         windows = {lane.partition: lane.window() for lane in lanes}
         seen: dict[TopicPartition, list[Seen]] = {each: [] for each in windows}
         by_partition = {lane.partition: lane for lane in lanes}

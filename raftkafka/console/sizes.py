@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Iterable
 from typing import Final
 
+from raftkafka.broker.turns import in_slices
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.context import Context, or_none
 from raftkafka.console.offsets import extents
@@ -13,6 +14,7 @@ from raftkafka.console.throughput import LogSize
 from raftkafka.model.api.log_dirs import DescribedLogDir
 from raftkafka.model.ids import NodeId
 from raftkafka.model.rights import AclOperation, AclResourceType
+from raftkafka.model.slices import sliced
 
 WAIT_S: Final = 3.0
 
@@ -65,9 +67,11 @@ async def log_sizes(context: Context) -> dict[TopicPartition, LogSize]:
     found, sizes = await asyncio.gather(
         extents(context, topics), replica_sizes(context, [each.name for each in topics])
     )
-    return {
-        partition: LogSize(*found[partition], sizes.get(partition, {}).get(each.leader_id))
-        for topic in topics
-        for each in topic.partitions
-        if (partition := TopicPartition(topic.name, each.partition)) in found
-    }
+    return await in_slices(
+        lambda: {
+            partition: LogSize(*found[partition], sizes.get(partition, {}).get(each.leader_id))
+            for topic in sliced(topics)
+            for each in sliced(topic.partitions)
+            if (partition := TopicPartition(topic.name, each.partition)) in found
+        }
+    )

@@ -11,8 +11,10 @@ from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from typing import Final, NamedTuple
 
+from raftkafka.broker.turns import in_slices
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.errors import RaftKafkaError
+from raftkafka.model.slices import sliced
 
 FIRST_S: Final = 1.0
 """The interval between the first two samples, which a newly opened page waits for."""
@@ -76,7 +78,7 @@ class Throughput:
                 now = await ask()
                 at = loop.time()
                 if before:
-                    self.by_topic = rates(before, now, at - before_at)
+                    self.by_topic = await in_slices(rates, before, now, at - before_at)
                 before, before_at = now, at
             pause = INTERVAL_S if self.by_topic else FIRST_S
             await asyncio.sleep(max(pause, _EFFORT * (loop.time() - began)))
@@ -88,7 +90,7 @@ def rates(
 ) -> dict[str, Rate]:
     """The rates by topic, from the partitions present in both samples."""
     found: dict[str, Rate] = {}
-    for partition, after in now.items():
+    for partition, after in sliced(now.items()):
         earlier = before.get(partition)
         if earlier is not None:
             records = max(0, after.latest - earlier.latest)

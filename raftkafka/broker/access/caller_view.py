@@ -20,6 +20,7 @@ from raftkafka.broker.handlers import acls, configs, groups, metadata, producers
 from raftkafka.broker.requests.dispatch import routing_table
 from raftkafka.broker.requests.pending import Outcome, Pending
 from raftkafka.broker.requests.services import Services
+from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.election import Rules
 from raftkafka.metadata.image import ALL_BROKERS, Image
@@ -108,7 +109,7 @@ class View:
         self._context = context
 
     async def ask(self, request: Request) -> Response:
-        outcome = self._views.dispatch(self._context, request)
+        outcome = await in_slices(self._views.dispatch, self._context, request)
         assert outcome is not None, "only Produce has no answer"
         return await outcome if isinstance(outcome, Pending) else outcome
 

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.cluster import DescribedBroker, TopicMetadata
 from raftkafka.model.errors import RaftKafkaError
+from raftkafka.model.slices import sliced
 
 Replicas = Sequence[int]
 
@@ -54,7 +55,7 @@ def spread(
         for each in wanted
     ]
     proposed: dict[TopicPartition, Replicas] = {}
-    for topic in topics:
+    for topic in sliced(topics):
         factor = replication_factor or len(topic.partitions[0].replica_nodes)
         if factor > len(chosen):
             raise SpreadError(f"Replication factor: {factor} larger than available brokers: {len(chosen)}.")

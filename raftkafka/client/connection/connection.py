@@ -391,15 +391,21 @@ class Connection(asyncio.BufferedProtocol):
             else:
                 self._on_scratch()
         except ProtocolError as error:
-            self._fail(f"the broker broke the protocol: {error}")
-            if self._transport is not None:
-                self._transport.abort()
+            self._broken(error)
+
+    def _broken(self, error: ProtocolError) -> None:
+        self._fail(f"the broker broke the protocol: {error}")
+        if self._transport is not None:
+            self._transport.abort()
 
     def _on_own_frame(self, own: memoryview) -> None:
         if self._end < len(own):
             return
         self._own, self._end = None, 0
-        self._resolve(own, stable=True)
+        self._on_whole_frame(own)
+
+    def _on_whole_frame(self, frame: memoryview) -> None:
+        self._resolve(frame, stable=True)
 
     def _on_scratch(self) -> None:
         consumed, needed = self._resolve(self._scratch[: self._end], stable=False)

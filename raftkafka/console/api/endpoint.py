@@ -19,6 +19,7 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import Response
 from starlette.types import ASGIApp
 
+from raftkafka.broker.turns import in_slices
 from raftkafka.client.types import NotReachableError
 from raftkafka.console.api.errors import HttpError, bad_request, error_answer, refused_by
 from raftkafka.console.api.routes import PATH_PARAMETERS, Call, EventStream, Nothing, Route
@@ -83,7 +84,7 @@ class Api:
         headers = {"cache-control": "no-store"}
         if route.answer is None:
             return Response(status_code=HTTPStatus.NO_CONTENT, headers=headers)
-        text = json.dumps(as_json(found), ensure_ascii=False, separators=(",", ":"), allow_nan=False)
+        text = await in_slices(_text_of, found)
         return Response(text, route.status, headers=headers, media_type="application/json")
 
     def _find(self, method: str, path: str) -> tuple[Route, dict[str, Any]]:
@@ -104,6 +105,10 @@ class Api:
             methods = ", ".join(allowed)
             raise HttpError(HTTPStatus.METHOD_NOT_ALLOWED, "METHOD_NOT_ALLOWED", f"only {methods}", {"allow": methods})
         raise HttpError(HTTPStatus.NOT_FOUND, "NOT_FOUND", "there is no such path; see /api/v1/openapi.json")
+
+
+def _text_of(answer: object) -> str:
+    return json.dumps(as_json(answer), ensure_ascii=False, separators=(",", ":"), allow_nan=False)
 
 
 def _parameters(pattern: Sequence[str], parts: Sequence[str]) -> Iterator[tuple[str, Any]]:

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from http import HTTPStatus
 from typing import Annotated, Final
 
+from raftkafka.broker.turns import in_slices
 from raftkafka.client.admin import offset_resets
 from raftkafka.client.admin.group_descriptions import GroupDescription
 from raftkafka.client.admin.group_lag import GroupReport, groups_of
@@ -21,6 +22,7 @@ from raftkafka.console.offsets import Extent, extents
 from raftkafka.console.own_broker import partition_of
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
+from raftkafka.model.slices import sliced
 
 GROUPS_MAX: Final = 500
 """Per response. Only the first groups by name include their lag."""
@@ -181,7 +183,7 @@ async def get_group(call: Call[NoQuery, None]) -> Group:
             )
             for each in found.group.members
         ),
-        offsets=_offsets(found, bounds),
+        offsets=await in_slices(_offsets, found, bounds),
         total_lag=total_lag(found),
     )
 
@@ -276,7 +278,7 @@ def _offsets(found: GroupReport, bounds: Mapping[TopicPartition, Extent]) -> tup
             lag=each.lag,
             member_id=None if each.member is None else each.member.member_id,
         )
-        for each in found.partitions
+        for each in sliced(found.partitions)
     )
 
 

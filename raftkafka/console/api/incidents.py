@@ -14,6 +14,7 @@ from raftkafka.console.api.schema import Says
 from raftkafka.model.api.history import DescribePartitionHistoryResponse, PartitionEvent
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE
+from raftkafka.model.slices import sliced
 
 GAP_MS: Final = 5_000
 TOPICS_MAX: Final = 20
@@ -68,7 +69,7 @@ def incidents_of(past: Iterable[Past]) -> list[Incident]:
     """Return incidents, oldest first. `past` must be sorted by time."""
     found: list[dict[tuple[str, int], Past]] = []
     latest: dict[tuple[int, int, str], dict[tuple[str, int], Past]] = {}
-    for each in past:
+    for each in sliced(past):
         event = each.event
         about = (event.cause, event.node_id, each.topic if event.node_id == NO_NODE else "")
         partition = (each.topic, each.partition)
@@ -77,7 +78,7 @@ def incidents_of(past: Iterable[Past]) -> list[Incident]:
             group = latest[about] = {}
             found.append(group)
         group[partition] = each
-    return [_incident(list(group.values())) for group in found]
+    return [_incident(list(group.values())) for group in sliced(found)]
 
 
 def _incident(past: list[Past]) -> Incident:

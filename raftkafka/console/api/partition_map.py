@@ -6,11 +6,13 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import Annotated, Final
 
+from raftkafka.broker.turns import in_slices
 from raftkafka.console.api.routes import Call, Route
 from raftkafka.console.api.schema import Natural, Range, Says, Size
 from raftkafka.model.api.cluster import PartitionMetadata
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE
+from raftkafka.model.slices import sliced
 
 PAGE_MAX: Final = 1_000
 
@@ -56,7 +58,8 @@ class PartitionMap:
 async def get_partition_map(call: Call[MapQuery, None]) -> PartitionMap:
     query, broker = call.query, call.context.broker
     found = [(topic.name, partition) for topic in await broker.topics(query.topic) for partition in topic.partitions]
-    brokers = shares([each.node_id for each in await broker.brokers()], (partition for _, partition in found))
+    ids = [each.node_id for each in await broker.brokers()]
+    brokers = await in_slices(shares, ids, (partition for _, partition in found))
     return PartitionMap(
         total=len(found),
         brokers=brokers,
@@ -72,7 +75,7 @@ def shares(brokers: Iterable[int], partitions: Iterable[PartitionMetadata]) -> t
     leaders: Counter[int] = Counter()
     preferred: Counter[int] = Counter()
     replicas: Counter[int] = Counter()
-    for each in partitions:
+    for each in sliced(partitions):
         leaders[each.leader_id] += 1
         preferred[each.replica_nodes[0]] += 1
         replicas.update(each.replica_nodes)

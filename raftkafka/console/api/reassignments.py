@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from http import HTTPStatus
 from typing import Annotated, Final
 
+from raftkafka.broker.turns import in_slices
 from raftkafka.client.admin.replica_placement import SpreadError, spread
 from raftkafka.client.admin.throttles import moves_of, set_throttles
 from raftkafka.client.types import TopicPartition
@@ -115,7 +116,7 @@ async def plan_reassignment(call: Call[NoQuery, PlanRequest]) -> Plan:
     brokers = await context.broker.brokers()
     racks = {each.rack for each in brokers if each.node_id in wanted.brokers}
     try:
-        proposed = spread(topics, brokers, wanted.brokers, rack_aware=None not in racks)
+        proposed = await in_slices(spread, topics, brokers, wanted.brokers, rack_aware=None not in racks)
     except SpreadError as error:
         raise bad_request(str(error), "INVALID_REPLICA_ASSIGNMENT") from error
     sizes = await replica_sizes(context, [topic.name for topic in topics])

@@ -10,10 +10,12 @@ from functools import partial
 from http import HTTPStatus
 from typing import Annotated, Any, Final, Literal
 
+from raftkafka.broker.turns import in_slices
 from raftkafka.console.api.errors import refused_by
 from raftkafka.console.api.routes import Call, NoQuery, Nothing, Route
 from raftkafka.console.api.schema import Says, Size
 from raftkafka.console.own_broker import see
+from raftkafka.model.api.scram import DescribedUser
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.rights import (
@@ -25,6 +27,7 @@ from raftkafka.model.rights import (
     PatternType,
     ScramMechanism,
 )
+from raftkafka.model.slices import sliced
 
 NAME: Final = Size(1, 1_000)
 
@@ -69,7 +72,8 @@ async def list_rights(call: Call[NoQuery, None]) -> Rights:
     if not call.context.node.has_acls:
         return Rights(enabled=False, rights=())
     admin = await call.context.admin()
-    return Rights(enabled=True, rights=tuple([_told(each) for each in await admin.describe_acls()]))
+    acls = await admin.describe_acls()
+    return Rights(enabled=True, rights=await in_slices(lambda: tuple([_told(each) for each in sliced(acls)])))
 
 
 async def add_right(call: Call[NoQuery, Right]) -> None:
@@ -92,17 +96,13 @@ async def remove_right(call: Call[NoQuery, Right]) -> None:
 
 async def list_users(call: Call[NoQuery, None]) -> Users:
     admin = await call.context.admin()
-    return Users(
-        users=tuple(
-            [
-                User(
-                    name=each.user,
-                    mechanisms=tuple([ScramMechanism(info.mechanism).sasl_name for info in each.credential_infos]),
-                )
-                for each in await admin.describe_user_scram_credentials()
-            ]
-        )
-    )
+    users = await admin.describe_user_scram_credentials()
+    return Users(users=await in_slices(lambda: tuple([_user(each) for each in sliced(users)])))
+
+
+def _user(described: DescribedUser) -> User:
+    mechanisms = [ScramMechanism(each.mechanism).sasl_name for each in described.credential_infos]
+    return User(name=described.user, mechanisms=tuple(mechanisms))
 
 
 async def set_password(call: Call[NoQuery, Password]) -> None:

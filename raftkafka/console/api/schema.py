@@ -25,6 +25,8 @@ from typing import (
     get_type_hints,
 )
 
+from raftkafka.model.slices import sliced
+
 INT64_MAX: Final = (1 << 63) - 1
 _T = TypeVar("_T")
 
@@ -248,7 +250,7 @@ def as_json(value: object) -> object:
     if value is None or isinstance(value, str | int | float):
         return value
     if isinstance(value, tuple | list):
-        return [as_json(each) for each in value]
+        return [as_json(each) for each in sliced(value)]
     if isinstance(value, Mapping):
         return {name: as_json(each) for name, each in value.items()}
     return {member.name: as_json(getattr(value, member.field)) for member in members(type(value))}

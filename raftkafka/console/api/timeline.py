@@ -6,11 +6,11 @@ node, and deleted with their topic. A scan runs in pieces, so that a large clust
 
 from __future__ import annotations
 
-import asyncio
 import heapq
 from collections.abc import AsyncIterator
 from typing import Annotated, Final
 
+from raftkafka.broker.turns import in_slices
 from raftkafka.client.admin.partition_history import cause_words, document, known_cause, sentences
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.incidents import Incident, Past, TimelineEvent, incidents_of, node_or_none, told
@@ -19,13 +19,12 @@ from raftkafka.console.api.schema import INT64_MAX, Natural, Range, Says, Size
 from raftkafka.console.context import Context
 from raftkafka.model.api.history import DescribePartitionHistoryResponse, PartitionCause
 from raftkafka.model.frozen import frozen
+from raftkafka.model.slices import sliced
 
 EVENTS_MAX: Final = 2_000
 PARTITIONS_MAX: Final = 1_000
 GATHERED_MAX: Final = 20_000
 """Events from which incidents are made: two for each partition of a large cluster."""
-PIECE: Final = 100
-"""The number of partitions scanned before yielding to the event loop."""
 
 _Name = Annotated[str, Size(0, 249), Says("a case-insensitive substring of the topic name")]
 
@@ -118,13 +117,21 @@ async def get_timeline(call: Call[TimelineQuery, None]) -> Timeline:
             if query.from_ms <= event.time_ms <= query.to_ms:
                 past.append(Past(place.topic, place.partition, history, number))
         if len(past) > 2 * GATHERED_MAX:
-            past = heapq.nlargest(GATHERED_MAX, past, key=_when)
+            past = await in_slices(_newest, past)
+    return await in_slices(_timeline, past, first_ms=first_ms, now_ms=now_ms, limit=query.limit)
+
+
+def _newest(past: list[Past]) -> list[Past]:
+    return heapq.nlargest(GATHERED_MAX, sliced(past), key=_when)
+
+
+def _timeline(past: list[Past], *, first_ms: int, now_ms: int, limit: int) -> Timeline:
     ordered = sorted(past, key=_when)
     return Timeline(
         first_ms=first_ms,
         last_ms=now_ms,
-        events=tuple([told(each) for each in ordered[-query.limit :]]),
-        incidents=tuple(incidents_of(ordered)[-query.limit :]),
+        events=tuple([told(each) for each in sliced(ordered[-limit:])]),
+        incidents=tuple(incidents_of(ordered)[-limit:]),
     )
 
 
@@ -163,15 +170,11 @@ async def _histories(
     context: Context, wanted: str
 ) -> AsyncIterator[tuple[TopicPartition, DescribePartitionHistoryResponse]]:
     """Yield partitions by name and number, internal topics last."""
-    seen = 0
     for topic in await context.broker.topics(wanted):
         for each in topic.partitions:
             history = await context.broker.history(topic.name, each.partition)
             if history is not None:
                 yield TopicPartition(topic.name, each.partition), history
-            seen += 1
-            if seen % PIECE == 0:
-                await asyncio.sleep(0)
 
 
 def _when(past: Past) -> tuple[int, str, int, int]:

@@ -20,8 +20,6 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE
 
 PAGE_MAX: Final = 1_000
-PIECE: Final = 100
-"""The number of partitions described before yielding to the event loop."""
 
 
 @frozen
@@ -103,8 +101,6 @@ async def list_topics(call: Call[TopicsQuery, None]) -> Topics:
 async def _under_replicated(context: Context, topic: TopicMetadata) -> int:
     """As in Kafka, replicas that a reassignment is still adding do not count as missing."""
     short = [each.partition for each in topic.partitions if len(each.isr_nodes) < len(each.replica_nodes)]
-    if short:
-        await asyncio.sleep(0)  # after a broker's failure, this concerns thousands of partitions
     states = [await context.broker.history(topic.name, each) for each in short]
     return sum([len(each.isr) < len(each.replicas) - len(each.adding) for each in states if each is not None])
 
@@ -120,8 +116,6 @@ async def get_topic(call: Call[NoQuery, None]) -> TopicDescription:
     found, sizes = await asyncio.gather(extents(context, [topic]), replica_sizes(context, [topic.name]))
     partitions = []
     for index in range(len(topic.partitions)):
-        if index % PIECE == 0:
-            await asyncio.sleep(0)
         each = await context.broker.history(topic.name, index)
         if each is None:
             raise unknown_topic(topic.name)

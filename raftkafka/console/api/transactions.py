@@ -8,6 +8,7 @@ from __future__ import annotations
 from http import HTTPStatus
 from typing import Annotated, Final
 
+from raftkafka.broker.turns import in_slices
 from raftkafka.client.admin.open_transactions import open_transactions
 from raftkafka.client.admin.transaction_ending import abort, abort_hanging
 from raftkafka.client.admin.transaction_types import TransactionDescription, TransactionListing
@@ -19,6 +20,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE
 from raftkafka.model.rights import AclOperation, AclResourceType
+from raftkafka.model.slices import sliced
 
 TRANSACTIONS_MAX: Final = 500
 """Maximum number of transactions per response."""
@@ -145,13 +147,16 @@ async def abort_in_partition(call: Call[NoQuery, Nothing]) -> None:
 
 async def _readable(context: Context) -> list[TopicPartition]:
     """Partitions that have a leader and whose producers the caller may see."""
-    return [
-        TopicPartition(topic.name, each.partition)
-        for topic in await context.broker.topics()
-        if context.broker.view.offers(AclOperation.READ, AclResourceType.TOPIC, topic.name)
-        for each in topic.partitions
-        if each.leader_id != NO_NODE
-    ]
+    topics = await context.broker.topics()
+    return await in_slices(
+        lambda: [
+            TopicPartition(topic.name, each.partition)
+            for topic in sliced(topics)
+            if context.broker.view.offers(AclOperation.READ, AclResourceType.TOPIC, topic.name)
+            for each in topic.partitions
+            if each.leader_id != NO_NODE
+        ]
+    )
 
 
 def _summary(listed: TransactionListing, found: TransactionDescription | None) -> TransactionSummary:

@@ -105,6 +105,7 @@ def http_port(
                 ),
                 address=address,
                 connect_as=_connect_as(given, security),
+                connect=_connect_plainly,
                 view_of=view_of,
             )
         )
@@ -154,6 +155,12 @@ class _Users:
         return hashlib.sha256(b"".join([each.stored_key for each in stored if each is not None])).digest()
 
 
+async def _connect_plainly(host: str, port: int) -> Channel:
+    from raftkafka.adapters.sliced_connection import SlicedConnection
+
+    return await SlicedConnection.open(host, port, client_id="raftkafka-console", connect_timeout_s=CONNECT_TIMEOUT_S)
+
+
 def _connect_as(given: Given, security: Security) -> ConnectAs | None:
     """Connect on behalf of a caller, using the cluster secret. None if the listener is not secured."""
     settings = given.settings
@@ -163,13 +170,14 @@ def _connect_as(given: Given, security: Security) -> ConnectAs | None:
     tls = security.tls.get(listener)
 
     def connect_as(caller: Caller) -> Connect:
-        from raftkafka.client.connection.connection import Connection, NodeCredentials
+        from raftkafka.adapters.sliced_connection import SlicedConnection
+        from raftkafka.client.connection.connection import NodeCredentials
         from raftkafka.wire.node_auth import Acting
 
         acting = Acting(user=caller.user or ANONYMOUS, host=caller.address)
 
         async def connect(host: str, port: int) -> Channel:
-            return await Connection.open(
+            return await SlicedConnection.open(
                 host,
                 port,
                 client_id="raftkafka-console",

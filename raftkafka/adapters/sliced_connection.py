@@ -1,0 +1,27 @@
+"""A client connection for use inside a node, which decodes large responses in slices (ADR 37). Layer 4."""
+
+from __future__ import annotations
+
+import asyncio
+
+from raftkafka.broker.turns import in_slices
+from raftkafka.client.connection.connection import Connection
+from raftkafka.model.errors import ProtocolError
+
+
+class SlicedConnection(Connection):
+    """Nothing is read while a response is decoded, so responses stay in order."""
+
+    def _on_whole_frame(self, frame: memoryview) -> None:
+        assert self._transport is not None
+        self._transport.pause_reading()
+        in_slices(self._resolve, frame, stable=True).add_done_callback(self._on_decoded)
+
+    def _on_decoded(self, decoded: asyncio.Future[tuple[int, int]]) -> None:
+        try:
+            decoded.result()
+        except ProtocolError as error:
+            self._broken(error)
+        finally:
+            if not self.closed and self._transport is not None:
+                self._transport.resume_reading()
