@@ -24,6 +24,7 @@ from raftkafka.metadata.znodes.permissions import SUPER
 from raftkafka.metadata.znodes.tree import SESSIONS_MAX, Session
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import RaftIndex
+from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper import acl as permission
 from raftkafka.model.zookeeper.acl import Identity
 from raftkafka.model.zookeeper.errors import ZkError, ZkErrorCode
@@ -224,7 +225,7 @@ def told(image: Image, outcome: Noted) -> Outcome:
     noted = outcome.result
     result: OperationResult
     if isinstance(noted, tuple):
-        result = MultiResult(results=tuple([_told(image, each) for each in noted]))
+        result = MultiResult(results=tuple([_told(image, each) for each in sliced(noted)]))
     elif isinstance(noted, MultiResult):
         result = noted
     else:

@@ -13,6 +13,7 @@ from raftkafka.model import cbor
 from raftkafka.model.fields import SessionId
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE, NodeId, RaftIndex
+from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper.acl import Acl, Identity
 from raftkafka.model.zookeeper.modes import CreateMode
 from raftkafka.model.zookeeper.ops import Check, Create, Delete, Multi, Operation, SetAcl, SetData, SingleOp
@@ -78,7 +79,7 @@ def bytes_of(command: ChangeZnodes) -> int:
 def pack_change(each: ChangeZnodes) -> list[object]:
     identities = [(who.scheme, who.id) for who in each.identities]
     operation = each.operation
-    singles = [_packed(single) for single in operation.operations] if isinstance(operation, Multi) else None
+    singles = [_packed(single) for single in sliced(operation.operations)] if isinstance(operation, Multi) else None
     packed = singles if isinstance(operation, Multi) else _packed(operation)
     return [each.session_id, each.cxid, each.node_id, identities, isinstance(operation, Multi), packed]
 
@@ -87,7 +88,7 @@ def unpack_change(*fields: Any) -> ChangeZnodes:
     session_id, cxid, node_id, identities, multi, packed = fields
     operation: Operation
     if _typed(bool, multi):
-        operation = Multi(operations=tuple([_operation(*each) for each in packed]))
+        operation = Multi(operations=tuple([_operation(*each) for each in sliced(packed)]))
     else:
         operation = _operation(*packed)
     return ChangeZnodes(

@@ -26,6 +26,7 @@ from raftkafka.metadata.znodes.tree import (
 )
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import RaftIndex
+from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper import acl as permission
 from raftkafka.model.zookeeper import paths
 from raftkafka.model.zookeeper.acl import Identity
@@ -85,7 +86,7 @@ def perform(draft: TreeDraft, caller: Caller, operation: Operation) -> Operation
     mark = draft.mark()
     done: list[SingleResult] = []
     singles = operation.operations if isinstance(operation, Multi) else (operation,)
-    for at, single in enumerate(singles):
+    for at, single in sliced(enumerate(singles)):
         try:
             done.append(_perform(draft, caller, single, at))
         except ZkError as error:

@@ -28,6 +28,7 @@ from raftkafka.model.api.scram import (
 )
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import AclBinding, AclFilter, PatternType
+from raftkafka.model.slices import sliced
 from raftkafka.wire.kafka.api import Api, TopicNames, With
 from raftkafka.wire.kafka.layout import BYTES, ERROR, INT8, INT32, STRING, Field, Structure, array
 
@@ -53,11 +54,11 @@ _ACL: Final = (Field("resource_type", INT8), Field("resource_name", STRING), _PA
 def _described(asked: Any, response: DescribeAclsResponse, names: TopicNames, version: int) -> Any:
     """Group the ACLs by resource pattern."""
     found: dict[tuple[int, str, int], list[AclBinding]] = {}
-    for acl in response.acls:
+    for acl in sliced(response.acls):
         found.setdefault((acl.resource_type, acl.resource_name, acl.pattern_type), []).append(acl)
     resources = [
         {"resource_type": kind, "resource_name": name, "pattern_type": pattern, "acls": tuple(acls)}
-        for (kind, name, pattern), acls in found.items()
+        for (kind, name, pattern), acls in sliced(found.items())
     ]
     return With(response, resources=tuple(resources))
 
@@ -223,7 +224,10 @@ ALTER_USER_SCRAM_CREDENTIALS: Final = Api(
     ),
     refuse=lambda asked, error: AlterUserScramCredentialsResponse(
         results=tuple(
-            [AlteredUser(user=name, error_code=error.code, error_message=error.message) for name in _names(asked)]
+            [
+                AlteredUser(user=name, error_code=error.code, error_message=error.message)
+                for name in sliced(_names(asked))
+            ]
         )
     ),
 )

@@ -129,15 +129,18 @@ CREATE_TOPICS: Final = Api(
     answers=_created,
     refuse=lambda asked, error: CreateTopicsResponse(
         topics=tuple(
-            [CreatedTopic(name=each.name, error_code=error.code, error_message=error.message) for each in asked.topics]
+            [
+                CreatedTopic(name=each.name, error_code=error.code, error_message=error.message)
+                for each in sliced(asked.topics)
+            ]
         )
     ),
 )
 
 
 def _delete(asked: dict[str, Any], names: TopicNames, version: int) -> DeleteTopics:
-    topics = [TopicToDelete(name=name) for name in asked["topic_names"]]
-    for each in asked["topics"]:
+    topics = [TopicToDelete(name=name) for name in sliced(asked["topic_names"])]
+    for each in sliced(asked["topics"]):
         by_name = each["name"] is not None
         topics.append(TopicToDelete(name=each["name"]) if by_name else TopicToDelete(topic_id=each["topic_id"]))
     return DeleteTopics(topics=tuple(topics), timeout_ms=asked["timeout_ms"])
@@ -221,9 +224,9 @@ CREATE_PARTITIONS: Final = Api(
                     count=each["count"],
                     assignments=None
                     if each["assignments"] is None
-                    else tuple([replicas["broker_ids"] for replicas in each["assignments"]]),
+                    else tuple([replicas["broker_ids"] for replicas in sliced(each["assignments"])]),
                 )
-                for each in asked["topics"]
+                for each in sliced(asked["topics"])
             ]
         ),
         timeout_ms=asked["timeout_ms"],
@@ -447,7 +450,7 @@ DESCRIBE_TOPIC_PARTITIONS: Final = Api(
         Field("next_cursor", _CURSOR),
     ),
     asks=lambda asked, names, version: Metadata(
-        topics=tuple([each["name"] for each in asked["topics"]]) if asked["topics"] else None
+        topics=tuple([each["name"] for each in sliced(asked["topics"])]) if asked["topics"] else None
     ),
     answers=_described,
 )
