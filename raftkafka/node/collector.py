@@ -22,7 +22,7 @@ LONG_S: Final = 0.005
 """A full collection that takes longer than this freezes its survivors."""
 MIDDLE_PER_FULL: Final = 2
 """A full collection follows so many of the middle generation. With CPython's 10, a growing node waits for 40 ms."""
-YOUNG_MAX: Final = 5_000
+UNFROZEN_MAX: Final = 25_000
 LOOK_S: Final = 1.0
 """CPython counts allocations minus deallocations, so young objects pile up unnoticed while they replace old ones."""
 THAW_INTERVAL_S: Final = 3_600.0
@@ -62,7 +62,7 @@ class Collector:
         while True:
             for _ in range(round(THAW_INTERVAL_S / LOOK_S)):
                 await asyncio.sleep(LOOK_S)
-                if len(gc.get_objects(0)) > YOUNG_MAX:
+                if len(gc.get_objects()) > UNFROZEN_MAX:
                     gc.collect()
             await thaw()
 

@@ -67,15 +67,17 @@ async def test_frozen_objects_are_examined_again_and_again(monkeypatch):
 
 async def test_young_objects_that_replace_old_ones_do_not_pile_up(monkeypatch):
     monkeypatch.setattr(module, "LOOK_S", 0.001)
-    rows = [[number] for number in range(4 * module.YOUNG_MAX)]
-    collector = Collector()
+    clock = Clock()
+    clock.step_s = 2 * LONG_S
+    rows = [[number] for number in range(2 * module.UNFROZEN_MAX)]
+    collector = Collector(now=clock)
     collector.start()
     try:
         for number in range(len(rows)):
             rows[number] = [number]
-        assert len(gc.get_objects(0)) > module.YOUNG_MAX
+        assert len(gc.get_objects()) > module.UNFROZEN_MAX
         async with asyncio.timeout(10):
-            while len(gc.get_objects(0)) > module.YOUNG_MAX:
+            while len(gc.get_objects()) > module.UNFROZEN_MAX:
                 await asyncio.sleep(0.001)
     finally:
         collector.stop()
