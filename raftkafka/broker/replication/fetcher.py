@@ -24,6 +24,7 @@ from raftkafka.broker import background
 from raftkafka.broker.logs.flusher import Flusher
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.throttle import ReplicaThrottle
+from raftkafka.broker.replication.truncations import Truncations
 from raftkafka.broker.turns import in_reserved_slices
 from raftkafka.model.api.fetch import EpochEndOffset, Fetch, FetchPartition, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, ErrorCode, StorageError
@@ -94,6 +95,7 @@ class LeaderFetcher:
         self._partitions: dict[TopicIdPartition, Partition] = {}
         self._pausing = Pauses()
         self._refusals: dict[TopicIdPartition, int] = {}  # consecutive errors per partition
+        self._truncations = Truncations()
         self._session = AskingSession()
         self._touched: OrderedDict[TopicIdPartition, None] = OrderedDict()
         """Partitions to examine for the next requests, oldest first."""
@@ -127,6 +129,7 @@ class LeaderFetcher:
 
     def stop(self) -> None:
         self._partitions.clear()
+        self._truncations.stop()
         if self._task is not None:
             self._task.cancel()
             self._task = None
@@ -406,6 +409,9 @@ class LeaderFetcher:
     def _truncate(self, partition: Partition, diverging: EpochEndOffset) -> None:
         log = partition.log
         cut = follower.truncation_offset(epochs=log.epochs, log_end_offset=log.log_end_offset, diverging=diverging)
+        if not self._truncations.is_ready(partition, cut):
+            self._pause(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER)  # asks again soon, then less often
+            return
         _log.info("%s: diverges from the leader, truncating from offset %d to %d", partition, log.log_end_offset, cut)
         if cut < log.log_start_offset:
             log.truncate_fully_and_start_at(cut)

@@ -16,6 +16,7 @@ from raftkafka.model.ids import NodeId
 from raftkafka.ports.peer import PeerUnavailableError
 from raftkafka.record.build import encode_values
 from raftkafka.record.header import stamp
+from raftkafka.replica.producers import ProducerTable
 
 
 class Leader:
@@ -150,6 +151,25 @@ async def test_it_truncates_where_the_leader_says_and_nowhere_else(world, leader
     leader.append(orders, epoch=0)
     await world.until(lambda: orders.log.log_end_offset == 2)
     assert orders.offline is None
+
+
+async def test_a_deep_truncation_is_prepared_in_the_background(world, leader, orders, monkeypatch):
+    for _ in range(3):
+        leader.append(orders, epoch=0)
+    await world.until(lambda: orders.log.log_end_offset == 3)
+    monkeypatch.setattr("raftkafka.replica.producers.ProducerTable.can_undo", lambda *_: False)
+    monkeypatch.setattr("raftkafka.storage.producer_state.ProducerState.newest_table", only_if_it_may_pause)
+    leader.rows[orders.topic_partition.topic_id] = lambda wanted: (
+        {"diverging_epoch": EpochEndOffset(epoch=0, end_offset=1)} if wanted.fetch_offset == 3 else None
+    )
+    leader.records[orders.topic_partition.topic_id][1:] = []
+    await world.until(lambda: orders.log.log_end_offset == 1)
+    assert (orders.offline, orders.log.producers.end) == (None, 1)
+
+
+def only_if_it_may_pause(state, upto, *, may_pause=False):
+    assert may_pause
+    return ProducerTable(0)
 
 
 async def test_a_truncation_waits_for_space_and_ends_with_a_failed_sync(world, leader, orders, monkeypatch):
