@@ -22,7 +22,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import TimestampMs
 from raftkafka.model.kafka_types import STRING_MAX_BYTES
-from raftkafka.model.slices import sliced
+from raftkafka.model.slices import sliced, sliced_rows
 
 WhyNot = Callable[[OffsetCommitTopic, OffsetCommitPartition], ErrorCode]
 
@@ -53,7 +53,7 @@ class CommitPlan:
                 OffsetCommitPartitionResponse(partition=each.partition, error_code=code)
                 if each.error_code in instead_of
                 else each
-                for each in sliced(topic.partitions)
+                for each in sliced_rows(topic.partitions)
             ]
             topics.append(OffsetCommitTopicResponse(name=topic.name, partitions=tuple(rows)))
         return OffsetCommitResponse(topics=tuple(topics))
@@ -65,7 +65,7 @@ def plan_commit(request: OffsetCommit, why_not: WhyNot, *, metadata_max_bytes: i
     reaches_group = not any(topic.partitions for topic in request.topics)
     for topic in sliced(request.topics):
         answers: list[OffsetCommitPartitionResponse] = []
-        for each in sliced(topic.partitions):
+        for each in sliced_rows(topic.partitions):
             metadata = each.committed_metadata or ""
             refusal = why_not(topic, each)
             if refusal is _NONE:

@@ -98,7 +98,10 @@ class Group:
         return DeleteDecision(records=tuple(self.tombstones(sliced(places))), topics=tuple(topics))
 
     def expired(self, *, retention_ms: int, now: Now, among: list[Place] | None = None) -> list[Place]:
-        """The offsets that are unused for `retention_ms` (KIP-211), and those of deleted topics."""
+        """The offsets that are unused for `retention_ms` (KIP-211), and those of deleted topics. Never pauses.
+
+        Offsets of a stable group expire only once its subscriptions are read.
+        """
         membership = self.membership
         since_ms, spared = NO_TIMESTAMP, NO_TOPICS
         # Without a protocol type the assignment is manual, and each offset expires relative to its own commit time.

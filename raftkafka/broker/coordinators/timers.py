@@ -1,4 +1,4 @@
-"""Timeouts of the coordinators. Layer 3.
+"""Timeouts of groups, and of responses that wait for a commit. Layer 3.
 
 Thousands can be due at the same moment, for example one session timeout after a failover, so they are served in slices.
 """

@@ -19,7 +19,7 @@ from raftkafka.broker.transactions.deadlines import Deadlines
 from raftkafka.broker.transactions.marking import MarkerSender
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.transactions import AddPartitionsToTxn, EndTxn
-from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, ProtocolError, StorageError
+from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
 from raftkafka.model.ids import ProducerId
 from raftkafka.model.settings.values import TransactionSettings
@@ -27,7 +27,8 @@ from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
 from raftkafka.transaction import decide
 from raftkafka.transaction.decide import Decision
-from raftkafka.transaction.records import TransactionRecord, decode
+from raftkafka.transaction.loading import LoadedTransactions
+from raftkafka.transaction.records import TransactionRecord
 from raftkafka.transaction.transaction import Place, Transaction
 
 _log = logging.getLogger("raftkafka.transactions")
@@ -40,30 +41,6 @@ ABORTS_MAX: Final = 50
 """How many transactions that have timed out are aborted at the same time."""
 TRANSACTIONS_MAX: Final = 100_000
 """Maximum number of transactional ids per partition."""
-
-
-class LoadedTransactions:
-    """Implements `coordinator_log.Loaded`."""
-
-    def __init__(self) -> None:
-        self.unreadable = 0
-        self.found: dict[str, Transaction] = {}
-
-    def feed(self, key: bytes | None, value: bytes | None, producer_id: int = -1) -> None:
-        try:
-            record = decode(key or b"", value)
-        except ProtocolError:
-            self.unreadable += 1
-            return
-        if record is None:
-            return
-        if record.value is None:
-            self.found.pop(record.transactional_id, None)
-        else:
-            self.found[record.transactional_id] = record.value
-
-    def end_transaction(self, producer_id: int, *, commits: bool) -> None:
-        """This log contains no transaction markers."""
 
 
 class TransactionShard:

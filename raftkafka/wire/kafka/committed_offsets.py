@@ -28,6 +28,7 @@ from raftkafka.model.api.committed_offsets import (
 )
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID
+from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.wire.kafka.api import Api, TopicNames, With
 from raftkafka.wire.kafka.layout import BOOL, ERROR, INT32, INT64, NEVER, STRING, UUID, Field, Structure, array
 
@@ -49,7 +50,8 @@ def _commit(asked: OffsetCommit, names: TopicNames, version: int) -> OffsetCommi
     if version < BY_ID:
         return asked
     return replace(
-        asked, topics=tuple([replace(each, name=names.topic_name(each.topic_id) or "") for each in asked.topics])
+        asked,
+        topics=tuple([replace(each, name=names.topic_name(each.topic_id) or "") for each in sliced_rows(asked.topics)]),
     )
 
 
@@ -57,7 +59,7 @@ def _committed(asked: OffsetCommit, response: OffsetCommitResponse, names: Topic
     if version < BY_ID:
         return response
     pairs = zip(asked.topics, response.topics, strict=True)
-    return With(response, topics=tuple([With(told, topic_id=topic.topic_id) for topic, told in pairs]))
+    return With(response, topics=tuple([With(told, topic_id=topic.topic_id) for topic, told in sliced(pairs)]))
 
 
 def refused_offsets(topics: Iterable[OffsetCommitTopic], code: ErrorCode) -> tuple[OffsetCommitTopicResponse, ...]:
@@ -69,11 +71,11 @@ def refused_offsets(topics: Iterable[OffsetCommitTopic], code: ErrorCode) -> tup
                 partitions=tuple(
                     [
                         OffsetCommitPartitionResponse(partition=each.partition, error_code=code)
-                        for each in topic.partitions
+                        for each in sliced_rows(topic.partitions)
                     ]
                 ),
             )
-            for topic in topics
+            for topic in sliced(topics)
         ]
     )
 
@@ -135,17 +137,17 @@ def _fetch(asked: dict[str, Any], names: TopicNames, version: int) -> OffsetFetc
     if version < 8:
         groups: tuple[OffsetFetchGroup, ...] = (OffsetFetchGroup(group_id=asked["group_id"], topics=asked["topics"]),)
     else:
-        groups = tuple([_group(each, names, version) for each in asked["groups"]])
+        groups = tuple([_group(each, names, version) for each in sliced_rows(asked["groups"])])
     return OffsetFetch(groups=groups, require_stable=asked["require_stable"])
 
 
 def _group(group: dict[str, Any], names: TopicNames, version: int) -> OffsetFetchGroup:
     if version >= BY_ID:
-        for each in group["topics"] or ():
+        for each in sliced_rows(group["topics"] or ()):
             each["name"] = names.topic_name(each["topic_id"])
     topics = group["topics"] and [
         OffsetFetchTopic(name=each["name"], partitions=each["partitions"])
-        for each in group["topics"]
+        for each in sliced_rows(group["topics"])
         if each["name"] is not None
     ]
     return OffsetFetchGroup(group_id=group["group_id"], topics=None if topics is None else tuple(topics))
@@ -155,13 +157,13 @@ def _by_id(asked: dict[str, Any], response: OffsetFetchGroupResponse, names: Top
     """The response with topic ids added, and with errors for deleted topics."""
     ids = {each["name"]: each["topic_id"] for each in asked["topics"] or ()}
     told: list[Any] = []
-    for topic in response.topics:
+    for topic in sliced_rows(response.topics):
         topic_id = ids.get(topic.name) or names.topic_id(topic.name)
         if topic_id is not None:
             told.append(With(topic, topic_id=topic_id))
     if response.error_code is ErrorCode.NONE:
         gone = [each for each in asked["topics"] or () if each["name"] is None]
-        for each in gone:
+        for each in sliced_rows(gone):
             [failed] = _failed((OffsetFetchTopic(name="", partitions=each["partitions"]),), ErrorCode.UNKNOWN_TOPIC_ID)
             told.append(With(failed, topic_id=each["topic_id"]))
     return With(response, topics=tuple(told))
@@ -170,7 +172,7 @@ def _by_id(asked: dict[str, Any], response: OffsetFetchGroupResponse, names: Top
 def _fetched(asked: dict[str, Any], response: OffsetFetchResponse, names: TopicNames, version: int) -> dict[str, Any]:
     groups: tuple[Any, ...] = response.groups
     if version >= BY_ID:
-        groups = tuple([_by_id(*pair, names) for pair in zip(asked["groups"], groups, strict=True)])
+        groups = tuple([_by_id(*pair, names) for pair in sliced(zip(asked["groups"], groups, strict=True))])
     told: dict[str, Any] = {"throttle_time_ms": response.throttle_time_ms, "groups": groups}
     if version < 8:
         [group] = response.groups
@@ -187,10 +189,13 @@ def _failed(topics: tuple[OffsetFetchTopic, ...], code: ErrorCode) -> tuple[Offs
             OffsetFetchTopicResponse(
                 name=topic.name,
                 partitions=tuple(
-                    [OffsetFetchPartitionResponse(partition=each, error_code=code) for each in topic.partitions]
+                    [
+                        OffsetFetchPartitionResponse(partition=each, error_code=code)
+                        for each in sliced_rows(topic.partitions)
+                    ]
                 ),
             )
-            for topic in topics
+            for topic in sliced(topics)
         ]
     )
 

@@ -7,9 +7,12 @@ import itertools
 
 from raftkafka.broker.turns import FIRST_SLICE_S, OF_LOOPS, Turns
 
+STEP_MAX = 60
+"""A turn has about 24 marks, and one loop iteration may use the rest of one turn and all of the next."""
+
 
 def pause_often() -> None:
-    """From now on, the first slice of any work ends at its third mark, and a loop iteration has about 24 marks."""
+    """From now on, the first slice of any work ends at its third mark."""
     OF_LOOPS[asyncio.get_running_loop()] = Turns(now=itertools.count(step=FIRST_SLICE_S / 3).__next__)
 
 

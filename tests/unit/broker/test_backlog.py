@@ -6,7 +6,7 @@ import asyncio
 
 from raftkafka.broker.backlog import Backlog
 from raftkafka.model.slices import sliced
-from tests.unit.broker.pausing import largest_step, pause_often
+from tests.unit.broker.pausing import STEP_MAX, largest_step, pause_often
 
 
 async def test_a_step_waits_for_one_that_has_paused():
@@ -20,7 +20,7 @@ async def test_a_step_waits_for_one_that_has_paused():
 
     backlog.add(long)
     backlog.add(done.append, "outer")
-    assert await largest_step(done.__len__, 102) < 50
+    assert await largest_step(done.__len__, 102) < STEP_MAX
     assert done == [*range(100), "inner", "outer"]
 
 

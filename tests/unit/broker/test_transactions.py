@@ -26,7 +26,7 @@ from raftkafka.record.build import encode_values
 from raftkafka.record.header import TRANSACTIONAL, set_attributes
 from raftkafka.transaction.records import TransactionRecord
 from raftkafka.transaction.transaction import TransactionState
-from tests.unit.broker.pausing import largest_step, pause_often
+from tests.unit.broker.pausing import STEP_MAX, largest_step, pause_often
 
 E, S = ErrorCode, TransactionState
 
@@ -207,7 +207,7 @@ async def test_transactions_that_time_out_together_are_aborted_in_slices(shop):
     pause_often()
     await asyncio.sleep(59.9)
     aborted = lambda: sum(each.state is S.COMPLETE_ABORT for each in shop.shard)  # noqa: E731
-    assert await largest_step(aborted, len(many)) < 30
+    assert await largest_step(aborted, len(many)) < STEP_MAX
     assert shop.orders.log.log_end_offset == len(many)
 
 

@@ -423,6 +423,7 @@ def test_a_stored_generation_comes_back_as_it_was(group):
     again = ClassicMembership.restored(LIMITS, stored, Now(loop_s=5.0, wall_ms=5))
     assert again.state is S.STABLE
     assert again.snapshot() == stored
+    again.subscriptions.read()
     assert again.subscriptions.topics == {"t"}
     assert again.heartbeat(follower, None, 1, now=Now(loop_s=6.0, wall_ms=6)) is E.NONE
     assert again.next_deadline_s == 15.0, "everybody has a fresh session"

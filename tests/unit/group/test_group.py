@@ -162,6 +162,7 @@ def test_a_group_is_deleted_whole_and_only_when_empty(group):
 
 def expiry(group: Group, days: float) -> tuple:
     now = Now(loop_s=0.0, wall_ms=int(NOW.wall_ms + days * DAY_MS))
+    group.membership.subscriptions.read()
     places = group.expired(retention_ms=7 * DAY_MS, now=now)
     return group.deletion() if group.ends_with(places) else tuple(group.tombstones(places))
 

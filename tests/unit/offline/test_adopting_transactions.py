@@ -14,7 +14,6 @@ from typing import Final
 import pytest
 
 from raftkafka.adapters.disk import OsDisk
-from raftkafka.broker.transactions.shard import LoadedTransactions
 from raftkafka.group.effects import GroupLimits, Now
 from raftkafka.group.loading import LoadedGroups
 from raftkafka.model.errors import StartupError
@@ -32,6 +31,7 @@ from raftkafka.record.markers import read_marker
 from raftkafka.storage import checkpoint
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.log import Log
+from raftkafka.transaction.loading import LoadedTransactions
 from raftkafka.transaction.records import TransactionRecord, encode
 from raftkafka.transaction.transaction import TransactionState
 

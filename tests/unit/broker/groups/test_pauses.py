@@ -22,7 +22,7 @@ from raftkafka.model.api.committed_offsets import (
 from raftkafka.model.api.groups import DeleteGroups
 from raftkafka.model.errors import ErrorCode
 from tests.unit.broker.groups.test_coordinator import CONTEXT, Broker
-from tests.unit.broker.pausing import largest_step, pause_often
+from tests.unit.broker.pausing import STEP_MAX, largest_step, pause_often
 
 E = ErrorCode
 GROUPS = [f"g{each}" for each in range(120)]
@@ -71,7 +71,7 @@ async def test_a_deleted_topic_leaves_many_groups_in_slices(world, broker):
     log = broker.partition.log
     before = log.log_end_offset
     recreate(world, "t")
-    assert await largest_step(lambda: log.log_end_offset - before, 1 + len(GROUPS)) < 30
+    assert await largest_step(lambda: log.log_end_offset - before, 1 + len(GROUPS)) < STEP_MAX
     assert in_the_log(broker) == {}
 
 
@@ -170,4 +170,4 @@ async def test_sessions_that_expire_together_are_served_in_slices(world, broker)
     pause_often()
     (shard,) = world.groups
     empty = lambda: sum(each.membership.state is GroupState.EMPTY for each in shard)  # noqa: E731
-    assert await largest_step(empty, len(GROUPS)) < 30
+    assert await largest_step(empty, len(GROUPS)) < STEP_MAX

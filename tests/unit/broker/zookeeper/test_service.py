@@ -50,7 +50,7 @@ from raftkafka.model.zookeeper.requests import (
 )
 from raftkafka.model.zookeeper.sessions import EXPIRED, ConnectRequest
 from raftkafka.ports.consensus import OutcomeUnknownError
-from tests.unit.broker.pausing import largest_step, pause_often
+from tests.unit.broker.pausing import STEP_MAX, largest_step, pause_often
 
 NOT_ASKED = object()
 
@@ -509,9 +509,9 @@ async def test_many_events_go_out_in_slices_and_before_any_read_that_shows_their
     watcher.told.clear()
     pause_often()
     here.send(owner, CloseSession())
-    assert await largest_step(watcher.told.__len__, 1) < 30
+    assert await largest_step(watcher.told.__len__, 1) < STEP_MAX
     here.send(watcher, Exists(path="/e99"))
-    assert await largest_step(watcher.told.__len__, 101) < 30
+    assert await largest_step(watcher.told.__len__, 101) < STEP_MAX
     assert watcher.told == [
         *[(EventType.NODE_DELETED, f"/e{each}") for each in range(100)],
         refused(ZkErrorCode.NONODE),
