@@ -37,7 +37,7 @@ LOAD_RETRY_S: Final = 1.0
 STORE_TIMEOUT_S: Final = 10.0
 CONCURRENT_WAIT_S: Final = 1.0
 """How long a request waits for the end of the last transaction before it is refused."""
-ABORTS_MAX: Final = 50
+ABORTS_MAX: Final = 20
 """How many transactions that have timed out are aborted at the same time."""
 TRANSACTIONS_MAX: Final = 100_000
 """Maximum number of transactional ids per partition."""

@@ -13,11 +13,14 @@ from typing import Final, cast
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.transactions import AddPartitionsToTxn, AddPartitionsToTxnResponse, TxnTopic
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
-from raftkafka.model.ids import NodeId, PartitionIndex, ProducerId
+from raftkafka.model.ids import NodeId, ProducerId
+from raftkafka.model.slices import sliced_rows
 from raftkafka.ports.peer import Peers, PeerUnavailableError
+from raftkafka.transaction.transaction import Place, by_topic
 
 ATTEMPTS_MAX: Final = 3
 PURPOSE: Final = "transactions"
@@ -51,17 +54,15 @@ class Verifier:
         """
         producer_id, epoch = producer
         for _ in range(ATTEMPTS_MAX):
-            closed = [each for each in partitions if not each.log.producers.is_open(producer_id, epoch)]
-            before = [each.log.producers.entries.get(producer_id) for each in closed]
+            before = await in_slices(_closed, partitions, producer)
+            closed = list(before)
             code = await self._ask(closed, transactional_id, producer, adds=adds) if closed else _NONE
             if code is not _NONE and not self._transactions.has_lease():
                 # Another node may lead by now, and only this error makes the client look for it.
                 return ErrorCode.NOT_LEADER_OR_FOLLOWER
             if code is not _NONE:
                 return code if adds and code is _BUSY else _TOLD.get(code, code)
-            if all(
-                each.log.producers.entries.get(producer_id) is was for each, was in zip(closed, before, strict=True)
-            ):
+            if all(each.log.producers.entries.get(producer_id) is was for each, was in before.items()):
                 for each in closed:
                     each.log.producers.allow(producer_id, epoch)
                 return _NONE
@@ -81,21 +82,10 @@ class Verifier:
         state = None if key is None else self._store.image.partition(key)
         if state is None:
             return ErrorCode.COORDINATOR_NOT_AVAILABLE
-        topics: dict[str, list[PartitionIndex]] = {}
-        for each in partitions:
-            topics.setdefault(each.topic, []).append(each.topic_partition.partition)
-        request = AddPartitionsToTxn(
-            transactional_id=transactional_id,
-            producer_id=ProducerId(producer[0]),
-            producer_epoch=producer[1],
-            topics=tuple([TxnTopic(name=name, partitions=tuple(indexes)) for name, indexes in topics.items()]),
-            verify_only=not adds,
-            transaction_version=EPOCH_PER_TRANSACTION if adds else 0,
-        )
+        request, places = await in_slices(_request, partitions, transactional_id, producer, adds=adds)
         try:
             if state.leader == self._node_id:
                 shard = self._transactions.shard_of(transactional_id)
-                places = frozenset([(each.topic, each.topic_partition.partition) for each in partitions])
                 return await (shard.add if adds else shard.verify)(request, places)
             answer = await self._peers.request(state.leader, request, timeout_s=self._timeout_s, purpose=PURPOSE)
             return cast(AddPartitionsToTxnResponse, answer).topics[0].partitions[0].error_code
@@ -103,6 +93,30 @@ class Verifier:
             return ErrorCode.COORDINATOR_NOT_AVAILABLE
         except ApiError as error:
             return error.code
+
+
+def _closed(partitions: Sequence[Partition], producer: tuple[int, int]) -> dict[Partition, object]:
+    """The partitions in which the transaction is not open yet, each with what it knows about the producer."""
+    return {
+        each: each.log.producers.entries.get(producer[0])
+        for each in sliced_rows(partitions)
+        if not each.log.producers.is_open(*producer)
+    }
+
+
+def _request(
+    partitions: Sequence[Partition], transactional_id: str, producer: tuple[int, int], *, adds: bool
+) -> tuple[AddPartitionsToTxn, frozenset[Place]]:
+    places = frozenset([(each.topic, each.topic_partition.partition) for each in sliced_rows(partitions)])
+    request = AddPartitionsToTxn(
+        transactional_id=transactional_id,
+        producer_id=ProducerId(producer[0]),
+        producer_epoch=producer[1],
+        topics=tuple([TxnTopic(name=name, partitions=indexes) for name, indexes in sliced_rows(by_topic(places))]),
+        verify_only=not adds,
+        transaction_version=EPOCH_PER_TRANSACTION if adds else 0,
+    )
+    return request, places
 
 
 _TOLD: Final = {
