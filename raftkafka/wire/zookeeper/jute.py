@@ -53,6 +53,13 @@ class Reader:
         self._at = at + count
         return at
 
+    def skips(self, expected: bytes) -> bool:
+        """Pass over these bytes if they come next."""
+        found = self._record.startswith(expected, self._at)
+        if found:
+            self._at += len(expected)
+        return found
+
     def int32(self) -> int:
         value: int = INT32.unpack_from(self._record, self._take(4))[0]
         return value

@@ -5,7 +5,7 @@ from __future__ import annotations
 import struct
 from typing import Final
 
-from raftkafka.model.zookeeper.acl import Acl, Identity
+from raftkafka.model.zookeeper.acl import OPEN_ACL, Acl, Identity
 from raftkafka.model.zookeeper.events import EventType, KeeperState, WatchedEvent
 from raftkafka.model.zookeeper.sessions import ConnectRequest, ConnectResponse
 from raftkafka.model.zookeeper.stat import Stat
@@ -58,6 +58,8 @@ def _read_acl_entry(reader: Reader) -> Acl:
 
 
 def read_acl(reader: Reader) -> tuple[Acl, ...]:
+    if reader.skips(_OPEN):
+        return OPEN_ACL  # almost all nodes have it, and it is half the work of decoding a large multi
     return reader.vector(_read_acl_entry, element_min_bytes=_ACL_MIN_BYTES)
 
 
@@ -67,6 +69,9 @@ def _write_acl_entry(acl: Acl) -> bytes:
 
 def write_acl(acl: tuple[Acl, ...]) -> bytes:
     return vector(acl, _write_acl_entry)
+
+
+_OPEN: Final = write_acl(OPEN_ACL)
 
 
 def _read_identity(reader: Reader) -> Identity:
