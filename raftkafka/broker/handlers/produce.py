@@ -48,7 +48,7 @@ class ProduceHandler:
     def __call__(self, context: RequestContext, request: Produce) -> ProduceResponse | Pending[ProduceResponse] | None:
         """Appends before it returns: the views in `request` are not touched afterwards."""
         acks = request.acks
-        if acks not in (ALL, 0, 1):
+        if not ALL <= acks <= 1:
             return ProduceResponse(
                 partitions=tuple(
                     ProducePartitionResponse(
@@ -187,5 +187,6 @@ def routes(services: Services) -> Routes:
     handler = ProduceHandler(
         replicas=services.replicas, store=services.store, clock=services.clock, has_lease=services.has_lease
     )
-    verified = TransactionalProduce(handler, replicas=services.replicas, verifier=services.verifier)
-    return {Produce: CheckingProduce(verified, replicas=services.replicas, clock=services.clock)}
+    # CPython calls a bound method faster than a callable object, and every Produce request passes all three.
+    verified = TransactionalProduce(handler.__call__, replicas=services.replicas, verifier=services.verifier)
+    return {Produce: CheckingProduce(verified.__call__, replicas=services.replicas, clock=services.clock).__call__}
