@@ -328,7 +328,8 @@ class ServerConnection(asyncio.BufferedProtocol):
         if not self._session.opened and ring.unread_bytes:
             self._choose_protocol()
         while ring.unread_bytes and not self._closing:
-            if self._full() or (has_begun and self._turns.is_due()):
+            # A job that has paused is above level 0. Its slice is new, but its responses should not wait any longer.
+            if self._full() or (has_begun and (self._job.level or self._turns.is_due())):
                 stalled = True
                 break
             has_begun = True

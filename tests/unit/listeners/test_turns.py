@@ -124,7 +124,8 @@ async def test_a_long_pipeline_ends_its_turn_and_sends_what_is_ready(clock):
 
     (client,) = sockets(1, dispatch)
     client.receive(b"".join(client.session.encode_request(1, "", Metadata())) * 200)
-    assert client.writes
+    await longest_turn(clock, lambda: client.writes)  # the first slice may end at a mark of the codec
+    assert clock.now <= TURN_S * 1.25
     assert await longest_turn(clock, lambda: not client.is_paused) <= TURN_S * 1.1
     assert clock.now == pytest.approx(200 * ITEM_S)
 
