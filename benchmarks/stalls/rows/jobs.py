@@ -15,7 +15,13 @@ from benchmarks.stalls.rows.records import delete_records, each, fetch, new_part
 from benchmarks.stalls.rows.transactions import producers
 from benchmarks.stalls.scene import PATIENCE_MS, Scene, until
 from raftkafka.model.api.committed_offsets import OffsetFetch, OffsetFetchGroup
-from raftkafka.model.api.configs import AlterableConfig, AlterConfigs, AlterConfigsResource, ResourceType
+from raftkafka.model.api.configs import (
+    AlterableConfig,
+    AlterConfigsResource,
+    AlterOperation,
+    IncrementalAlterConfigs,
+    ResourceType,
+)
 from raftkafka.model.api.group_members import JoinGroup, JoinGroupProtocol
 from raftkafka.model.api.groups import ListGroups
 from raftkafka.model.api.producers import DescribeProducers, ProducersPartition
@@ -102,13 +108,14 @@ async def _compact_one(scene: Scene) -> None:
     demand(await _first_offsets(scene, [partition]) == [1_000 * (batches - 1)], "the log is not compacted")
 
 
-async def _set_policy(scene: Scene, policy: str) -> None:
-    change = (AlterableConfig(name="cleanup.policy", value=policy),)
+async def _set_policy(scene: Scene, policy: str | None) -> None:
+    operation = AlterOperation.SET if policy else AlterOperation.DELETE
+    change = (AlterableConfig(name="cleanup.policy", operation=operation, value=policy),)
     topics = [
         AlterConfigsResource(resource_type=ResourceType.TOPIC, resource_name=name, configs=change)
         for name in scene.topics
     ]
-    await scene.operator.ask(AlterConfigs(resources=tuple(topics), timeout_ms=PATIENCE_MS))
+    await scene.operator.ask(IncrementalAlterConfigs(resources=tuple(topics), timeout_ms=PATIENCE_MS))
 
 
 async def _compact_all(scene: Scene) -> None:
@@ -120,7 +127,7 @@ async def _compact_all(scene: Scene) -> None:
         await scene.node.order("duty", "compaction")
     after = await _first_offsets(scene, scene.partitions())
     demand(all(map(operator.lt, before, after)), "the logs are not compacted")
-    await _set_policy(scene, "delete")
+    await _set_policy(scene, None)
 
 
 async def _snapshot(scene: Scene) -> None:
