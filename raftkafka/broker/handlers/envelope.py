@@ -5,6 +5,7 @@ from __future__ import annotations
 from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.handlers.controller import NodesOnly
 from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.envelope import Envelope, EnvelopeResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
@@ -23,11 +24,12 @@ class EnvelopeHandler:
         if self._controller.guard is None:
             raise ApiError(ErrorCode.SECURITY_DISABLED, "this node has no authorizer")
         try:
-            caller, request = self._envelopes.enclosed_request(envelope)
+            caller, request = await in_slices(self._envelopes.enclosed_request, envelope)
         except ProtocolError as error:
             return EnvelopeResponse(error_code=ErrorCode.INVALID_REQUEST, error_message=str(error))
         try:
-            return self._envelopes.enclose_response(request, await self._controller.handle(request, caller))
+            response = await self._controller.handle(request, caller)
+            return await in_slices(self._envelopes.enclose_response, request, response)
         except ApiError as error:
             return EnvelopeResponse(error_code=error.code, error_message=error.message)
 

@@ -11,6 +11,7 @@ from typing import Final
 
 from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.requests.pending import Pending
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.envelope import EnvelopeResponse
 from raftkafka.model.context import RequestContext
@@ -57,7 +58,7 @@ class ControllerChannel:
         if caller is None or self._controller.guard is None:
             return await send(request)
         try:
-            envelope = await send(self.envelopes.enclose_request(caller, request))
+            envelope = await send(await in_slices(self.envelopes.enclose_request, caller, request))
         except ApiError as error:
             if error.code not in _CANNOT_CHECK:
                 raise
@@ -67,7 +68,7 @@ class ControllerChannel:
             )
             return outcome if isinstance(outcome, Response) else await outcome
         assert isinstance(envelope, EnvelopeResponse)
-        return self.envelopes.enclosed_response(request, envelope)
+        return await in_slices(self.envelopes.enclosed_response, request, envelope)
 
     async def _send(self, leader: NodeId, request: Request, *, timeout_s: float, purpose: str) -> Response:
         try:
