@@ -22,8 +22,8 @@ LONG_S: Final = 0.005
 """A full collection that takes longer than this freezes its survivors."""
 MIDDLE_PER_FULL: Final = 2
 """A full collection follows so many of the middle generation. With CPython's 10, a growing node waits for 40 ms."""
-UNFROZEN_MAX: Final = 25_000
-LOOK_S: Final = 1.0
+PILE_MAX: Final = 10_000
+LOOK_S: Final = 0.1
 """CPython counts allocations minus deallocations, so young objects pile up unnoticed while they replace old ones."""
 THAW_INTERVAL_S: Final = 3_600.0
 
@@ -59,11 +59,15 @@ class Collector:
             gc.freeze()
 
     async def _run(self) -> None:
+        fewest = 0
         while True:
             for _ in range(round(THAW_INTERVAL_S / LOOK_S)):
                 await asyncio.sleep(LOOK_S)
-                if len(gc.get_objects()) > UNFROZEN_MAX:
+                unfrozen = len(gc.get_objects())
+                fewest = min(fewest, unfrozen)
+                if unfrozen > fewest + PILE_MAX:
                     gc.collect()
+                    fewest = len(gc.get_objects())
             await thaw()
 
 

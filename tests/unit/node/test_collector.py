@@ -69,15 +69,15 @@ async def test_young_objects_that_replace_old_ones_do_not_pile_up(monkeypatch):
     monkeypatch.setattr(module, "LOOK_S", 0.001)
     clock = Clock()
     clock.step_s = 2 * LONG_S
-    rows = [[number] for number in range(2 * module.UNFROZEN_MAX)]
+    rows = [[number] for number in range(2 * module.PILE_MAX)]
     collector = Collector(now=clock)
     collector.start()
     try:
         for number in range(len(rows)):
             rows[number] = [number]
-        assert len(gc.get_objects()) > module.UNFROZEN_MAX
+        assert len(gc.get_objects()) > module.PILE_MAX
         async with asyncio.timeout(10):
-            while len(gc.get_objects()) > module.UNFROZEN_MAX:
+            while len(gc.get_objects()) > module.PILE_MAX:
                 await asyncio.sleep(0.001)
     finally:
         collector.stop()
