@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from asyncio.tasks import sleep
 from collections.abc import Iterable, Sequence
 
 from raftkafka.client.admin.admin import Admin
@@ -52,6 +53,7 @@ async def report(admin: Admin, groups: Iterable[GroupDescription]) -> list[Group
     """Add committed offsets and log end offsets to each group."""
     groups = list(groups)
     committed = {each.group_id: await admin.list_consumer_group_offsets(each.group_id) for each in groups}
+    await sleep(0)  # with thousands of partitions, each step here takes tens of milliseconds
     owners = {
         each.group_id: {partition: member for member in each.members for partition in member.partitions}
         for each in groups

@@ -27,6 +27,7 @@ from raftkafka.console.api.schema import InvalidValueError, as_json, from_text, 
 from raftkafka.console.context import Context
 from raftkafka.console.streams import Streams
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
+from raftkafka.model.slices import sliced
 from raftkafka.ports.access import Caller
 
 BASE: Final = "/api/v1"
@@ -34,6 +35,7 @@ BODY_MAX_BYTES: Final = 2 << 20
 TIME_MAX_S: Final = 20.0
 QUERY_NAMES_MAX: Final = 50
 
+_encode: Final = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), allow_nan=False).encode
 _log = logging.getLogger("raftkafka.console")
 
 
@@ -108,7 +110,15 @@ class Api:
 
 
 def _text_of(answer: object) -> str:
-    return json.dumps(as_json(answer), ensure_ascii=False, separators=(",", ":"), allow_nan=False)
+    """The long lists of an answer are at its top level. They are encoded item by item, so that the work can pause."""
+
+    def encoded(value: object) -> str:
+        return f"[{','.join(map(_encode, sliced(value)))}]" if isinstance(value, list) else _encode(value)
+
+    whole = as_json(answer)
+    if not isinstance(whole, dict):
+        return encoded(whole)
+    return "{" + ",".join([f"{_encode(name)}:{encoded(value)}" for name, value in whole.items()]) + "}"
 
 
 def _parameters(pattern: Sequence[str], parts: Sequence[str]) -> Iterator[tuple[str, Any]]:
