@@ -36,6 +36,24 @@ def sliced_rows(rows: Sequence[_T]) -> Iterable[_T]:
     return rows if len(rows) <= FEW_ROWS else sliced(rows)
 
 
+def with_own_time(work: Callable[[], _T], now: Callable[[], float]) -> tuple[_T, float]:
+    """The result of `work`, and the seconds that it took without its pauses."""
+    if_due, began = PAUSE.get(), now()
+
+    def uncounted() -> None:
+        nonlocal began
+        if if_due is not None:
+            paused_at = now()
+            if_due()
+            began += now() - paused_at
+
+    token = PAUSE.set(uncounted)
+    try:
+        return work(), now() - began
+    finally:
+        PAUSE.reset(token)
+
+
 def _with_pauses(items: Iterable[_T], if_due: Callable[[], None]) -> Iterator[_T]:
     for item in items:
         yield item

@@ -21,6 +21,7 @@ from raftkafka.metadata.quotas import CONSUMER_BYTE_RATE, PRODUCER_BYTE_RATE, RE
 from raftkafka.model.api.fetch import Fetch, FetchResponse
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.context import RequestContext
+from raftkafka.model.slices import with_own_time
 from raftkafka.model.users import spellings_of
 from raftkafka.ports.probe import Probe
 
@@ -134,10 +135,9 @@ class ClientQuotas:
         quota = self.limits(context).request
         if quota is None:
             return work()
-        began = self._spent_s()
-        outcome = work()
+        outcome, spent_s = with_own_time(work, self._spent_s)
         share = QuotaOf(quota.rate / 100, quota.shares)
-        throttle_ms = self._count(context, REQUEST_PERCENTAGE, share, self._spent_s() - began)
+        throttle_ms = self._count(context, REQUEST_PERCENTAGE, share, spent_s)
         return with_throttle(outcome, throttle_ms) if throttle_ms else outcome
 
     # Fetch
