@@ -212,6 +212,9 @@ class FetchRequest:
             return respond(partition, wanted, b"")
         if limit > PIECE_BYTES:
             self._reader.check(row, replica=self._replica, rack_id=self._request.rack_id)
+            if wanted.fetch_offset < partition.log.log_start_offset:
+                # The log has forgotten which of the deleted records were aborted.
+                raise ApiError(ErrorCode.OFFSET_OUT_OF_RANGE)
         size = len(read.records)
         if read.next_offset >= end:
             self._found_bytes += size
