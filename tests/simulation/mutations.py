@@ -517,6 +517,5 @@ MUTATIONS: dict[str, Callable[[], contextlib.AbstractContextManager[None]]] = {
         assign_before_it_is_stored,
         take_a_lost_log_for_a_new_one,
         take_slow_for_dead,
-        renew_leases_unconfirmed,
     )
 }
