@@ -173,10 +173,10 @@ async def _transactions_time_out(scene: Scene) -> None:
 
 
 async def _clients_leave(scene: Scene) -> None:
-    """Each has a waiting Fetch of 100 partitions at the whole size."""
+    """Each has a waiting Fetch of 100 partitions."""
     waiting = await fetch(scene, -1, max_wait_ms=PATIENCE_MS)
     links = await scene.links("kafka", scene.crowd)
-    frame = links[0].encode(replace(waiting, partitions=waiting.partitions[: max(1, scene.size // 100)]))
+    frame = links[0].encode(replace(waiting, partitions=waiting.partitions[:100]))
     async with scene.measured():
         fetching = asyncio.gather(*[link.exchange([frame]) for link in links], return_exceptions=True)
         await scene.node.order("settle")
