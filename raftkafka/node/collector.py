@@ -63,6 +63,8 @@ class Collector:
         while True:
             for _ in range(round(THAW_INTERVAL_S / LOOK_S)):
                 await asyncio.sleep(LOOK_S)
+                if gc.get_threshold()[2] > MIDDLE_PER_FULL:
+                    continue  # a `thaw` of another task is sorting objects into the generations
                 unfrozen = len(gc.get_objects())
                 fewest = min(fewest, unfrozen)
                 if unfrozen > fewest + PILE_MAX:
