@@ -11,12 +11,13 @@ import asyncio
 import gc
 import sys
 import time
+from asyncio.tasks import sleep
 from collections.abc import Callable
 from typing import Any, Final
 
 from raftkafka.broker import background
 from raftkafka.broker.turns import in_slices
-from raftkafka.node.frozen_cycles import collect_frozen
+from raftkafka.node.frozen_cycles import collect_frozen, count_unfrozen
 
 LONG_S: Final = 0.005
 """A full collection that takes longer than this freezes its survivors."""
@@ -62,14 +63,14 @@ class Collector:
         fewest = 0
         while True:
             for _ in range(round(THAW_INTERVAL_S / LOOK_S)):
-                await asyncio.sleep(LOOK_S)
+                await sleep(LOOK_S)
                 if gc.get_threshold()[2] > MIDDLE_PER_FULL:
                     continue  # a `thaw` of another task is sorting objects into the generations
-                unfrozen = len(gc.get_objects())
+                unfrozen = count_unfrozen()
                 fewest = min(fewest, unfrozen)
                 if unfrozen > fewest + PILE_MAX:
                     gc.collect()
-                    fewest = len(gc.get_objects())
+                    fewest = count_unfrozen()
             await thaw()
 
 

@@ -14,10 +14,11 @@ from __future__ import annotations
 
 import ctypes
 import gc
+import sys
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from functools import cache, partial
-from itertools import tee
+from itertools import chain, filterfalse, tee
 from typing import Final
 
 from raftkafka.model.interpreter import suits_compiled
@@ -49,7 +50,7 @@ class _Visited:
 
 def collect_frozen(roots: Iterable[object]) -> None:
     """Collect the cycles that `roots` do not reach. The survivors are frozen. Has marks."""
-    if not suits_compiled():
+    if not suits_compiled() or sys.version_info >= (3, 14):  # 3.14 has changed the generations
         gc.unfreeze()  # the next full collection examines them in one piece
         return
     groups = _grouped(roots)
@@ -79,13 +80,23 @@ def _unreached(roots: Iterable[object], visited: _Visited) -> list[object]:
             _make_young(some)
             gc.collect(0)
         gc.unfreeze()
-        rest = gc.get_objects(2)
+        # Dead tuples are still found, because every cycle has a member of another type.
+        return list(filterfalse(tuple.__instancecheck__, chain.from_iterable(_objects_of(2))))
     finally:
         gc.freeze()
         gc.set_threshold(*thresholds)
-    # Paused work may be building a tuple, which fails if the tuple has a second reference. Dead tuples are still found,
-    # because every cycle has a member of another type.
-    return [each for each in rest if type(each) is not tuple]
+
+
+def count_unfrozen() -> int:
+    return next(map(len, _objects_of(None)))
+
+
+def _objects_of(generation: int | None) -> Iterator[list[object]]:
+    """One list of tracked objects, to be used up within one call that runs no bytecode.
+
+    Paused work or another thread may be building a tuple, which fails if it resumes while the list refers to the tuple.
+    """
+    return map(gc.get_objects, [generation])
 
 
 def _reach(roots: Iterable[object], visited: _Visited) -> Iterator[list[object]]:

@@ -8,6 +8,10 @@ from __future__ import annotations
 import subprocess
 import sys
 
+import pytest
+
+pytestmark = pytest.mark.skipif(sys.version_info >= (3, 14), reason="these interpreters unfreeze all objects at once")
+
 PRELUDE = """
 import asyncio, gc, itertools, sys, weakref
 from raftkafka.broker.turns import OF_LOOPS, Turns, in_slices
