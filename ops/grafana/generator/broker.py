@@ -229,10 +229,45 @@ _REQUESTS: Final = Row(
         ),
     ),
 )
+_FETCHES: Final = Row(
+    title="Fetch memory and pacing",
+    panels=(
+        Panel(
+            title="Memory for fetched records",
+            unit="bytes",
+            queries={
+                "{{share}}": 'raftkafka_fetch_memory_bytes{cluster="$cluster", instance="$node"}',
+                "{{share}}, limit": 'raftkafka_fetch_memory_max_bytes{cluster="$cluster", instance="$node"}',
+            },
+            description="Near the limit, responses get smaller. `fetch.memory.max.bytes` raises it.",
+            runbook="consumer-lag-growing",
+        ),
+        Panel(
+            title="Fetches that wait for memory",
+            unit="short",
+            queries={
+                "{{share}}, now": 'raftkafka_fetch_memory_waiting_requests{cluster="$cluster", instance="$node"}',
+                "{{share}}, per second": 'rate(raftkafka_fetch_memory_waits_total{cluster="$cluster", instance="$node"}[$__rate_interval])',
+            },
+            description="Waits are normal while many consumers read a backlog. Otherwise, look for slow consumers.",
+            runbook="consumer-lag-growing",
+        ),
+        Panel(
+            title="Pacing of librdkafka consumers",
+            unit="short",
+            queries={
+                "fetches per second": 'rate(raftkafka_fetch_paced_total{cluster="$cluster", instance="$node"}[$__rate_interval])',
+                "seconds per second": 'rate(raftkafka_fetch_pacing_seconds_total{cluster="$cluster", instance="$node"}[$__rate_interval])',
+            },
+            description="The node delays these consumers so that their queues do not fill. `fetch.pacing.enable` turns this off.",
+            runbook="consumer-lag-growing",
+        ),
+    ),
+)
 DASHBOARD: Final = Dashboard(
     uid="raftkafka-broker",
     title="raftkafka / Broker",
     description="The requests, replication and resources of one broker.",
     variables=(CLUSTER, Variable(name="node", label="instance", metric="raftkafka_node_info")),
-    rows=(_STATE, _REQUESTS, MACHINE, ZOOKEEPER),
+    rows=(_STATE, _REQUESTS, _FETCHES, MACHINE, ZOOKEEPER),
 )
