@@ -107,6 +107,8 @@ class Log:
         """The offset of the next truncation, and the producers below it."""
         self._reader = LogReader(disk, self._segments, self.epochs)
         self._segments.on_replaced = self._reader.forget
+        self.is_retention_put_off = False
+        """A retention check has met a running compaction."""
         self.compactor = Compactor(
             disk,
             directory,
@@ -663,8 +665,9 @@ class Log:
             StorageError: a disk operation failed.
         """
         segments, config = self._segments, self.config
-        if self.compactor.is_running:
-            return 0  # left to the next retention check
+        self.is_retention_put_off = self.compactor.is_running
+        if self.is_retention_put_off:
+            return 0
         count = retention.removable(
             segments,
             config,

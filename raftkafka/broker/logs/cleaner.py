@@ -54,6 +54,8 @@ class HoldsLogs(Protocol):
 
     async def save_cleaner_offset(self, partition: Partition) -> None: ...
 
+    async def catch_up_retention(self, partition: Partition) -> None: ...
+
     def device_failed(self, partition: Partition, error: StorageError) -> None: ...
 
 
@@ -86,6 +88,8 @@ class LogCleaner:
             if await in_slices(self._cleanable, partition) is not None and await self._clean(partition):
                 unsaved[posixpath.dirname(partition.log.directory)] = partition
                 any_cleaned = True
+            if partition.log.is_retention_put_off:  # a busy log is compacted at nearly every check
+                await self._logs.catch_up_retention(partition)
             if partition is partitions[-1] or self._clock.now_ms() - saved_ms >= CHECKPOINT_INTERVAL_MS:
                 while unsaved:
                     await self._logs.save_cleaner_offset(unsaved.popitem()[1])

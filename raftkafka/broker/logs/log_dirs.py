@@ -439,6 +439,13 @@ class LogDirs:
 
         await self._in_each(delete_in)
 
+    async def catch_up_retention(self, partition: Partition) -> None:
+        """The retention check that a compaction has put off."""
+        opened = self._dir_of.get(partition.topic_partition)
+        if opened is not None and opened.failed is None:
+            await in_slices(self._delete_segments_of, opened, [partition])
+            await opened.write_checkpoint(checkpoint.LOG_START_FILE)
+
     def _delete_some_segments(self, partition: Partition) -> int:
         try:
             return partition.log.delete_old_segments(

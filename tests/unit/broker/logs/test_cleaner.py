@@ -59,6 +59,21 @@ async def test_dirty_compacted_logs_are_compacted_and_it_is_noted(compacting):
     assert again.log.compactor.cleaned_until == partition.log.compactor.cleaned_until > 0
 
 
+async def test_retention_that_meets_a_compaction_follows_it(compacting, monkeypatch):
+    world = compacting
+    partition = await world.leading("both", cleanup_policy="compact,delete", retention_ms="1")
+    await fill(world, partition)
+    log, in_slices = partition.log, LoopWorkers.in_slices
+
+    def with_a_check(workers, work):
+        assert log.delete_old_segments(now_ms=1_000, high_watermark=partition.high_watermark) == 0
+        return in_slices(workers, work)
+
+    monkeypatch.setattr(LoopWorkers, "in_slices", with_a_check)
+    await cleaner(world).clean_all()
+    assert log.log_start_offset == log.log_end_offset
+
+
 async def test_the_cleaner_goes_on_when_the_keys_did_not_fit_into_one_pass(compacting):
     world = compacting
     partition = await world.leading("compacted", cleanup_policy="compact", min_cleanable_dirty_ratio="0.01")
