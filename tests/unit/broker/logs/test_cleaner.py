@@ -61,7 +61,7 @@ async def test_dirty_compacted_logs_are_compacted_and_it_is_noted(compacting):
 
 async def test_retention_that_meets_a_compaction_follows_it(compacting, monkeypatch):
     world = compacting
-    partition = await world.leading("both", cleanup_policy="compact,delete", retention_ms="1")
+    partition = await world.leading("both", cleanup_policy="compact,delete", retention_bytes="0")
     await fill(world, partition)
     log, in_slices = partition.log, LoopWorkers.in_slices
 
