@@ -18,7 +18,7 @@ from raftkafka.storage.producer_state import note_batch
 from raftkafka.storage.segment import Segment
 
 CHUNK_BYTES: Final = 4 << 20
-STEP_BATCHES: Final = 2_000
+STEP_BATCHES: Final = 500
 """The most batches that are checked in one turn of the event loop."""
 PAGE_BYTES: Final = 4096
 ZEROS_MIN: Final = 16

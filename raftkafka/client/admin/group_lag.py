@@ -89,5 +89,7 @@ async def log_ends(admin: Admin, partitions: Iterable[TopicPartition]) -> dict[T
         for each in topic.partitions
         if each.leader_id >= 0
     }
-    found = await admin.list_offsets({each: LATEST for each in wanted if each in led})
+    targets = {each: LATEST for each in wanted if each in led}
+    await sleep(0)  # as in `report`
+    found = await admin.list_offsets(targets)
     return {each: int(answer.offset) for each, answer in found.items()}

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from raftkafka.model.api.log_dirs import DescribeLogDirs, DescribeLogDirsResponse
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.wire.kafka.api import Api, TopicNames
 from raftkafka.wire.kafka.layout import ERROR, INT32, STRING, Field, Structure, array
 
@@ -26,18 +27,22 @@ def _results(asked: dict[str, Any], code_of: Callable[[str, str, int], ErrorCode
     """One result per replica. `code_of` takes the requested directory, the topic and the partition."""
     topics: dict[str, dict[int, dict[str, Any]]] = {}
     for directory in asked["dirs"]:
-        for topic in directory["topics"]:
-            for partition in topic["partitions"]:
+        for topic in sliced(directory["topics"]):
+            for partition in sliced_rows(topic["partitions"]):
                 code = code_of(directory["path"], topic["name"], partition)
                 topics.setdefault(topic["name"], {})[partition] = {"partition": partition, "error_code": code}
-    return {"topics": tuple([{"name": name, "partitions": tuple(rows.values())} for name, rows in topics.items()])}
+    return {
+        "topics": tuple([{"name": name, "partitions": tuple(rows.values())} for name, rows in sliced(topics.items())])
+    }
 
 
 def _answer(
     asked: dict[str, Any], response: DescribeLogDirsResponse, names: TopicNames, version: int
 ) -> dict[str, Any]:
     states = {each.log_dir: each.error_code for each in response.log_dirs}
-    current = {(one.topic, int(one.partition)): each.log_dir for each in response.log_dirs for one in each.partitions}
+    current = {
+        (one.topic, int(one.partition)): each.log_dir for each in response.log_dirs for one in sliced(each.partitions)
+    }
 
     def code_of(path: str, topic: str, partition: int) -> ErrorCode:
         if response.error_code is not ErrorCode.NONE:
