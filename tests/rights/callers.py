@@ -109,7 +109,7 @@ class KafkaCaller:
         if (received := await self._frame(sent)) is None:
             return Exchange(request, sent, b"", {CLOSED})
         response = response_class(type(request)).decode(received, version=request.version, header=True)
-        return Exchange(request, sent, received, {int(each) for each in re.findall(r"error_code=(-?[1-9]\d*)", repr(response))})  # fmt: skip
+        return Exchange(request, sent, received, {int(each) for each in re.findall(r"(?<!config_)error_code=(-?[1-9]\d*)", repr(response))})  # fmt: skip
 
     async def _empty(self, key, version):
         flexible = APIS[key].is_flexible(version)

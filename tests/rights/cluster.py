@@ -44,7 +44,9 @@ class GuardedCluster(Cluster):
 def errors_in(value):
     """The error codes anywhere in a response."""
     if dataclasses.is_dataclass(value):
-        return {code for each in dataclasses.fields(value) for code in errors_in(getattr(value, each.name))}
+        # A new topic whose configs are left out has not been refused.
+        names = [each.name for each in dataclasses.fields(value) if each.name != "topic_config_error_code"]
+        return {code for name in names for code in errors_in(getattr(value, name))}
     if isinstance(value, tuple | list):
         return {code for each in value for code in errors_in(each)}
     return {int(value)} if isinstance(value, ErrorCode) and value else set()

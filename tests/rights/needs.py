@@ -47,7 +47,7 @@ def may_know(rights, action, secret):
     if action in LISTS_ACLS and may("DESCRIBE"):
         return secret[0] in ("topic", "group", "transaction", "user")
     match secret:
-        case "topic" | "topic id", topic if action == "DeleteTopics" and may("DELETE", "TOPIC", topic):
+        case "topic" | "topic id", topic if action == "DeleteTopics" and rights.may_delete(topic):
             return True  # also where DESCRIBE is denied
         case "topic" | "topic id", topic:
             return may("DESCRIBE", "TOPIC", topic) or (action in NAMES_ANY_TOPIC and may(NAMES_ANY_TOPIC[action]))
@@ -82,11 +82,11 @@ def may_change(rights, scene, fact, before, after):
 
     def replaces(topic):
         """What belongs to a topic comes and goes with it."""
-        return may("DELETE", "TOPIC", topic) or (topic not in scene.topic_ids and creates(topic))
+        return rights.may_delete(topic) or (topic not in scene.topic_ids and creates(topic))
 
     match fact:
         case "topic", topic:
-            return (before is None or may("DELETE", "TOPIC", topic)) and (after is None or creates(topic))
+            return (before is None or rights.may_delete(topic)) and (after is None or creates(topic))
         case "partitions", topic:
             return may("ALTER", "TOPIC", topic) or replaces(topic)
         case "replicas", topic:
@@ -102,7 +102,7 @@ def may_change(rights, scene, fact, before, after):
         case "members", group:
             return may("READ", "GROUP", group)
         case "offset", group, topic:
-            is_deleted = after is None and (may("DELETE", "GROUP", group) or may("DELETE", "TOPIC", topic))
+            is_deleted = after is None and (may("DELETE", "GROUP", group) or rights.may_delete(topic))
             return is_deleted or (may("READ", "GROUP", group) and may("READ", "TOPIC", topic))
         case "transaction", name:
             return may("WRITE", "TRANSACTIONAL_ID", name)

@@ -9,7 +9,7 @@ OPERATIONS = {
     "TOPIC": "DESCRIBE READ WRITE WRITE CREATE DELETE ALTER DESCRIBE_CONFIGS ALTER_CONFIGS ALL",
     "GROUP": "DESCRIBE READ READ DELETE ALL",
     "TRANSACTIONAL_ID": "DESCRIBE WRITE ALL",
-    "CLUSTER": "DESCRIBE CREATE ALTER CLUSTER_ACTION DESCRIBE_CONFIGS ALTER_CONFIGS IDEMPOTENT_WRITE",
+    "CLUSTER": "DESCRIBE CREATE DELETE ALTER CLUSTER_ACTION DESCRIBE_CONFIGS ALTER_CONFIGS IDEMPOTENT_WRITE",
 }
 IMPLIED_BY = {"DESCRIBE": ("READ", "WRITE", "DELETE", "ALTER"), "DESCRIBE_CONFIGS": ("ALTER_CONFIGS",)}
 ELSEWHERE = "192.0.2.7"
@@ -67,6 +67,10 @@ class Rights:
         if {("DENY", operation), ("DENY", "ALL")} & given:
             return False
         return any(("ALLOW", each) in given for each in (operation, "ALL", *IMPLIED_BY.get(operation, ())))
+
+    def may_delete(self, topic):
+        """As in Apache Kafka, DELETE on the cluster covers every topic."""
+        return self.may("DELETE") or self.may("DELETE", "TOPIC", topic)
 
     def may_anything(self, kind="CLUSTER", name=CLUSTER):
         return any(self.may(each, kind, name) for each in OPERATIONS[kind].split())

@@ -153,7 +153,7 @@ class Round:
             await asyncio.sleep(self._rng.random() / 200)
             self._facts |= await scene.create_topic(topic) or {}
             if not self.rights.may("READ", "GROUP", group):  # a member that she added would block the commit
-                kept = [each for each in scene.topics if not self.rights.may("DELETE", "TOPIC", each)]
+                kept = [each for each in scene.topics if not self.rights.may_delete(each)]
                 self._facts |= await scene.create_group(group, kept[:1]) if kept else {}
             await self._look()
             await asyncio.gather(scene.delete_topics([topic]), scene.delete_group(group))
