@@ -12,7 +12,7 @@ suits_compiled = runpy.run_path(str(Path(__file__).with_name("raftkafka") / "mod
 ]
 
 COMPILED = ("record._codec", "record._sift", "client.producer._fast", "adapters._syncs", "model._frozen")
-HEADERS = ["raftkafka/record/_records.h"]
+HEADERS = sorted(str(path) for path in Path("raftkafka").rglob("_*.h"))
 LINUX_ONLY = ("adapters._syncs",)  # needs eventfd and fdatasync
 
 setup(
