@@ -18,10 +18,11 @@ from raftkafka.broker.turns import turns
 from raftkafka.listeners.authentication import SASL_APIS, ConnectionAuthentication
 from raftkafka.listeners.held_bytes import LIGHT_BYTES
 from raftkafka.listeners.hold import Hold
+from raftkafka.listeners.outlet import Outlet
 from raftkafka.listeners.read_budget import READ_MIN_BYTES
 from raftkafka.listeners.receive_ring import ReceiveRing
 from raftkafka.listeners.request_order import WRITES, is_same_api
-from raftkafka.listeners.responses import ResponseQueue, Slot, copy_tail
+from raftkafka.listeners.responses import ResponseQueue, Slot
 from raftkafka.listeners.surroundings import ConnectionSurroundings
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import ApiVersions
@@ -39,12 +40,6 @@ if TYPE_CHECKING:
 
 _LOG: Final = logging.getLogger("raftkafka.network")
 
-WRITE_MAX_BYTES: Final = 1 << 20
-TLS_WRITE_MAX_BYTES: Final = 64 << 10
-"""The size of one write. TLS encrypts all of it at once, and its buffer never shrinks."""
-TRANSPORT_MAX_BYTES: Final = 64 << 10
-"""While the transport holds more, responses stay in the queue: what the transport sends later is outside the budget."""
-
 PARTS_WAITING_MAX: Final = 20_000
 """A connection stops reading when its unanswered requests have this many partitions and topics. Decoded, they take far
 more memory than on the wire.
@@ -58,10 +53,10 @@ class ServerConnection(asyncio.BufferedProtocol):
     # Without slots, CPython reads the attributes of so large an object by a slower path.
     __slots__ = (
         "_active_at", "_address", "_admitted", "_answered", "_appending", "_appending_bytes", "_around",
-        "_authentication", "_busy_poll", "_closing", "_complaint", "_context", "_established", "_hold", "_is_closed",
+        "_authentication", "_busy_poll", "_closing", "_complaint", "_context", "_established", "_hold",
         "_is_lost", "_is_tls", "_is_turn_due", "_job", "_logging_in", "_login", "_loop", "_merging", "_muted",
-        "_muted_until", "_reads", "_responses", "_ring", "_session", "_settings", "_speaks_kafka", "_stalled", "_timer",
-        "_transport", "_transport_max_bytes", "_turn_scheduled", "_turns", "_write_max_bytes", "_writing_paused",
+        "_muted_until", "_outlet", "_reads", "_responses", "_ring", "_session", "_settings", "_speaks_kafka", "_stalled", "_timer",
+        "_transport", "_turn_scheduled", "_turns",
     )  # fmt: skip
 
     def __init__(self, surroundings: ConnectionSurroundings) -> None:
@@ -90,17 +85,19 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._job = self._turns.job()
         self._reads = surroundings.reads
         self._is_tls = surroundings.principal_of is not None
-        self._write_max_bytes = TLS_WRITE_MAX_BYTES if self._is_tls else WRITE_MAX_BYTES
-        self._transport_max_bytes = min(TRANSPORT_MAX_BYTES, self._settings.unsent_max_bytes)
+        self._outlet = Outlet(
+            self._responses,
+            is_tls=self._is_tls,
+            unsent_max_bytes=self._settings.unsent_max_bytes,
+            wake=self._schedule_turn,
+        )
         self._merging: KafkaSession | None = None
         self._admitted = False
         self._speaks_kafka = False
         self._stalled = False  # reading is paused and unread requests may wait in the ring
-        self._writing_paused = False
         self._muted: asyncio.TimerHandle | None = None  # reading resumes when it fires (KIP-219)
         self._muted_until = 0.0
         self._closing = False  # no more requests are dispatched
-        self._is_closed = False  # no more responses are sent
         self._turn_scheduled = False
         self._is_turn_due = False  # something has happened since the job began
         self._established = False
@@ -132,7 +129,7 @@ class ServerConnection(asyncio.BufferedProtocol):
             return
         self._admitted = True
         self._around.probe.connection_opened(self._around.listener)
-        transport.set_write_buffer_limits(high=self._transport_max_bytes)
+        self._outlet.attach(transport)
         self._timer = self._loop.call_later(self._settings.handshake_timeout_ms / 1000, self._on_timer)
         if self._around.arrivals is not None:
             self._context.throttled_s = self._around.arrivals.delay_s(self._address)
@@ -140,7 +137,7 @@ class ServerConnection(asyncio.BufferedProtocol):
                 self._mute()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self._is_closed = True
+        self._outlet.detach()
         if self._appending is not None or self._job.function is not None or self._has_requests_left():
             # A producer with acks=0 may close right after its last request. The connection also keeps counting against
             # the limits, so that connecting again cannot queue more work.
@@ -192,12 +189,10 @@ class ServerConnection(asyncio.BufferedProtocol):
             self._report_held()
 
     def pause_writing(self) -> None:
-        self._writing_paused = True
+        self._outlet.pause_writing()
 
     def resume_writing(self) -> None:
-        self._writing_paused = False
-        self._responses.confirm_sent()
-        self._schedule_turn()
+        self._outlet.resume_writing()
 
     def close(self) -> None:
         """Send the responses that are ready, then close."""
@@ -206,27 +201,21 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._set_stalled(True)
         self._closing = True
         if self._job.function is None and not self._answered and not self._responses.sendable_bytes:
-            self._close_transport()
+            self._outlet.close()
         else:
             self._schedule_turn()
 
-    def _close_transport(self) -> None:
-        if not self._is_closed and self._transport is not None:
-            self._is_closed = True
-            self._transport.close()
-
     def abort(self) -> None:
-        self._closing = self._is_closed = True
+        self._closing = True
         if self._appending is not None:
             self._appending.cancel()
-        if self._transport is not None:
-            self._transport.abort()
+        self._outlet.abort()
 
     # Holder
 
     @property
     def held_bytes(self) -> int:
-        unsent = 0 if self._transport is None else self._transport.get_write_buffer_size()
+        unsent = self._outlet.unsent_bytes
         # Fetched records have a budget of their own.
         reserved = 0 if self._context.fetch_account is None else self._context.fetch_account.held_bytes
         return self._ring.unread_bytes + self._appending_bytes + max(0, self._responses.bytes + unsent - reserved)
@@ -263,8 +252,7 @@ class ServerConnection(asyncio.BufferedProtocol):
             or self._hold.waiting is not None
             or self._responses.requests >= self._settings.in_flight_max
             or self._responses.parts >= PARTS_WAITING_MAX
-            or self._responses.bytes + self._writing_paused * self._transport_max_bytes
-            >= self._settings.unsent_max_bytes
+            or self._responses.bytes + self._outlet.backlog_bytes >= self._settings.unsent_max_bytes
             or (
                 self._speaks_kafka
                 and len(self._responses.slots) > 0
@@ -312,7 +300,7 @@ class ServerConnection(asyncio.BufferedProtocol):
             _LOG.exception("closing %s: its request failed by a fault of this node", self._context.client_address)
             self.abort()
         if self._closing and not self._answered and not self._responses.sendable_bytes:
-            self._close_transport()
+            self._outlet.close()
         if (
             self._is_turn_due
             or (self._stalled and self._has_requests_left())
@@ -505,14 +493,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         except Exception as error:  # noqa: BLE001 - a response that cannot be written is a handler's bug like any other
             self._on_bug(incoming, error)
             return
-        # The memory of a fetch is released when the transport holds no more than the tail of its frame.
-        reserved = response.reserved if type(response) is FetchResponse else None
-        if reserved is not None and not self._is_tls and reserved.size_bytes > LIGHT_BYTES:
-            copy_tail(frame, self._transport_max_bytes)
-        if slot is None:
-            self._responses.add(incoming, frame, reserved)
-        else:
-            self._responses.fill(slot, frame, reserved)
+        self._outlet.add(incoming, frame, response.reserved if type(response) is FetchResponse else None, slot)
 
     def _on_answer(self, slot: Slot, pending: Pending[Response]) -> None:
         """It dispatches no request, because its caller may be in the middle of changing a partition."""
@@ -549,21 +530,8 @@ class ServerConnection(asyncio.BufferedProtocol):
                 pause()
 
     def _send(self) -> None:
-        """Responses that are ready together leave in one `writelines`, and large ones in pieces."""
-        responses, transport = self._responses, self._transport
-        is_heavy = responses.bytes >= LIGHT_BYTES
-        while responses.sendable_bytes and (self._is_closed or not self._writing_paused):
-            out = responses.take(self._write_max_bytes)
-            if transport is None or self._is_closed or transport.is_closing():
-                continue
-            if len(out) == 1:
-                transport.write(out[0])
-            else:
-                transport.writelines(out)
-            if responses.reserved and not self._writing_paused:
-                responses.confirm_sent()
-            if responses.sendable_bytes:
-                pause()
+        is_heavy = self._responses.bytes >= LIGHT_BYTES
+        self._outlet.send()
         if is_heavy:
             self._report_held()
 

@@ -7,7 +7,8 @@ import pytest
 
 from raftkafka.broker.requests.pending import Pending
 from raftkafka.broker.turns import OF_LOOPS, TURN_S, Turns
-from raftkafka.listeners.connection import TLS_WRITE_MAX_BYTES, WRITE_MAX_BYTES, ServerConnection
+from raftkafka.listeners.connection import ServerConnection
+from raftkafka.listeners.outlet import TLS_WRITE_MAX_BYTES, WRITE_MAX_BYTES
 from raftkafka.listeners.read_budget import READ_MAX_BYTES, READ_MIN_BYTES, TURN_BYTES
 from raftkafka.listeners.server import BrokerServer
 from raftkafka.model.api.cluster import Metadata
