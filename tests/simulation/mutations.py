@@ -20,9 +20,9 @@ from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.fetch import request as fetch_request
 from raftkafka.broker.groups.shard import GroupShard
 from raftkafka.broker.handlers import fetch
-from raftkafka.broker.handlers.produce import PendingProduce
 from raftkafka.broker.logs.found_logs import FoundLogs
 from raftkafka.broker.membership.registration import Registration
+from raftkafka.broker.partitions.commits import PendingProduce
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.purgatory import FetchWaiters
 from raftkafka.broker.replication.fetcher import LeaderFetcher
@@ -398,7 +398,7 @@ def answer_repetitions_at_once() -> contextlib.AbstractContextManager[None]:
             def await_commit(self: PendingProduce, partition: Any, position: int, end: int) -> None:
                 original(self, partition, position, end)
                 if partition.repeats:
-                    partition.waiting_commits.discard(self._open[position][1])
+                    partition.waiting_commits.discard(self._done, position)
                     asyncio.get_running_loop().call_soon(self._done, position, ErrorCode.NONE)
 
             return await_commit

@@ -9,15 +9,13 @@ order of the log. Only a refusal may come before the outcomes of earlier appends
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from functools import partial
 from typing import Final, Generic, Protocol, TypeVar
 
 from raftkafka.broker.backlog import Backlog
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.partitions.purgatory import CommitWait
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
-from raftkafka.model.ids import LeaderEpoch, Offset
+from raftkafka.model.ids import LeaderEpoch
 from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
 from raftkafka.record.build import RECORD_OVERHEAD_MAX, encode_records
@@ -82,9 +80,7 @@ class CoordinatorLog(Generic[R]):
         if self.partition.high_watermark >= end:
             self.outcomes.add(settle, ErrorCode.NONE)
         else:
-            self.partition.waiting_commits.add(
-                CommitWait(Offset(end - 1), lambda code: self.outcomes.add(settle, code))
-            )
+            self.partition.waiting_commits.add(end - 1, self.outcomes.add, settle)
 
     async def load(self, into: Loaded) -> None:
         """Read everything below the high watermark.
@@ -134,11 +130,10 @@ class CoordinatorLog(Generic[R]):
         except ApiError as error:
             settle(told_to_clients(error.code))
             return
-        done = partial(self._settled, settle)
         if self.partition.high_watermark > appended.last_offset:
-            done(ErrorCode.NONE)
+            self._settled(settle, ErrorCode.NONE)
         else:
-            self.partition.waiting_commits.add(CommitWait(appended.last_offset, done))
+            self.partition.waiting_commits.add(appended.last_offset, self._settled, settle)
 
     def _settled(self, settle: Settle, code: ErrorCode) -> None:
         if code is ErrorCode.NONE and not self._has_lease():

@@ -15,13 +15,13 @@ from typing import Final
 from raftkafka.broker.fetch.delayed import DelayedFetch
 from raftkafka.broker.fetch.lane import Lane
 from raftkafka.broker.fetch.memory import FetchMemory
-from raftkafka.broker.fetch.reader import FetchReader, diverging
+from raftkafka.broker.fetch.reader import FetchReader
 from raftkafka.broker.fetch.replica_selector import RackAwareReplicaSelector
 from raftkafka.broker.fetch.request import FetchRequest
 from raftkafka.broker.fetch.session import FetchRow, FetchSession, Topics
 from raftkafka.broker.fetch.sessions import FetchSessions
 from raftkafka.broker.handlers.controller import NodesOnly
-from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.replication.progress import note_idle, note_progress
 from raftkafka.broker.requests.pending import Pending
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.turns import in_reserved_slices, in_slices
@@ -31,12 +31,11 @@ from raftkafka.model.api.fetch import Fetch, FetchResponse
 from raftkafka.model.consumer_pace import ConsumerPace, is_librdkafka
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import NO_NODE, TopicIdPartition
+from raftkafka.model.ids import NO_NODE
 from raftkafka.model.settings.values import ReplicaSelector, Settings
-from raftkafka.model.slices import sliced, sliced_rows
+from raftkafka.model.slices import sliced
 from raftkafka.ports.probe import NullProbe, Probe
 from raftkafka.replica.fetch_session import FINAL_EPOCH, NO_SESSION
-from raftkafka.replica.leader import LeaderState
 
 BY_ID_FROM: Final = 13
 """The first version of Kafka's Fetch that has topic ids instead of names."""
@@ -88,9 +87,9 @@ class FetchHandler:
             self._sessions.close(session)
             return self(context, replace(request, session_id=NO_SESSION, session_epoch=FINAL_EPOCH, forgotten=()))
         if request.replica_id != NO_NODE:
-            self._note_progress(session, request)
+            note_progress(self.reader.replicas, session, request)
         if not whole and (idle := session.rounds.due(session.rows.values(), now)):
-            self._look_at(idle, session, request)
+            _look_at(idle, session, request)
         fetch = FetchRequest(self.reader, context, request, session, self.memory.reservation(context))
         try:
             return self._begin(fetch, now)
@@ -148,51 +147,14 @@ class FetchHandler:
             return ErrorCode.STALE_BROKER_EPOCH
         return ErrorCode.NONE
 
-    def _note_progress(self, session: FetchSession, request: Fetch) -> None:
-        """Record the follower's progress from its fetch offsets, in partitions where the logs agree up to that offset."""
-        for wanted in sliced_rows(request.partitions):
-            key = TopicIdPartition(wanted.topic_id, wanted.partition)
-            partition = self.reader.replicas.get(key)
-            if partition is not None and partition.leader is not None and key in session.rows:
-                self._note(session.rows[key], partition, partition.leader, request)
 
-    def _note(self, row: FetchRow, partition: Partition, leader: LeaderState, request: Fetch) -> None:
-        wanted = row.asked
-        if (
-            partition.offline is not None
-            or wanted.current_leader_epoch != partition.leader_epoch
-            or request.replica_id not in leader.replicas
-        ):
-            return
-        if wanted.fetch_offset > partition.log.log_end_offset or diverging(partition, wanted) is not None:
-            return
-        row.noted_epoch = partition.leader_epoch
-        partition.on_replica_fetch(
-            request.replica_id,
-            fetch_offset=wanted.fetch_offset,
-            flushed_offset=wanted.flushed_offset,
-            broker_epoch=request.replica_epoch,
-            log_start_offset=wanted.log_start_offset,
-        )
-
-    def _look_at(self, rows: Sequence[FetchRow], session: FetchSession, request: Fetch) -> None:
-        """Treat unlisted partitions as requested again: the follower is alive and at the same offset."""
-        for row in sliced(rows):
-            partition = row.partition
-            if partition is None:
-                continue
+def _look_at(rows: Sequence[FetchRow], session: FetchSession, request: Fetch) -> None:
+    """Check partitions that the request does not list."""
+    for row in sliced(rows):
+        if (partition := row.partition) is not None:
             if partition.log.log_start_offset != row.sent_log_start:
                 session.due[row] = None
-            leader = partition.leader
-            if leader is None:
-                continue
-            follower = leader.follower(request.replica_id)
-            if follower is not None and follower.fetch_offset >= 0 and row.noted_epoch == partition.leader_epoch:
-                partition.on_replica_waits(request.replica_id, broker_epoch=request.replica_epoch)
-            else:
-                # The follower may have learned of its replica before this node did. Its fetch offset was then not
-                # recorded, and it will not resend it until records arrive.
-                self._note(row, partition, leader, request)
+            note_idle(row, partition, request)
 
 
 def _topics_in(kafka_version: int) -> Topics:

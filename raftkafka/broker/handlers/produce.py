@@ -6,29 +6,25 @@ under `log.flush.policy=group` means synced on every in-sync replica (I1).
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable
-from functools import partial
 from typing import Final
 
 from raftkafka.broker.handlers.produce_checks import CheckedPartition, CheckingProduce
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.partitions.commits import PendingProduce, PendingProduces
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.partitions.purgatory import WAIT_MAX_S, CommitWait
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.requests.pending import Pending
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.transactions.producing import TransactionalProduce
-from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.produce import Produce, ProducePartition, ProducePartitionResponse, ProduceResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import Offset, TopicIdPartition
+from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.slices import sliced_rows
 from raftkafka.ports.clock import Clock
 
 ALL: Final = -1
-UNKNOWN_OUTCOME: Final = "appended, but not known to be committed: the outcome is unknown"
 
 
 class ProduceHandler:
@@ -44,6 +40,7 @@ class ProduceHandler:
         self._store = store
         self._clock = clock
         self._has_lease = has_lease
+        self._waiting = PendingProduces(has_lease)
 
     def __call__(self, context: RequestContext, request: Produce) -> ProduceResponse | Pending[ProduceResponse] | None:
         """Appends before it returns: the views in `request` are not touched afterwards."""
@@ -71,7 +68,7 @@ class ProduceHandler:
                 continue
             if acks == ALL and partition.high_watermark < partition.log.log_end_offset:
                 # Before the next mark: during a pause the batch may be committed, or truncated by a new leader.
-                pending = pending or PendingProduce(responses, self._has_lease)
+                pending = pending or PendingProduce(responses, self._waiting)
                 pending.await_commit(partition, position, partition.log.log_end_offset)
         if acks == 0:
             context.unanswered = next((each.error_code for each in responses if each.error_code), ErrorCode.NONE)
@@ -126,61 +123,6 @@ class ProduceHandler:
             current_leader=state.leader,
             current_leader_epoch=state.leader_epoch,
         )
-
-
-class PendingProduce:
-    """The answer to one request while some of its batches wait for their commit."""
-
-    __slots__ = ("_answer", "_has_lease", "_open", "_responses", "_timer")
-
-    def __init__(self, responses: list[ProducePartitionResponse], has_lease: Callable[[], bool]) -> None:
-        self._responses = responses
-        self._has_lease = has_lease
-        self._open: dict[int, tuple[Partition, CommitWait]] = {}
-        self._answer: Pending[ProduceResponse] | None = None
-        self._timer: asyncio.TimerHandle | None = None
-
-    def await_commit(self, partition: Partition, position: int, end: Offset) -> None:
-        """Wait for the high watermark of `partition` to reach `end`. It must still be below it."""
-        wait = CommitWait(Offset(end - 1), partial(self._done, position))
-        self._open[position] = (partition, wait)
-        partition.waiting_commits.add(wait)
-
-    def start(self, timeout_s: float) -> ProduceResponse | Pending[ProduceResponse]:
-        if not self._open:
-            return ProduceResponse(partitions=tuple(self._responses))
-        loop = asyncio.get_running_loop()
-        self._answer = Pending()
-        self._timer = loop.call_later(min(timeout_s, WAIT_MAX_S), in_slices, self._expire)
-        return self._answer
-
-    def _done(self, position: int, code: ErrorCode) -> None:
-        del self._open[position]
-        if code is ErrorCode.NONE and not self._has_lease():
-            # The lease expired while the batch waited for a sync: another broker may already lead (I2).
-            code = ErrorCode.NOT_LEADER_OR_FOLLOWER
-        if code is not ErrorCode.NONE:
-            self._fail(position, code)
-        if not self._open and self._answer is not None:
-            assert self._timer is not None
-            self._timer.cancel()
-            self._answer.set_result(ProduceResponse(partitions=tuple(self._responses)))
-
-    def _fail(self, position: int, code: ErrorCode) -> None:
-        response = self._responses[position]
-        self._responses[position] = ProducePartitionResponse(
-            topic_id=response.topic_id, partition=response.partition, error_code=code, error_message=UNKNOWN_OUTCOME
-        )
-
-    def _expire(self) -> None:
-        """Time out the request. The batches stay in the log and may still be committed, so the outcome is unknown
-        (I18).
-        """
-        for position in sliced_rows(list(self._open)):
-            if position in self._open:
-                partition, wait = self._open[position]
-                partition.waiting_commits.discard(wait)
-                self._done(position, ErrorCode.REQUEST_TIMED_OUT)
 
 
 def routes(services: Services) -> Routes:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
-from typing import Final, Protocol
+from typing import Any, Final, Protocol, TypeVar
 
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import Offset
@@ -17,18 +17,13 @@ WAIT_MAX_S: Final = 60.0
 """Caps every request's wait, because the node may not notice that a client is gone."""
 
 
-class CommitWait:
-    """One appended batch that waits until the high watermark has passed it."""
+_T = TypeVar("_T")
+_Wait = tuple[int, Callable[[Any, ErrorCode], None], Any]
+"""The arguments of `CommitQueue.add`. A plain tuple, because every batch of a replicated topic needs one."""
 
-    __slots__ = ("last_offset", "on_done")
-
-    def __init__(self, last_offset: Offset, on_done: Callable[[ErrorCode], None]) -> None:
-        self.last_offset = last_offset
-        self.on_done = on_done
-
-
-_NEVER_USED: Final[deque[CommitWait]] = deque()
+_NEVER_USED: Final[deque[_Wait]] = deque()
 """Stays empty. A deque takes 760 bytes, and most replicas never have a waiting batch."""
+_NONE: Final = ErrorCode.NONE
 
 
 class CommitQueue:
@@ -42,29 +37,31 @@ class CommitQueue:
     def __len__(self) -> int:
         return len(self._queue)
 
-    def add(self, wait: CommitWait) -> None:
+    def add(self, last_offset: int, on_done: Callable[[_T, ErrorCode], None], token: _T) -> None:
+        """Call `on_done(token, code)` when the high watermark has passed `last_offset`, or the wait has failed."""
         if self._queue is _NEVER_USED:
             self._queue = deque()
-        self._queue.append(wait)
+        self._queue.append((last_offset, on_done, token))
 
     def complete(self, high_watermark: Offset) -> None:
         """Answer every batch that lies wholly below the high watermark."""
         queue = self._queue
-        while queue and queue[0].last_offset < high_watermark:
-            queue.popleft().on_done(ErrorCode.NONE)
+        while queue and queue[0][0] < high_watermark:
+            _, on_done, token = queue.popleft()
+            on_done(token, _NONE)
 
     def fail(self, code: ErrorCode) -> None:
         """Answer every batch with `code`."""
         queue, self._queue = self._queue, _NEVER_USED
-        for wait in queue:
-            wait.on_done(code)
+        for _, on_done, token in queue:
+            on_done(token, code)
 
-    def discard(self, wait: CommitWait) -> None:
+    def discard(self, on_done: Callable[[_T, ErrorCode], None], token: _T) -> None:
         """Remove a wait that has timed out."""
-        try:
-            self._queue.remove(wait)
-        except ValueError:
-            return
+        for at, wait in enumerate(self._queue):
+            if wait[2] == token and wait[1] == on_done:
+                del self._queue[at]
+                return
 
 
 class Watcher(Protocol):

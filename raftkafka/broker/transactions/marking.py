@@ -14,7 +14,6 @@ from typing import Final, Protocol, cast
 from raftkafka.broker import background
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.partitions.purgatory import CommitWait
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.transactions import (
@@ -89,7 +88,7 @@ class MarkerWriter:
             outcome.set_result(error.code)
             return outcome
 
-        def done(code: ErrorCode) -> None:
+        def done(is_new: bool, code: ErrorCode) -> None:
             # A repeated marker must not end the offsets of the producer's next transaction.
             if code is ErrorCode.NONE and is_new:
                 self._on_marked(key, request.producer_id, commits=request.committed)
@@ -98,9 +97,9 @@ class MarkerWriter:
 
         last_offset = Offset(partition.log.log_end_offset - 1)
         if partition.high_watermark > last_offset:
-            done(ErrorCode.NONE)
+            done(is_new, ErrorCode.NONE)
         else:
-            partition.waiting_commits.add(CommitWait(last_offset, done))
+            partition.waiting_commits.add(last_offset, done, is_new)
         return outcome
 
     def _append(self, partition: Partition, request: TxnMarker, wanted: MarkedPartition) -> bool:

@@ -295,3 +295,15 @@ async def test_the_fate_of_a_batch_during_a_pause_reaches_the_response(world, sh
     response = context.run(handler, RequestContext(listener="", client_address=""), request)
     assert response.partitions[0].error_code is expected
     assert len(marks) > FEW_ROWS
+
+
+async def test_each_waiting_request_times_out_at_its_own_deadline(world, shared):
+    loop, ended = asyncio.get_running_loop(), {}
+    began = loop.time()
+    for timeout_ms in (900, 300, 600):
+        world.send(shared, timeout_ms=timeout_ms).listen(
+            lambda _, ms=timeout_ms: ended.update({ms: loop.time() - began})
+        )
+    await asyncio.sleep(1)
+    assert ended == pytest.approx({300: 0.3, 600: 0.6, 900: 0.9})
+    assert len(shared.waiting_commits) == 0

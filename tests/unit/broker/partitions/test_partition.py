@@ -7,7 +7,6 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.broker.partitions.purgatory import CommitWait
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, ErrorCode, StorageError
 
 
@@ -25,7 +24,7 @@ def append(world, partition, *, epoch: int = -1, needs_isr: bool = True):
 
 def wait_for(partition, offset: int) -> list[ErrorCode]:
     codes: list[ErrorCode] = []
-    partition.waiting_commits.add(CommitWait(offset, codes.append))
+    partition.waiting_commits.add(offset, list.append, codes)
     return codes
 
 

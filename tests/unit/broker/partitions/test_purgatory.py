@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from raftkafka.broker.partitions.purgatory import CommitQueue, CommitWait, FetchWaiters
+from raftkafka.broker.partitions.purgatory import CommitQueue, FetchWaiters
 from raftkafka.model.errors import ErrorCode
 
 
@@ -18,7 +18,7 @@ def test_exactly_what_lies_below_the_watermark_is_answered_in_order(sizes, water
         offset += size
         last = offset - 1
         lasts.append(last)
-        queue.add(CommitWait(last, lambda code, last=last: done.append((last, code))))
+        queue.add(last, lambda last, code: done.append((last, code)), last)
     highest = 0
     for watermark in watermarks:
         queue.complete(watermark)
@@ -31,10 +31,9 @@ def test_exactly_what_lies_below_the_watermark_is_answered_in_order(sizes, water
 
 def test_a_discarded_wait_is_not_answered():
     queue, done = CommitQueue(), []
-    wait = CommitWait(3, done.append)
-    queue.add(wait)
-    queue.discard(wait)
-    queue.discard(wait)
+    queue.add(3, list.append, done)
+    queue.discard(list.append, done)
+    queue.discard(list.append, done)
     queue.complete(10)
     queue.fail(ErrorCode.UNKNOWN_SERVER_ERROR)
     assert done == []

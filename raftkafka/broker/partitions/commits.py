@@ -1,0 +1,112 @@
+"""Produce requests with acks=all whose batches are appended, but not committed yet.
+
+Layer 3. Invariants: a batch is acknowledged only if this broker holds its lease when the batch is committed (I2). A batch
+that is not known to be committed is reported with an unknown outcome (I18).
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from math import inf
+from typing import Final
+
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
+from raftkafka.broker.requests.pending import Pending
+from raftkafka.broker.turns import in_slices
+from raftkafka.model.api.produce import ProducePartitionResponse, ProduceResponse
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.slices import sliced_rows
+
+UNKNOWN_OUTCOME: Final = "appended, but not known to be committed: the outcome is unknown"
+
+TIMEOUT_STEP_S: Final = 0.02
+"""The waiting requests are searched for expired ones at most this often."""
+
+_NONE: Final = ErrorCode.NONE
+
+
+class PendingProduces:
+    """The waiting requests of a broker. They share one timer, because nearly all of them end long before their deadline."""
+
+    __slots__ = ("_due_at", "_loop", "_timer", "deadlines", "has_lease")
+
+    def __init__(self, has_lease: Callable[[], bool]) -> None:
+        self.has_lease = has_lease
+        self.deadlines: dict[PendingProduce, float] = {}
+        self._loop = asyncio.get_running_loop()
+        self._timer: asyncio.TimerHandle | None = None
+        self._due_at = inf
+
+    def add(self, request: PendingProduce, timeout_s: float) -> None:
+        deadline = self.deadlines[request] = self._loop.time() + (min(WAIT_MAX_S, timeout_s))
+        if deadline < self._due_at:
+            self._wake_at(deadline)
+
+    def _wake_at(self, due_at: float) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        self._due_at = due_at
+        self._timer = self._loop.call_at(due_at, in_slices, self._expire, due_at)
+
+    def _expire(self, due_at: float) -> None:
+        now, earliest = max(due_at, self._loop.time()), inf  # a timer may fire slightly early
+        if due_at == self._due_at:
+            self._timer, self._due_at = None, inf
+        for request in sliced_rows(list(self.deadlines)):
+            deadline = self.deadlines.get(request, inf)
+            if deadline <= now:
+                request.expire()
+            elif deadline < earliest:
+                earliest = deadline
+        if (due_at := max(earliest, now + TIMEOUT_STEP_S)) < self._due_at:
+            self._wake_at(due_at)
+
+
+class PendingProduce:
+    """The answer to one request while some of its batches wait for their commit."""
+
+    __slots__ = ("_all", "_answer", "_open", "_responses")
+
+    def __init__(self, responses: list[ProducePartitionResponse], waiting: PendingProduces) -> None:
+        self._responses = responses
+        self._all = waiting
+        self._open: dict[int, Partition] = {}
+        self._answer: Pending[ProduceResponse] | None = None
+
+    def await_commit(self, partition: Partition, position: int, end: int) -> None:
+        """Row `position` waits for the high watermark of `partition` to reach `end`. It must still be below it."""
+        self._open[position] = partition
+        partition.waiting_commits.add(end - 1, self._done, position)
+
+    def start(self, timeout_s: float) -> ProduceResponse | Pending[ProduceResponse]:
+        if not self._open:
+            return ProduceResponse(partitions=tuple(self._responses))
+        self._answer = Pending()
+        self._all.add(self, timeout_s)
+        return self._answer
+
+    def expire(self) -> None:
+        """Time out the request. The batches stay in the log and may still be committed."""
+        for position in sliced_rows(list(self._open)):
+            if (partition := self._open.get(position)) is not None:
+                partition.waiting_commits.discard(self._done, position)
+                self._done(position, ErrorCode.REQUEST_TIMED_OUT)
+
+    def _done(self, position: int, code: ErrorCode) -> None:
+        del self._open[position]
+        if code is not _NONE:
+            self._fail(position, code)
+        elif not self._all.has_lease():
+            # The lease expired while the batch waited for a sync: another broker may already lead.
+            self._fail(position, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+        if not self._open and self._answer is not None:
+            del self._all.deadlines[self]
+            self._answer.set_result(ProduceResponse(partitions=tuple(self._responses)))
+
+    def _fail(self, position: int, code: ErrorCode) -> None:
+        response = self._responses[position]
+        self._responses[position] = ProducePartitionResponse(
+            topic_id=response.topic_id, partition=response.partition, error_code=code, error_message=UNKNOWN_OUTCOME
+        )

@@ -1,0 +1,58 @@
+"""The leader's side of replication: records how far a follower is, from the rows of its fetch session.
+
+Layer 3. Invariant: a fetch offset counts as progress only in the leader's current epoch, and only if both logs agree up
+to that offset (I3).
+"""
+
+from __future__ import annotations
+
+from raftkafka.broker.fetch.reader import diverging
+from raftkafka.broker.fetch.session import FetchRow, FetchSession
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.model.api.fetch import Fetch
+from raftkafka.model.slices import sliced_rows
+
+
+def note_progress(replicas: ReplicaTable, session: FetchSession, request: Fetch) -> None:
+    """Record the positions that a follower's request lists."""
+    rows = session.rows
+    for wanted in sliced_rows(request.partitions):
+        row = rows.get((wanted.topic_id, wanted.partition))
+        if row is not None and (partition := replicas.get(row.key)) is not None:
+            _note(row, partition, request)
+
+
+def note_idle(row: FetchRow, partition: Partition, request: Fetch) -> None:
+    """Treat an unlisted partition as requested again: the follower is alive and at the same offset."""
+    leader = partition.leader
+    follower = None if leader is None else leader.follower(request.replica_id)
+    if follower is None:
+        return
+    if follower.fetch_offset >= 0 and row.noted_epoch == partition.leader_epoch:
+        partition.on_replica_waits(request.replica_id, broker_epoch=request.replica_epoch)
+    else:
+        # The follower may have learned of its replica before this node did. Its fetch offset was then not recorded, and
+        # it will not resend it until records arrive.
+        _note(row, partition, request)
+
+
+def _note(row: FetchRow, partition: Partition, request: Fetch) -> None:
+    wanted, leader = row.asked, partition.leader
+    if (
+        leader is None
+        or partition.offline is not None
+        or wanted.current_leader_epoch != partition.leader_epoch
+        or request.replica_id not in leader.replicas
+        or wanted.fetch_offset > partition.log.log_end_offset
+        or diverging(partition, wanted) is not None
+    ):
+        return
+    row.noted_epoch = partition.leader_epoch
+    partition.on_replica_fetch(
+        request.replica_id,
+        fetch_offset=wanted.fetch_offset,
+        flushed_offset=wanted.flushed_offset,
+        broker_epoch=request.replica_epoch,
+        log_start_offset=wanted.log_start_offset,
+    )
