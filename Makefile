@@ -170,12 +170,12 @@ distclean: clean ## also remove .venv and the interpreters in .pythons
 	@rm -rf $(VENV) .pythons
 
 # The target is a stamp file, because a directory's mtime changes whenever a file is added to it.
-$(VENV)/.installed: pyproject.toml setup.py $(wildcard raftkafka/record/*.[ch]) raftkafka/client/producer/_fast.c raftkafka/adapters/_syncs.c raftkafka/model/_frozen.c | $(VENV)/bin/pip
+$(VENV)/.installed: pyproject.toml setup.py $(wildcard raftkafka/*/_*.[ch] raftkafka/*/*/_*.[ch]) | $(VENV)/bin/pip
 	@echo "installing raftkafka into $(VENV)"
 	@$(PIP) install --editable .
 	@touch $@
 
-$(VENV)/.installed-dev: pyproject.toml setup.py $(wildcard raftkafka/record/*.[ch]) raftkafka/client/producer/_fast.c raftkafka/adapters/_syncs.c raftkafka/model/_frozen.c | $(VENV)/bin/pip
+$(VENV)/.installed-dev: pyproject.toml setup.py $(wildcard raftkafka/*/_*.[ch] raftkafka/*/*/_*.[ch]) | $(VENV)/bin/pip
 	@echo "installing raftkafka and its test dependencies into $(VENV)"
 	@$(PIP) install --editable '.[dev$(if $(CHROMIUM),$(COMMA)browser)]'
 	@touch $@ $(VENV)/.installed

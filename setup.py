@@ -11,9 +11,16 @@ suits_compiled = runpy.run_path(str(Path(__file__).with_name("raftkafka") / "mod
     "suits_compiled"
 ]
 
-COMPILED = ("record._codec", "record._sift", "client.producer._fast", "adapters._syncs", "model._frozen")
+COMPILED = (
+    "record._codec",
+    "record._sift",
+    "client.producer._fast",
+    "adapters._syncs",
+    "adapters._workers",
+    "model._frozen",
+)
 HEADERS = sorted(str(path) for path in Path("raftkafka").rglob("_*.h"))
-LINUX_ONLY = ("adapters._syncs",)  # needs eventfd and fdatasync
+LINUX_ONLY = ("adapters._syncs", "adapters._workers")  # they need eventfd, epoll or fdatasync
 
 setup(
     ext_modules=[

@@ -77,4 +77,5 @@ fcntl.F_FULLFSYNC, fcntl.fcntl = F_FULLFSYNC, control
 resource.getrlimit, resource.setrlimit = getrlimit, setrlimit
 setrlimit(resource.RLIMIT_NOFILE, (FILES_SOFT, None))
 sys.modules["raftkafka.adapters._syncs"] = None  # built on Linux only
+sys.modules["raftkafka.adapters._workers"] = None
 sys.addaudithook(hide_proc)

@@ -1,0 +1,34 @@
+/*
+ * A job for the threads of _workers.c. Plain C.
+ *
+ * A module puts a Job at the start of its own structure, zeroes it, sets `run`, and wraps the pointer in a capsule with
+ * the name JOB_CAPSULE. The capsule owns the structure and whatever `run` uses. The pool keeps the capsule until the job
+ * has ended or the threads have stopped, and only one thread runs a job at a time.
+ */
+
+#ifndef RAFTKAFKA_WORKERS_H
+#define RAFTKAFKA_WORKERS_H
+
+#include <stdint.h>
+
+#define JOB_CAPSULE "raftkafka.job"
+#define JOB_SCRATCH_BYTES (256 << 10)
+
+typedef enum {
+    JOB_DONE,
+    JOB_AGAIN,         /* run again after the jobs that are ready */
+    JOB_WHEN_WRITABLE, /* run again when `descriptor` is writable or has failed */
+} JobState;
+
+typedef struct Job {
+    /* It must not touch Python, and should return within a few milliseconds. `scratch` belongs to the thread. */
+    JobState (*run)(struct Job *job, uint8_t *scratch);
+    int descriptor;
+    int error; /* an errno; the pool sets it and ends the job if it cannot watch `descriptor` */
+
+    /* Only the pool uses these. */
+    struct Job *next;
+    void *capsule;
+} Job;
+
+#endif
