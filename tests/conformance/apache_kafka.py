@@ -55,17 +55,18 @@ class ApacheKafka:
         )
         run("kafka.tools.StorageTool", "format", "-t", _CLUSTER_ID, "-c", str(self._properties))
 
+    def start(self) -> subprocess.Popen[bytes]:
+        """Start the broker without waiting for it. The caller ends the process."""
+        with self._log.open("ab") as log:
+            command = [str(JAVA), "-Xmx1g", "-cp", f"{JARS}/*", "kafka.Kafka", str(self._properties)]
+            return subprocess.Popen(command, stdout=log, stderr=log)
+
     @contextlib.contextmanager
     def running(self) -> Iterator[subprocess.Popen[bytes]]:
         """Run the broker. On exit it is shut down cleanly, or killed if that takes too long."""
-        with self._log.open("ab") as log:
-            process = subprocess.Popen(
-                [str(JAVA), "-Xmx1g", "-cp", f"{JARS}/*", "kafka.Kafka", str(self._properties)],
-                stdout=log,
-                stderr=log,
-            )
+        process = self.start()
         try:
-            self._wait_until_open(process)
+            self.wait_until_open(process, self._port)
             yield process
             process.terminate()
             process.wait(STOP_S)
@@ -74,10 +75,10 @@ class ApacheKafka:
                 process.kill()
                 process.wait()
 
-    def _wait_until_open(self, process: subprocess.Popen[bytes]) -> None:
+    def wait_until_open(self, process: subprocess.Popen[bytes], port: int) -> None:
         deadline = time.monotonic() + START_S
         while True:
-            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self._port), timeout=1):
+            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port), timeout=1):
                 return
             assert process.poll() is None, self._log.read_text(encoding="utf-8", errors="replace")[-3_000:]
             assert time.monotonic() < deadline, f"Kafka does not listen within {START_S} s"

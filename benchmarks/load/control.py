@@ -1,0 +1,98 @@
+"""The requests around a run: topics, their leaders and end offsets, and producer ids. They work on both brokers."""
+
+from __future__ import annotations
+
+import socket
+import ssl
+import time
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack
+from io import BufferedReader
+from pathlib import Path
+from struct import iter_unpack, pack, unpack, unpack_from
+from typing import Final, TypeVar
+
+from benchmarks.load.script import Leaders, frame, text
+
+TIMEOUT_S: Final = 120
+_T = TypeVar("_T")
+
+
+class RefusedError(Exception):
+    """A broker has answered with an error code."""
+
+
+class Control(ExitStack):
+    """Connections to the brokers on `ports`, which have the ids 1, 2, 3 and so on."""
+
+    def __init__(self, ports: Sequence[int], authority: Path | None) -> None:
+        super().__init__()
+        self._ports = ports
+        self._tls = ssl.create_default_context(cafile=authority) if authority else None
+        self._links: dict[int, tuple[socket.socket, BufferedReader]] = {}
+
+    def create(self, topic: str, partitions: int, configs: Mapping[str, str]) -> Leaders:
+        """Create a topic with a replica on every broker. Return when all leaders serve it; they lead equal shares."""
+        count = len(self._ports)
+        body = pack(">i", 1) + text(topic) + pack(">ihi", -1, -1, partitions)
+        for index in range(partitions):
+            body += pack(f">ii{count}i", index, count, *((index + step) % count + 1 for step in range(count)))
+        body += pack(">i", len(configs)) + b"".join(text(key) + text(value) for key, value in configs.items())
+        _retry(lambda: self._change_topic(19, 2, topic, body + pack(">ib", TIMEOUT_S * 1_000, 0)))
+        leaders = {port: range(at, partitions, count) for at, port in enumerate(self._ports[:partitions])}
+        _retry(lambda: self.stored_records(topic, leaders))
+        return leaders
+
+    def delete(self, topic: str) -> None:
+        self._change_topic(20, 1, topic, pack(">i", 1) + text(topic) + pack(">i", TIMEOUT_S * 1_000))
+
+    def stored_records(self, topic: str, leaders: Leaders) -> int:
+        """The sum of the high watermarks."""
+        total = 0
+        for port, partitions in leaders.items():
+            body = pack(">ii", -1, 1) + text(topic) + pack(">i", len(partitions))
+            response = self._ask(port, 2, 1, body + b"".join(pack(">iq", index, -1) for index in partitions))
+            for _, error, _, offset in iter_unpack(">ihqq", response[8 + len(text(topic)) :]):
+                _check("ListOffsets", error)
+                total += offset
+        return total
+
+    def new_producer(self) -> int:
+        def ask() -> int:
+            _, error, producer_id, _ = unpack(">ihqh", self._ask(self._ports[0], 22, 1, pack(">hi", -1, 60_000)))
+            _check("InitProducerId", error)
+            return producer_id
+
+        return _retry(ask)
+
+    def _change_topic(self, api_key: int, version: int, topic: str, body: bytes) -> None:
+        response = self._ask(self._ports[0], api_key, version, body)
+        _check(f"The change of topic {topic}", *unpack_from(">h", response, 8 + len(text(topic))))
+
+    def _ask(self, port: int, api_key: int, version: int, body: bytes) -> bytes:
+        if port not in self._links:
+            link = socket.create_connection(("127.0.0.1", port), TIMEOUT_S)
+            if self._tls:
+                link = self._tls.wrap_socket(link, server_hostname="127.0.0.1")
+            self._links[port] = self.enter_context(link), self.enter_context(link.makefile("rb"))
+        link, reader = self._links[port]
+        link.sendall(frame(api_key, version, body))
+        (size,) = unpack(">i", reader.read(4))
+        return reader.read(size)[4:]
+
+
+def _check(what: str, error: int) -> None:
+    if error:
+        raise RefusedError(f"{what} failed with error code {error}")
+
+
+def _retry(ask: Callable[[], _T]) -> _T:
+    """Brokers refuse requests while they register, open logs or fetch their first producer ids."""
+    deadline = time.monotonic() + TIMEOUT_S
+    while True:
+        try:
+            return ask()
+        except RefusedError:
+            if time.monotonic() > deadline:
+                raise
+            time.sleep(0.05)

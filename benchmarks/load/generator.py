@@ -1,0 +1,131 @@
+"""Compiles the C program, and runs it against a topic."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import time
+from contextlib import suppress
+from functools import cache
+from hashlib import sha256
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from benchmarks.load import script
+from benchmarks.load.brokers import Brokers
+from benchmarks.load.control import Control
+from benchmarks.load.workloads import Shape
+from benchmarks.processes import compiler_s, cpu_s
+
+_SOURCES: Final = Path(__file__).parent
+_PROGRAMS: Final = _SOURCES.parents[1] / "build" / "load"
+KEPT_BYTES_MAX: Final = 128 << 20
+"""A larger topic is deleted after each round, before the kernel writes it to disk during another broker's turn."""
+
+
+class LoadError(Exception):
+    """A broker has returned an error code or an unexpected offset, or a connection has failed."""
+
+
+class Sample(NamedTuple):
+    """One run. `megabytes` are those of the batches before compression. Processor time is in cores."""
+
+    seconds: float
+    requests: int
+    megabytes: float
+    broker_cores: float
+    client_cores: float
+    compiler_cores: float
+
+    @property
+    def requests_per_s(self) -> float:
+        return self.requests / self.seconds
+
+    @property
+    def megabytes_per_s(self) -> float:
+        return self.megabytes / self.seconds
+
+
+class Load:
+    """One shape of load on one set of brokers. Its topic is created when it is first needed."""
+
+    def __init__(self, brokers: Brokers, control: Control, shape: Shape, codec: str) -> None:
+        self._brokers = brokers
+        self._control = control
+        self._shape = shape
+        self._codec = codec
+        self._topic = ""
+        self._leaders: script.Leaders = {}
+        self._batches = 0
+
+    def round(self, produce_s: float, fetch_s: float) -> dict[str, Sample]:
+        """Produce, and then fetch all that the topic holds, unless `fetch_s` is 0."""
+        samples = {"produce": self.produce(produce_s)}
+        if fetch_s:
+            samples["fetch"] = self.fetch(fetch_s)
+        if self._batches * len(script.batch_of(self._shape, self._codec)) > KEPT_BYTES_MAX:
+            self.delete_topic()
+        return samples
+
+    def produce(self, seconds: float) -> Sample:
+        if not self._topic:
+            self._topic, self._batches = f"load-{time.monotonic_ns() // 1_000_000}", 0
+            self._leaders = self._control.create(self._topic, self._shape.partitions, self._brokers.topic_configs)
+        steps = script.to_produce(
+            self._topic,
+            self._leaders,
+            self._shape,
+            codec=self._codec,
+            seconds=seconds,
+            new_producer=self._control.new_producer,
+        )
+        sample, batches = self._run("produce", steps)
+        self._batches += batches
+        acknowledged = self._batches * self._shape.records
+        if (stored := self._control.stored_records(self._topic, self._leaders)) != acknowledged:
+            raise LoadError(f"{stored} records are stored, but {acknowledged} were acknowledged")
+        return sample
+
+    def fetch(self, seconds: float) -> Sample:
+        return self._run("fetch", script.to_fetch(self._topic, self._leaders, self._shape, seconds=seconds))[0]
+
+    def delete_topic(self) -> None:
+        if self._topic:
+            self._control.delete(self._topic)
+            self._topic = ""
+            self._brokers.wait_until_idle()
+
+    def _run(self, api: str, steps: bytes) -> tuple[Sample, int]:
+        authority, pids = self._brokers.authority, self._brokers.pids
+        command = [program(tls=authority is not None), api, *([authority] if authority else [])]
+        pipe = subprocess.PIPE
+        with subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT) as process:
+            assert process.stdin is not None
+            assert process.stdout is not None
+            with suppress(BrokenPipeError), process.stdin:  # the program's output says why it has ended
+                process.stdin.write(steps)
+            said = process.stdout.readline()
+            used_s, compiled_s = sum(map(cpu_s, pids)), sum(map(compiler_s, pids))
+            said += process.stdout.read()
+            used_s, compiled_s = sum(map(cpu_s, pids)) - used_s, sum(map(compiler_s, pids)) - compiled_s
+        if process.returncode:
+            raise LoadError(f"{api}: {said.decode().removeprefix('connected').strip()}")
+        requests, batches, _, seconds, client_s = map(float, said.split()[1:])
+        megabytes = batches * len(script.batch_of(self._shape, "none")) / 1e6
+        cores = (used_s / seconds, client_s / seconds, compiled_s / seconds)
+        return Sample(seconds, int(requests), megabytes, *cores), int(batches)
+
+
+@cache
+def program(*, tls: bool) -> Path:
+    """The executable. It is compiled again when a source file has changed."""
+    digest = sha256(b"".join(path.read_bytes() for path in sorted(_SOURCES.glob("*.[ch]")))).hexdigest()[:16]
+    path = _PROGRAMS / f"{'tls' if tls else 'plain'}-{digest}"
+    if not path.exists():
+        _PROGRAMS.mkdir(parents=True, exist_ok=True)
+        new = path.with_suffix(f".{os.getpid()}")
+        options = ["-DWITH_TLS", "-lssl", "-lcrypto"] if tls else []
+        compiler = [os.environ.get("CC", "cc"), "-O2", "-Wall", "-Wextra"]
+        subprocess.run([*compiler, "-o", new, *_SOURCES.glob("*.c"), *options], check=True)
+        new.replace(path)
+    return path
