@@ -16,14 +16,10 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "_records.h"
+#include "_scan.h"
 
-#define HEADER_BYTES 61
-#define LENGTH_OVERHEAD 12
-#define TRANSACTIONAL 0x10
 #define SECTION_BYTES_MAX INT32_MAX /* a batch's length has 31 bits */
 #define FIELD_BYTES_MAX INT32_MAX
-#define NAMED_MAX 3
 #define UNLOCKED_FROM_BYTES (64 << 10) /* a shorter pass costs less than handing over the GIL */
 
 /* ---- Writing ---- */
@@ -463,60 +459,6 @@ static PyObject *read_records(PyObject *module, PyObject *arguments)
 
 /* ---- Checking: no Python object is touched, so that large sections are checked without the GIL ---- */
 
-enum { SOUND, MISNUMBERED, KEYLESS, UNTIMELY, MALFORMED };
-
-typedef struct {
-    int64_t count, last_delta, base_ms, earliest_ms, latest_ms, needs_keys;
-} Expected;
-
-typedef struct {
-    int64_t flaw, count, largest_ms;
-    int64_t indexes[NAMED_MAX], times_ms[NAMED_MAX];
-} Scan;
-
-static inline void note_flaw(Scan *found, int flaw, int64_t index, int64_t time_ms)
-{
-    if (flaw < found->flaw)
-        return;
-    if (flaw > found->flaw)
-        found->count = 0;
-    found->flaw = flaw;
-    if (found->count < NAMED_MAX) {
-        found->indexes[found->count] = index;
-        found->times_ms[found->count] = time_ms;
-    }
-    found->count++;
-}
-
-static Scan scan_section(const uint8_t *at, const uint8_t *end, const Expected *expected)
-{
-    Scan found = {.flaw = SOUND, .largest_ms = -1};
-    int64_t index, previous = -1;
-
-    for (index = 0; index < expected->count; index++) {
-        Outline record;
-        int64_t time_ms;
-        int overflows;
-        if (!outline(at, end, &record))
-            break;
-        at = record.stop;
-        if ((overflows = __builtin_add_overflow(expected->base_ms, record.time_delta, &time_ms)))
-            time_ms = record.time_delta < 0 ? INT64_MIN : INT64_MAX;
-        if (time_ms > found.largest_ms)
-            found.largest_ms = time_ms;
-        if (expected->needs_keys && !record.has_key)
-            note_flaw(&found, KEYLESS, index, time_ms);
-        else if (overflows || ((time_ms < expected->earliest_ms || time_ms > expected->latest_ms) && time_ms != -1))
-            note_flaw(&found, UNTIMELY, index, time_ms);
-        else if (record.offset_delta <= previous || record.offset_delta > expected->last_delta)
-            note_flaw(&found, MISNUMBERED, index, time_ms);
-        previous = record.offset_delta;
-    }
-    if (index < expected->count || at != end)
-        note_flaw(&found, MALFORMED, index, -1);
-    return found;
-}
-
 static PyObject *scan_result(const Scan *found)
 {
     Py_ssize_t count = found->count < NAMED_MAX ? (Py_ssize_t)found->count : NAMED_MAX, at;
@@ -583,48 +525,6 @@ static PyObject *scan(PyObject *module, PyObject *const *arguments, Py_ssize_t g
     return scan_result(&found);
 }
 
-enum { BASE_OFFSET, LENGTH, LEADER_EPOCH, MAGIC, CRC, ATTRIBUTES, LAST_DELTA, BASE_TIME, LARGEST_TIME, PRODUCER_ID,
-       PRODUCER_EPOCH, SEQUENCE, COUNT, HEADER_FIELDS };
-
-static void read_header(const uint8_t *at, int64_t *fields)
-{
-    static const int widths[HEADER_FIELDS] = {8, 4, 4, 1, 4, 2, 4, 8, 8, 8, 2, 4, 4};
-    int field, byte;
-
-    for (field = 0; field < HEADER_FIELDS; field++) {
-        uint64_t value = *at >= 0x80 && field != CRC ? UINT64_MAX : 0; /* all but the checksum have a sign */
-        for (byte = 0; byte < widths[field]; byte++)
-            value = value << 8 | *at++;
-        fields[field] = (int64_t)value;
-    }
-}
-
-/* `limits` are the arguments of ordinary_header from `message_max_bytes` to `needs_keys`. */
-static int is_ordinary(const Py_buffer *batch, const int64_t *limits, int64_t *fields)
-{
-    const uint8_t *start = batch->buf;
-    PyThreadState *unlocked;
-    Expected expected;
-    Scan found;
-
-    if (batch->len < HEADER_BYTES || batch->len > limits[0])
-        return 0;
-    read_header(start, fields);
-    if (fields[LENGTH] != batch->len - LENGTH_OVERHEAD || fields[MAGIC] != 2 || (fields[ATTRIBUTES] & ~TRANSACTIONAL) ||
-        fields[COUNT] < 1 || fields[COUNT] != fields[LAST_DELTA] + 1 ||
-        (fields[PRODUCER_ID] >= 0 && (fields[PRODUCER_EPOCH] < 0 || fields[SEQUENCE] < 0)))
-        return 0;
-    expected = (Expected){fields[COUNT], fields[LAST_DELTA], fields[BASE_TIME], 0, 0, limits[4]};
-    if (__builtin_sub_overflow(limits[1], limits[2], &expected.earliest_ms))
-        return 0;
-    if (__builtin_add_overflow(limits[1], limits[3], &expected.latest_ms))
-        expected.latest_ms = INT64_MAX;
-    unlocked = unlock_for(batch);
-    found = scan_section(start + HEADER_BYTES, start + batch->len, &expected);
-    relock(unlocked);
-    return found.flaw == SOUND && found.largest_ms == fields[LARGEST_TIME];
-}
-
 PyDoc_STRVAR(ordinary_header_doc,
              "ordinary_header(batch, message_max_bytes, now_ms, before_max_ms, after_max_ms, needs_keys)"
              " -> tuple[int, ...] | None\n\n"
@@ -634,13 +534,16 @@ static PyObject *ordinary_header(PyObject *module, PyObject *const *arguments, P
 {
     int64_t limits[5], fields[HEADER_FIELDS];
     Py_buffer batch;
+    PyThreadState *unlocked;
     PyObject *header;
     int ordinary, at;
 
     (void)module;
     if (!parse_bytes_and_numbers(arguments, given, &batch, limits, 5))
         return NULL;
-    ordinary = is_ordinary(&batch, limits, fields);
+    unlocked = unlock_for(&batch);
+    ordinary = is_ordinary(batch.buf, batch.len, &(Limits){limits[0], limits[1], limits[2], limits[3], limits[4]}, fields);
+    relock(unlocked);
     PyBuffer_Release(&batch);
     if (!ordinary)
         Py_RETURN_NONE;

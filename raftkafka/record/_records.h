@@ -1,8 +1,11 @@
 /*
- * Varints and the outline of a record, for _codec.c and _sift.c. Include it after Python.h.
+ * Varints and the outline of a record. Plain C.
  *
  * Invariants: untrusted bytes are read only below `stop` or `end`. No function touches a Python object.
  */
+
+#ifndef RAFTKAFKA_RECORDS_H
+#define RAFTKAFKA_RECORDS_H
 
 #include <stdint.h>
 
@@ -33,7 +36,7 @@ static inline uint8_t *put_varint(uint8_t *to, uint64_t rest)
 static inline int64_t unzigzag(uint64_t rest) { return (int64_t)(rest >> 1) ^ -(int64_t)(rest & 1); }
 
 /* Reads a varint. Returns false if it exceeds `bytes_max`, 64 bits or the end of the record. */
-static inline Py_ALWAYS_INLINE int get_varint(const uint8_t **from, const uint8_t *stop, int bytes_max, int64_t *value)
+static inline __attribute__((always_inline)) int get_varint(const uint8_t **from, const uint8_t *stop, int bytes_max, int64_t *value)
 {
     const uint8_t *at = *from;
     uint64_t rest = 0;
@@ -74,7 +77,7 @@ typedef struct {
 } Outline;
 
 /* Moves past a field. Returns 1, or 0 if the field is null, or -1 if it is malformed. */
-static inline Py_ALWAYS_INLINE int pass_field(const uint8_t **from, const uint8_t *stop)
+static inline __attribute__((always_inline)) int pass_field(const uint8_t **from, const uint8_t *stop)
 {
     int64_t length;
 
@@ -87,7 +90,7 @@ static inline Py_ALWAYS_INLINE int pass_field(const uint8_t **from, const uint8_
 }
 
 /* Finds the parts of the record at `at`. Returns false if it is malformed. */
-static inline Py_ALWAYS_INLINE int outline(const uint8_t *at, const uint8_t *end, Outline *record)
+static inline __attribute__((always_inline)) int outline(const uint8_t *at, const uint8_t *end, Outline *record)
 {
     int64_t length, headers;
     const uint8_t *stop;
@@ -110,3 +113,5 @@ static inline Py_ALWAYS_INLINE int outline(const uint8_t *at, const uint8_t *end
             return 0;
     return at == stop;
 }
+
+#endif
