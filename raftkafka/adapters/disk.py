@@ -26,10 +26,11 @@ import aiofiles
 from raftkafka.adapters.device_sync import sync_fully
 from raftkafka.adapters.forks import forget_in_child
 from raftkafka.adapters.open_files import NO_DESCRIPTOR, REMEDY, OpenFiles, SpareDescriptor
+from raftkafka.adapters.run_reading import read_runs
 from raftkafka.adapters.sync_threads import SyncThreads, ThreadWork, sync_files
 from raftkafka.model.errors import DiskFullError, NoDescriptorError, StartupError, StorageError, SyncFailedError
 from raftkafka.model.slices import sliced
-from raftkafka.ports.disk import Bytes, File
+from raftkafka.ports.disk import Bytes, File, RunRead, Stretch
 
 _T = TypeVar("_T")
 
@@ -103,6 +104,7 @@ class OsFile:
         "_reserved",
         "_size",
         "_synced",
+        "truncated",
     )
 
     def __init__(self, disk: OsDisk, path: str, fd: int, status: os.stat_result, *, new: bool) -> None:
@@ -117,6 +119,8 @@ class OsFile:
         self._nowait_works = _KNOWS_NOWAIT
         self._in_use = 0
         self._closed = False
+        self.truncated = bytearray(1)
+        """Set, and replaced, before the file shrinks. Regions keep the flag that was current when they were made."""
 
     @property
     def path(self) -> str:
@@ -225,6 +229,9 @@ class OsFile:
         fd = self._fd if self._fd >= 0 else self._opened()
         with _failures("truncate", self._path):
             before = os.fstat(fd)
+            if size < before.st_size:
+                self.truncated[0] = 1
+                self.truncated = bytearray(1)
             os.ftruncate(fd, size)
             if before.st_size == size:
                 # Only reserved space was released. Keep the mtime: retention uses it for records without timestamps.
@@ -254,7 +261,7 @@ class OsFile:
 
     def hold(self) -> int:
         """Return the descriptor and keep it open until `let_go`. Call only on the loop's thread."""
-        if self._closed:
+        if self._closed and not self._in_use:
             raise StorageError(f"{self._path} is closed")
         fd = self._fd if self._fd >= 0 else self._opened()
         self._in_use += 1
@@ -311,6 +318,7 @@ class OsDisk:
         self._threads = threads
         self._pool = self._new_pool()
         self._syncs = SyncThreads(threads)
+        self._readers = SyncThreads(threads, compiled=False)
         self._unsynced_directories: set[str] = set()
         forget_in_child(self)
 
@@ -523,17 +531,22 @@ class OsDisk:
         finally:
             file.let_go()
 
+    async def read_runs(self, stretches: Sequence[Stretch]) -> list[RunRead]:
+        return await read_runs(self._readers, stretches)
+
     def close(self) -> None:
         """Stop the threads after they finish their work."""
+        self._readers.close()
         self._syncs.close()
         self._pool.shutdown()
         self.spare.close()
 
     def close_descriptor(self, fd: int, size_bytes: int) -> None:
         if size_bytes >= CLOSE_OFF_LOOP_BYTES:
-            self._pool.submit(os.close, fd)
-        else:
-            os.close(fd)
+            with contextlib.suppress(RuntimeError):  # a region may outlive the pool
+                self._pool.submit(os.close, fd)
+                return
+        os.close(fd)
 
     def _directories_to_sync(self, paths: Iterable[str]) -> list[str]:
         """Return the directories to sync for new files: each file's parent, and the parent of each new directory."""

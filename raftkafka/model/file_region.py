@@ -40,13 +40,15 @@ class FileRegion:
     reference releases the file, so code that gives `descriptor` to a thread keeps the region until the thread is done.
     """
 
-    __slots__ = ("_file", "descriptor", "position", "size", "truncated", "verified_at")
+    __slots__ = ("_file", "descriptor", "position", "rules", "size", "truncated", "verified_at")
 
-    def __init__(self, file: RegionFile, position: int, size: int, verified_at: float) -> None:
+    def __init__(self, file: RegionFile, position: int, size: int, verified_at: float, rules: bytes = b"") -> None:
         self.descriptor = file.hold()
         self._file = file
         self.position = position
         self.size = size
+        self.rules = rules
+        """What the batches were verified against (`storage.runs.rules_of`)."""
         self.verified_at = verified_at
         self.truncated = file.truncated
 

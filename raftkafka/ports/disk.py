@@ -8,9 +8,18 @@ the event loop. Calls that may wait for a device (syncs, cold reads) are `async`
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Protocol
+from typing import NamedTuple, Protocol
+
+from raftkafka.model.errors import StorageError
+from raftkafka.model.file_region import FileRegion
 
 Bytes = bytes | bytearray | memoryview
+
+Run = tuple[int, int, int, int]
+"""Consecutive valid batches (`storage.runs`): their size in bytes, their first offset, the next offset, and what follows.
+
+The last is -1 for damage, 0 for a batch that reaches the end offset, or else the bytes that the next batch needs.
+"""
 
 
 class File(Protocol):
@@ -48,6 +57,21 @@ class File(Protocol):
         ...
 
     def close(self) -> None: ...
+
+
+class Stretch(NamedTuple):
+    """A part of a file that begins with a batch. `rules` come from `storage.runs.rules_of`."""
+
+    file: File
+    position: int
+    size: int
+    rules: bytes
+    may_stay: bool
+    """Whether the caller accepts a region of the file instead of bytes."""
+
+
+RunRead = tuple[Run, bytes | FileRegion] | StorageError
+"""A run with its region, or with bytes that begin with it. Bytes beyond the run have no meaning."""
 
 
 class Lock(Protocol):
@@ -161,4 +185,8 @@ class Disk(Protocol):
 
     async def read_cold(self, file: File, position: int, count: int) -> bytes:
         """`File.read`, off the loop."""
+        ...
+
+    async def read_runs(self, stretches: Sequence[Stretch]) -> list[RunRead]:
+        """Read and verify the run at the start of each stretch, off the loop. The files may be closed meanwhile."""
         ...

@@ -45,7 +45,7 @@ static inline uint64_t crc32c_word(const uint8_t *at)
 
 #ifdef CRC32C_X86
 
-#define CRC32C_STREAM_WORDS_MIN 3 /* below this, joining the streams costs more than it saves */
+#define CRC32C_STREAM_WORDS_MIN 12 /* below this, joining the streams costs more than it saves */
 #define CRC32C_STREAM_WORDS_MAX 512
 
 static int crc32c_has_instructions;
@@ -77,9 +77,21 @@ crc32c_by_instructions(uint32_t state, const uint8_t *at, size_t size)
         at += 2 * stride;
         size -= 3 * stride;
     }
+    for (; size >= 32; at += 32, size -= 32) {
+        first = _mm_crc32_u64(_mm_crc32_u64(first, crc32c_word(at)), crc32c_word(at + 8));
+        first = _mm_crc32_u64(_mm_crc32_u64(first, crc32c_word(at + 16)), crc32c_word(at + 24));
+    }
     for (; size >= 8; at += 8, size -= 8)
         first = _mm_crc32_u64(first, crc32c_word(at));
-    for (state = (uint32_t)first; size; at++, size--)
+    state = (uint32_t)first;
+    if (size >= 4) {
+        uint32_t half;
+        memcpy(&half, at, sizeof half);
+        state = _mm_crc32_u32(state, half);
+        at += 4;
+        size -= 4;
+    }
+    for (; size; at++, size--)
         state = _mm_crc32_u8(state, *at);
     return state;
 }

@@ -8,6 +8,7 @@ codec is therefore the reference, the fallback and the only source of error mess
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from raftkafka.model.interpreter import require_suitable
@@ -67,4 +68,15 @@ except ImportError:  # the module was not compiled for this interpreter
         return None
 
 
-__all__ = ["IS_COMPILED", "lay_out_records", "lay_out_values", "ordinary_header", "read_records", "read_values"]
+COMPILED: Final = ContextVar("compiled", default=True)
+"""Whether new logs use compiled code where there is some. The simulator turns this off, and runs the Python twins."""
+
+__all__ = [
+    "COMPILED",
+    "IS_COMPILED",
+    "lay_out_records",
+    "lay_out_values",
+    "ordinary_header",
+    "read_records",
+    "read_values",
+]

@@ -1,8 +1,6 @@
 """Iterates over batches that were read from disk and may be damaged.
 
-Layer 2, pure. Invariant (I15): every batch that `sound_run` accepts is complete, has a valid checksum and continues the
-preceding offsets. The checksum does not cover offset and epoch, so both are compared with their expected values. If
-compaction may have removed batches (`sparse`), offsets increase but need not be consecutive.
+Layer 2, pure. `runs` verifies the batches that are served.
 """
 
 from __future__ import annotations
@@ -14,16 +12,14 @@ from typing import Final, NamedTuple
 from crc32c import crc32c
 
 from raftkafka.model.frozen import frozen_tuple
-from raftkafka.record.header import BATCH_LENGTH_MIN, CRC_START, HEADER_BYTES, LENGTH_OVERHEAD, MAGIC
-from raftkafka.replica.epochs import EpochHistory
+from raftkafka.record.header import CRC_START, HEADER_BYTES, LENGTH_OVERHEAD, MAGIC
 
 Buffer = bytes | bytearray | memoryview
 
 BATCH_BYTES_MAX: Final = 128 << 20
 """No frame, and so no batch, is larger (`socket.request.max.bytes`). Limits the read that a damaged length causes."""
 
-_SHAPE: Final = Struct(">qiibIhi8xq")
-_WHOLE: Final = Struct(">qiibIhi8xqqhi")  # with the producer's fields
+_WHOLE: Final = Struct(">qiibIhi8xqqhi")
 _MAGIC_AT: Final = 16
 _MAGIC_BYTE: Final = bytes([MAGIC])
 
@@ -103,48 +99,6 @@ def walk(buffer: Buffer) -> Iterator[StoredBatch]:
             return
         yield batch
         position += batch.size
-
-
-class Run(NamedTuple):
-    """Consecutive valid batches that end at `stop` and before `next_offset`. `damaged` means that invalid bytes follow."""
-
-    stop: int
-    next_offset: int
-    damaged: bool
-
-
-def sound_run(
-    buffer: Buffer, start: int, *, base_offset: int, end: int, max_bytes: int, epochs: EpochHistory, sparse: bool
-) -> Run:
-    """Find the longest run of valid batches from `start` that ends below the offset `end` and fits into `max_bytes`.
-
-    The first must have `base_offset`; it may be larger than `max_bytes`. This is the inner loop of every fetch.
-    """
-    position, expected = start, base_offset
-    buffer_end = len(buffer)
-    limit = start + max_bytes
-    last = min(buffer_end - HEADER_BYTES, limit)
-    view = memoryview(buffer)
-    unpack = _SHAPE.unpack_from
-    epoch, epoch_end = epochs.span_at(expected)
-    while position <= last:
-        base, length, leader_epoch, magic, crc, _, last_delta, _ = unpack(buffer, position)
-        stop = position + length + LENGTH_OVERHEAD
-        if base != expected and not (sparse and base > expected):
-            return Run(position, expected, True)
-        if epoch_end is not None and base >= epoch_end:
-            epoch, epoch_end = epochs.span_at(base)
-        if leader_epoch != epoch or magic != MAGIC or length < BATCH_LENGTH_MIN or last_delta < 0:
-            return Run(position, expected, True)
-        if stop > buffer_end or (stop > limit and position > start):
-            break
-        if crc32c(view[position + CRC_START : stop]) != crc:
-            return Run(position, expected, True)
-        if base + last_delta >= end:
-            break
-        position = stop
-        expected = base + last_delta + 1
-    return Run(position, expected, False)
 
 
 def find_valid(buffer: Buffer, start: int, *, offset_min: int) -> StoredBatch | None:

@@ -42,8 +42,9 @@ from raftkafka.storage.compaction import Cleaned, Compactor
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.epoch_file import EpochFile
 from raftkafka.storage.open_segments import OpenSegments
+from raftkafka.storage.planned_read import PlannedRead, ReadResult
 from raftkafka.storage.producer_state import ProducerState
-from raftkafka.storage.reading import LogReader, ReadResult
+from raftkafka.storage.reading import LogReader
 from raftkafka.storage.recovery import (
     Recovered,
     RunsSteps,
@@ -421,17 +422,22 @@ class Log:
             CorruptionError: the bytes on disk are damaged.
             StorageError: a disk operation failed.
         """
-        end = self._check_range(offset, end)
-        if offset >= end:
-            return ReadResult(records=b"", first_offset=offset, next_offset=offset)
-        return self._reader.read(offset, max_bytes=max_bytes, end=end, min_one=min_one)
+        planned = self.plan_read(offset, end)
+        read = None if planned is None else planned.read_cached(max_bytes)
+        if planned is not None and read is not None and read.unfit_bytes and min_one:
+            return planned.read_cached(read.unfit_bytes)
+        return read
+
+    def plan_read(self, offset: Offset, end: Offset) -> PlannedRead | None:
+        """Locate the batches that `read` would return. None if that needs the device. Raises as `read`."""
+        return self._reader.plan(offset, self._check_range(offset, end))
 
     async def read_cold(self, offset: Offset, *, max_bytes: int, end: Offset, min_one: bool = True) -> ReadResult:
         """Like `read`, but wait for the disk off the event loop. Retry if the log is truncated meanwhile."""
         while True:
+            if self._is_closed:
+                raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, f"{self} is closed")
             below = self._check_range(offset, end)
-            if offset >= below:
-                return ReadResult(records=b"", first_offset=offset, next_offset=offset)
             changes = self._reader.changes
             try:
                 result = await self._reader.read_cold(offset, max_bytes=max_bytes, end=below, min_one=min_one)
@@ -440,7 +446,7 @@ class Log:
                 if changes == self._reader.changes:
                     raise
                 continue
-            if changes == self._reader.changes:
+            if result is not None and changes == self._reader.changes:
                 return result
 
     def _check_range(self, offset: Offset, end: Offset) -> Offset:
@@ -714,6 +720,7 @@ class Log:
         """
         self.compactor.stop()
         self._is_closed = True
+        self._reader.forget()
         writes = self.offline is None and not to_be_deleted
         try:
             if writes:

@@ -13,7 +13,8 @@ from collections.abc import Callable, Sequence
 from random import Random
 
 from raftkafka.model.errors import DiskFullError, StartupError, StorageError, SyncFailedError
-from raftkafka.ports.disk import Bytes, File
+from raftkafka.ports.disk import Bytes, File, RunRead, Stretch
+from raftkafka.storage.runs import sound_run_in_python
 from tests.simulation.loop import Incarnation
 from tests.sync_then import SyncsThen
 
@@ -478,6 +479,21 @@ class ProcessDisk(SyncsThen):
         file.check()
         await asyncio.sleep(self.host.random.uniform(0.0002, 0.004))
         return bytes(file.inode.content[position : position + count])
+
+    async def read_runs(self, stretches: Sequence[Stretch]) -> list[RunRead]:
+        """All stretches share the wait of the first. Like a real disk, it reads files that were closed meanwhile."""
+        reads: list[RunRead] = []
+        for file, position, size, rules, _ in stretches:
+            assert isinstance(file, SimFile)
+            try:
+                if reads:
+                    chunk = bytes(file.inode.content[position : position + size])
+                else:
+                    chunk = await self.read_cold(file, position, size)
+                reads.append((sound_run_in_python(chunk, rules), chunk))
+            except StorageError as error:
+                reads.append(error)
+        return reads
 
     def _fail_perhaps(self, path: str, inode: Inode | None = None) -> None:
         if self.host.sync_failures and self.host.is_failing(path):

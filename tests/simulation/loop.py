@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any
 
 from raftkafka.broker.logs import cleaner
 from raftkafka.broker.turns import FIRST_SLICE_S, OF_PROCESS, Turns
+from raftkafka.record import compiled
 
 if TYPE_CHECKING:
     from tests.simulation.network import SimNetwork
@@ -45,6 +46,7 @@ class Incarnation:
         self.context = contextvars.copy_context()
         self.context.run(OWNER.set, self)
         self.context.run(cleaner.COMPILED.set, False)
+        self.context.run(compiled.COMPILED.set, False)
         # Each look at this clock costs a third of a slice, so small work pauses here as large work does in a real node.
         self.context.run(OF_PROCESS.set, Turns(now=itertools.count(step=FIRST_SLICE_S / 3).__next__))
 

@@ -1,4 +1,4 @@
-"""A fetch that waits for records, for memory or for the disk.
+"""A fetch that waits for records, for memory or for the threads that read.
 
 Layer 3. Invariants: a fetch that waits for records holds no memory. At most one attempt of a fetch is queued or running,
 so a burst of appends costs one read.
@@ -30,7 +30,6 @@ class DelayedFetch:
     """
 
     __slots__ = (
-        "_cold",
         "_fetch",
         "_granted",
         "_is_final",
@@ -39,6 +38,7 @@ class DelayedFetch:
         "_may_read",
         "_on_answer",
         "_paused",
+        "_reading",
         "_timer",
         "_waits_for_memory",
         "_woken",
@@ -57,7 +57,7 @@ class DelayedFetch:
         self._is_queued = self._is_running = self._waits_for_memory = False
         self._timer: asyncio.TimerHandle | None = None
         self._paused: asyncio.TimerHandle | None = None
-        self._cold: asyncio.Future[FetchResponse] | None = None
+        self._reading: asyncio.Future[FetchResponse] | None = None
         self.pending: Pending[FetchResponse] = Pending(on_cancel=self._abandon)
 
     def wait(self) -> Pending[FetchResponse]:
@@ -68,12 +68,12 @@ class DelayedFetch:
         self._wait()
         return self.pending
 
-    def read_cold(self) -> Pending[FetchResponse]:
-        """The attempt has found records that are not in the page cache."""
+    def read_deferred(self) -> Pending[FetchResponse]:
+        """The attempt has found records that threads must read."""
         self._stop_waiting()
         self._is_running = True
-        self._cold = asyncio.ensure_future(self._fetch.answer_cold())
-        self._cold.add_done_callback(self._after_cold)
+        self._reading = asyncio.ensure_future(self._fetch.answer_deferred())
+        self._reading.add_done_callback(self._after_reading)
         return self.pending
 
     def wake(self) -> None:
@@ -108,8 +108,8 @@ class DelayedFetch:
             elif fetch.lacks_memory or not (is_ready or self._is_final):
                 self._is_running = False
                 self._wait()
-            elif fetch.is_cold:
-                self.read_cold()
+            elif fetch.has_deferred:
+                self.read_deferred()
             else:
                 self._deliver(fetch.answer())
         except Exception as error:  # noqa: BLE001 - a bug: the connection logs it and closes
@@ -149,8 +149,8 @@ class DelayedFetch:
             self._timer = asyncio.get_running_loop().call_later(1, self._time_is_up, waited_s)
         self.wake()
 
-    def _after_cold(self, done: asyncio.Future[FetchResponse]) -> None:
-        self._cold = None
+    def _after_reading(self, done: asyncio.Future[FetchResponse]) -> None:
+        self._reading = None
         if done.cancelled():
             self.pending.cancel()
         elif (error := done.exception()) is not None:

@@ -1,53 +1,53 @@
-"""Reads the records of one partition for a fetch, in pieces between which the work may pause.
+"""The reads that a fetch leaves to threads, and the memory that records take.
 
-Layer 3. Invariant: a result keeps at most a quarter more memory alive than its records need.
+Layer 3.
 """
 
 from __future__ import annotations
 
-from dataclasses import replace
+from collections.abc import Iterator
 from functools import cache
-from typing import Any, Final, cast
+from typing import Any, Final, NamedTuple
 
+from raftkafka.broker.fetch.session import FetchRow
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.model.ids import Offset
-from raftkafka.model.record_pieces import RecordPieces
-from raftkafka.model.slices import pause
-from raftkafka.storage.reading import ReadResult
+from raftkafka.model.api.fetch import FetchPartition
+from raftkafka.storage.planned_read import PlannedRead, ReadResult, read_off_loop
 
-PIECE_BYTES: Final = 1 << 20
-"""Checking this many bytes takes 0.2 ms in large batches, and 15 ms in the smallest ones."""
+GROUP_BYTES: Final = 16 << 20
+GROUP_READS: Final = 64
+"""One switch to a thread serves this much. The limits bound the wait of other fetches, and the work on the loop."""
 
-
-def read_records(partition: Partition, offset: Offset, *, max_bytes: int, end: Offset) -> ReadResult | None:
-    """As `Log.read` without `min_one`. Above PIECE_BYTES it may pause, so the caller checks the partition again."""
-    log, epoch = partition.log, partition.leader_epoch
-    first = _read_piece(partition, offset, max_bytes, end)
-    if first is None or max_bytes <= PIECE_BYTES or not _goes_on(first, end):
-        return first
-    pieces, last = [trimmed(first.records)[0]], first
-    left_bytes = max_bytes - len(first.records)
-    while _goes_on(last, end) and left_bytes > 0:
-        pause()
-        # A new leader may have replaced the rest of the log, and retention may have removed it.
-        is_same = partition.log is log and partition.leader_epoch == epoch and partition.offline is None
-        if not is_same or not log.log_start_offset <= last.next_offset <= log.log_end_offset:
-            break
-        piece = _read_piece(partition, last.next_offset, left_bytes, end)
-        if piece is None or not len(piece.records):
-            break
-        pieces.append(trimmed(piece.records)[0])
-        left_bytes -= len(piece.records)
-        last = piece
-    records = pieces[0] if len(pieces) == 1 else cast("bytes", RecordPieces(pieces))
-    return replace(last, records=records, first_offset=first.first_offset)
+COPY_MAX_BYTES: Final = 1 << 20
 
 
-def _read_piece(partition: Partition, offset: Offset, max_bytes: int, end: Offset) -> ReadResult | None:
-    read = partition.log.read(offset, max_bytes=min(max_bytes, PIECE_BYTES), end=end, min_one=False)
-    if read is not None and 0 < read.unfit_bytes <= max_bytes:
-        return partition.log.read(offset, max_bytes=read.unfit_bytes, end=end, min_one=False)
-    return read
+class Deferred(NamedTuple):
+    """A read of at most `size` bytes. `planned` is None if even finding the first batch needs the device."""
+
+    row: FetchRow
+    wanted: FetchPartition
+    partition: Partition
+    planned: PlannedRead | None
+    size: int
+    may_stay: bool
+    is_first: bool
+
+
+def in_groups(reads: list[Deferred]) -> Iterator[list[Deferred]]:
+    start = size = 0
+    for stop, each in enumerate(reads, 1):
+        size += each.size
+        if size >= GROUP_BYTES or stop - start >= GROUP_READS or stop == len(reads):
+            yield reads[start:stop]
+            start, size = stop, 0
+
+
+async def read_group(group: list[Deferred]) -> list[ReadResult | Exception | None]:
+    """None stands for a read that has no valid plan."""
+    plans = [each.planned for each in group]
+    wanted = [(each.planned, each.size, each.may_stay) for each in group if each.planned is not None]
+    reads = iter(await read_off_loop(wanted))
+    return [None if plan is None else next(reads) for plan in plans]
 
 
 @cache
@@ -60,16 +60,10 @@ def keep_freed_buffers() -> None:
     bytes(31 << 20)
 
 
-def _goes_on(read: ReadResult, end: Offset) -> bool:
-    return len(read.records) > 0 and read.next_offset < end and not read.ends_segment
-
-
 def trimmed(records: Any) -> tuple[Any, int]:
     """The records and the memory that they hold. A small part of a large buffer is copied."""
     size = len(records)
-    if isinstance(records, RecordPieces):
-        return records, sum([trimmed(each)[1] for each in records.buffers])
     if type(records) is not memoryview:
         return records, size
     held = len(records.obj)  # type: ignore[arg-type]
-    return (records, held) if held <= size + size // 4 else (bytes(records), size)
+    return (records, held) if held <= size + size // 4 or size > COPY_MAX_BYTES else (bytes(records), size)

@@ -1,7 +1,8 @@
 """Reads the partitions of one fetch and builds its response.
 
 Layer 3. Records are not decoded. The checksum of each batch is verified when it is read, and a partition with damaged
-bytes goes offline instead of serving them (I15). Memory is reserved before the first read.
+bytes goes offline instead of serving them (I15). Memory is reserved before the first read. An attempt reads a few
+cached bytes itself, and defers other reads to threads until it is certain that the fetch is answered (ADR 5).
 
 The work may pause between two partitions. Invariant: the entry for a partition describes one moment at which this node
 was allowed to serve it, and a row stops being due only at a moment when it has nothing to report.
@@ -14,7 +15,7 @@ from typing import Final
 
 from raftkafka.broker.fetch.memory import Reservation
 from raftkafka.broker.fetch.reader import FetchReader, aborted_in, diverging, respond
-from raftkafka.broker.fetch.records import PIECE_BYTES, keep_freed_buffers, read_records, trimmed
+from raftkafka.broker.fetch.records import Deferred, in_groups, keep_freed_buffers, read_group, trimmed
 from raftkafka.broker.fetch.session import FetchRow, FetchSession
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.throttle import ReplicaThrottle
@@ -25,7 +26,7 @@ from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, Storage
 from raftkafka.model.ids import NO_NODE, NO_OFFSET, Offset
 from raftkafka.model.slices import sliced_rows
 from raftkafka.model.topics import absent_name
-from raftkafka.storage.reading import ReadResult
+from raftkafka.storage.planned_read import PlannedRead, ReadResult
 
 RESPONSE_MAX_BYTES: Final = 55 << 20
 """Kafka's broker-side `fetch.max.bytes`: the maximum response size, regardless of the request."""
@@ -38,6 +39,12 @@ that is full examines no more than these. The others stay due.
 MISSES_MAX: Final = 16
 """A response counts as full after this many batches were too large for the rest of it. Each has cost a read."""
 
+ON_LOOP_BYTES: Final = 256 << 10
+"""A response reads this much on the event loop, which takes about as long as a switch to a thread and back."""
+
+SMALL_BYTES: Final = 16 << 10
+"""Reads up to this size always stay on the loop: deferring one takes longer than the read."""
+
 _NONE: Final = ErrorCode.NONE
 
 
@@ -46,8 +53,8 @@ class FetchRequest:
 
     __slots__ = (
         "_answers",
-        "_cold",
         "_committed",
+        "_deferred",
         "_found_bytes",
         "_held_bytes",
         "_is_cut_short",
@@ -83,8 +90,7 @@ class FetchRequest:
         self._committed = request.isolation_level == READ_COMMITTED and not session.is_follower
         self._throttle: ReplicaThrottle | None = None
         self._answers: dict[FetchRow, FetchPartitionResponse] = {}
-        self._cold: list[tuple[FetchRow, int, bool]] = []
-        """Each row with the limit of its read, and whether it comes first."""
+        self._deferred: list[Deferred] = []
         self.context = context
         self.session = session
         self.reservation = reservation
@@ -92,9 +98,9 @@ class FetchRequest:
         self.max_wait_s = request.max_wait_ms / 1000
 
     @property
-    def is_cold(self) -> bool:
-        """Whether some records are not in the page cache. The response then comes from `answer_cold`."""
-        return bool(self._cold)
+    def has_deferred(self) -> bool:
+        """Whether threads must read some of the records. The response then comes from `answer_deferred`."""
+        return bool(self._deferred)
 
     def attempt(self, *, may_read: bool = True) -> bool:
         """Read the due partitions. True if the response is ready: it has enough bytes, an error, or an update for a
@@ -130,13 +136,13 @@ class FetchRequest:
                 or (session.hurries and not self.is_whole and not len(response.records))
             )
         self.reservation.shrink(self._held_bytes)
-        if urgent or self._cold or self._is_cut_short or (self.leaves_backlog and self._replica):
+        if urgent or self._is_cut_short or (self.leaves_backlog and self._replica):
             return True
         return self._found_bytes >= request.min_bytes or 0 < limit <= self._found_bytes
 
     def discard(self) -> None:
         """Forget what the attempt has read."""
-        self._answers, self._cold = {}, []
+        self._answers, self._deferred = {}, []
         self.reservation.shrink(0)
 
     def abandon(self) -> None:
@@ -192,36 +198,34 @@ class FetchRequest:
             reservation.take(self._left_bytes)
         room = max(0, reservation.size_bytes - self._held_bytes)
         limit = min(max_bytes, room)
-        read = read_records(partition, wanted.fetch_offset, max_bytes=limit, end=end)
-        if read is not None and read.unfit_bytes and is_first:
-            # The first batch of a response may have any size.
-            limit = read.unfit_bytes
-            if limit > room and not reservation.grow(limit):
-                self.lacks_memory = True
-                return None
-            read = partition.log.read(wanted.fetch_offset, max_bytes=limit, end=end, min_one=False)
-        elif room < max_bytes and (read is None or (read.next_offset < end and not read.ends_segment)):
+        planned = partition.log.plan_read(wanted.fetch_offset, end)
+        size = limit if planned is None or limit < planned.available_bytes else planned.available_bytes
+        read = None
+        if planned is not None:
+            is_small = size <= SMALL_BYTES or self._held_bytes + size <= ON_LOOP_BYTES
+            if is_small or is_first:
+                # The first batch of a response may have any size. A read without room reports that size.
+                read = planned.read_cached(size if is_small else 0)
+            if read is not None and is_first and read.unfit_bytes > size:
+                size = read.unfit_bytes
+                if size > room and not reservation.grow(size):
+                    self.lacks_memory = True
+                    return None
+                room = max_bytes
+                read = planned.read_cached(size) if size <= ON_LOOP_BYTES else None
+            elif not is_small:
+                read = None
+        if room < max_bytes and (planned is None or room < planned.available_bytes):
             self.lacks_memory = reservation.is_allowance
             self._is_cut_short, self._left_bytes = True, 0
         if read is None:
-            limit = min(limit, PIECE_BYTES)
-            self._cold.append((row, limit, is_first))
-            self._held_bytes += limit
-            self._left_bytes -= limit
-            self._is_first = False
-            return respond(partition, wanted, b"")
-        if limit > PIECE_BYTES:
-            self._reader.check(row, replica=self._replica, rack_id=self._request.rack_id)
-            if wanted.fetch_offset < partition.log.log_start_offset:
-                # The log has forgotten which of the deleted records were aborted.
-                raise ApiError(ErrorCode.OFFSET_OUT_OF_RANGE)
+            return self._defer(row, partition, planned, size, max_bytes)
         size = len(read.records)
         if read.next_offset >= end:
             self._found_bytes += size
         else:
             self._found_bytes += max(max_bytes, size)
             self.leaves_backlog = True
-            keep_freed_buffers()
             # A read ends with its segment, so waiting would not add to it.
             self._is_cut_short = self._is_cut_short or read.ends_segment
             if not size:
@@ -231,6 +235,27 @@ class FetchRequest:
                     self._is_cut_short, self._left_bytes = True, 0
                 return None
         return self._entry(partition, wanted, read)
+
+    def _defer(
+        self, row: FetchRow, partition: Partition, planned: PlannedRead | None, size: int, max_bytes: int
+    ) -> FetchPartitionResponse:
+        """Count `size` bytes as read. The entry has no records until `answer_deferred` replaces it."""
+        # A socket reads a region later, when a new leader may have replaced records that were not committed.
+        may_stay = self.context.takes_regions and not self._replica and size > SMALL_BYTES
+        if not may_stay:
+            keep_freed_buffers()
+        self._deferred.append(Deferred(row, row.asked, partition, planned, size, may_stay, self._is_first))
+        self._held_bytes += size
+        self._left_bytes -= size
+        self._is_first = False
+        if planned is not None and size < planned.available_bytes:
+            self._found_bytes += max(max_bytes, size)
+            self.leaves_backlog = True
+        elif planned is not None and planned.reaches_end:
+            self._found_bytes += size
+        else:
+            self._is_cut_short = True
+        return respond(partition, row.asked, b"")
 
     def _entry(self, partition: Partition, wanted: FetchPartition, read: ReadResult) -> FetchPartitionResponse:
         records, held_bytes = trimmed(read.records)
@@ -317,29 +342,60 @@ class FetchRequest:
         except ApiError as error:
             return self._reader.refusal(row.asked, error.code)
 
-    async def answer_cold(self) -> FetchResponse:
-        """Read bytes that are not in the page cache off the event loop, so that other requests do not wait for the
-        disk.
-        """
-        for row, limit, is_first in self._cold:
-            if (partition := row.partition) is None or self.reservation.is_released:
-                continue
-            wanted, end = row.asked, self._end_of(partition)
-            self._held_bytes -= limit
-            try:
-                read = await partition.log.read_cold(wanted.fetch_offset, max_bytes=limit, end=end, min_one=False)
-                size = read.unfit_bytes
-                if size and is_first and self.reservation.grow(self._held_bytes + size):
-                    read = await partition.log.read_cold(wanted.fetch_offset, max_bytes=size, end=end, min_one=False)
-                # Leadership may have moved during the read, and the log may have been truncated and extended. Batches
-                # of a later epoch would hide from a follower that its log diverges below them.
-                self._reader.check(row, replica=self._replica, rack_id=self._request.rack_id)
-                self._answers[row] = self._entry(partition, wanted, read)
-                self.leaves_backlog = self.leaves_backlog or read.next_offset < end
-            except ApiError as error:
-                self._answers[row] = self._reader.refusal(wanted, error.code)
-            except (CorruptionError, StorageError) as error:
-                partition.take_offline(error)
-                self._answers[row] = self._reader.refusal(wanted, ErrorCode.KAFKA_STORAGE_ERROR)
+    async def answer_deferred(self) -> FetchResponse:
+        """Let threads read and verify the deferred records, so that other requests do not wait for that."""
+        for group in in_groups(self._deferred):
+            if self.reservation.is_released:
+                break
+            for deferred, read in zip(group, await read_group(group), strict=True):
+                await self._complete(deferred, read)
         self.reservation.shrink(self._held_bytes)
         return await in_slices(self.answer)
+
+    async def _complete(self, deferred: Deferred, read: ReadResult | Exception | None) -> None:
+        """Replace the entry of a deferred read. `read` is None if the records have yet to be located."""
+        row, wanted, partition = deferred.row, deferred.wanted, deferred.partition
+        offset, log = wanted.fetch_offset, partition.log
+        self._held_bytes -= deferred.size
+        try:
+            # Leadership may have moved during a read, and the log may have been truncated and extended. Batches of a
+            # later epoch would hide from a follower that its log diverges below them.
+            if not self._may_serve(deferred):
+                return
+            end = self._end_of(partition)
+            if deferred.planned is None or deferred.planned.is_stale:
+                read = None
+            if isinstance(read, Exception):
+                raise read
+            if read is None:
+                read = await log.read_cold(offset, max_bytes=deferred.size, end=end, min_one=False)
+                if not self._may_serve(deferred):
+                    return
+            if read.unfit_bytes and deferred.is_first and self.reservation.grow(self._held_bytes + read.unfit_bytes):
+                read = await log.read_cold(offset, max_bytes=read.unfit_bytes, end=end, min_one=False)
+                if not self._may_serve(deferred):
+                    return
+            self._answers[row] = self._entry(partition, wanted, read)
+            self.leaves_backlog = self.leaves_backlog or (
+                read.next_offset < end and (deferred.planned is None or not deferred.planned.reaches_end)
+            )
+        except ApiError as error:
+            self._answers[row] = self._reader.refusal(wanted, error.code)
+        except (CorruptionError, StorageError) as error:
+            partition.take_offline(error)
+            self._answers[row] = self._reader.refusal(wanted, ErrorCode.KAFKA_STORAGE_ERROR)
+
+    def _may_serve(self, deferred: Deferred) -> bool:
+        """False if the client has gone or has asked for something else.
+
+        Raises:
+            ApiError: as `FetchReader.check`, OFFSET_OUT_OF_RANGE.
+        """
+        row = deferred.row
+        if row.asked is not deferred.wanted or self.reservation.is_released:
+            return False
+        partition = self._reader.check(row, replica=self._replica, rack_id=self._request.rack_id)
+        if partition is deferred.partition and row.asked.fetch_offset < partition.log.log_start_offset:
+            # The log has forgotten which of the deleted records were aborted.
+            raise ApiError(ErrorCode.OFFSET_OUT_OF_RANGE)
+        return partition is deferred.partition

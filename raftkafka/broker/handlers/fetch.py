@@ -103,7 +103,7 @@ class FetchHandler:
         is_paced = self._paces and is_kafka and is_librdkafka(context.software[0])
         # Kafka answers a fetch without partitions at once.
         waits = not fetch.attempt() and fetch.max_wait_s > 0 and (bool(fetch.session.rows) or not is_kafka)
-        if not (waits or fetch.lacks_memory or fetch.is_cold):
+        if not (waits or fetch.lacks_memory or fetch.has_deferred):
             response = fetch.answer()
             if is_paced:
                 self._pace(asked_at, fetch)
@@ -117,7 +117,7 @@ class FetchHandler:
             granted=self._followers if is_follower else self._granted,
             on_answer=partial(self._pace, asked_at) if is_paced else None,
         )
-        return delayed.wait() if waits or fetch.lacks_memory else delayed.read_cold()
+        return delayed.wait() if waits or fetch.lacks_memory else delayed.read_deferred()
 
     def _on_change(self, image: Image, changes: Changes) -> None:
         topics = bool(changes.topics_created or changes.topics_deleted)

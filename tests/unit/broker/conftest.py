@@ -67,10 +67,11 @@ from raftkafka.model.ids import (
 from raftkafka.model.settings.values import FlushPolicy, Settings
 from raftkafka.model.topics import TRANSACTIONS_TOPIC
 from raftkafka.ports.consensus import NotLeaderError, VoterState
-from raftkafka.ports.disk import Bytes, File
+from raftkafka.ports.disk import Bytes, File, RunRead, Stretch
 from raftkafka.ports.peer import PeerUnavailableError
 from raftkafka.ports.probe import NullProbe
 from raftkafka.record.build import encode_values
+from raftkafka.storage.runs import sound_run
 from raftkafka.wire.native import envelope
 from tests.sync_then import SyncsThen
 
@@ -129,6 +130,11 @@ class HeldDisk(SyncsThen, OsDisk):
     async def read_cold(self, file: File, position: int, count: int) -> bytes:
         await asyncio.sleep(0)
         return file.read(position, count)
+
+    async def read_runs(self, stretches: Sequence[Stretch]) -> list[RunRead]:
+        chunks = [each.file.read(each.position, each.size) for each in stretches]
+        await asyncio.sleep(0)
+        return [(sound_run(chunk, each.rules), chunk) for chunk, each in zip(chunks, stretches, strict=True)]
 
 
 class FakeConsensus:

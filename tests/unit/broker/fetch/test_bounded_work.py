@@ -32,17 +32,6 @@ def at_marks(happen, function):
     return inside.run(function)
 
 
-async def test_a_large_read_pauses_between_its_pieces_and_joins_them(world, topics, monkeypatch):
-    for size in (10, 10, 10, 500, 10, 10):
-        world.send(topics[0], acks=1, records=world.batch(bytes(size)))
-    whole = bytes(world.ask(topics[0], 0, follower=2).partitions[0].records)
-    monkeypatch.setattr(records, "PIECE_BYTES", 200)
-    marks = []
-    read = at_marks(marks.append, lambda: records.read_records(topics[0], 0, max_bytes=1 << 20, end=6))
-    assert (bytes(read.records), read.first_offset, read.next_offset, len(marks)) == (whole, 0, 6, 3)
-    assert records.read_records(topics[0], 0, max_bytes=len(whole) - 1, end=6).next_offset == 5
-
-
 def test_a_small_part_of_a_large_buffer_does_not_keep_it_alive():
     buffer = memoryview(bytearray(1_000))
     assert records.trimmed(buffer[:100]) == (bytes(100), 100)

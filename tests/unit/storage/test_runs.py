@@ -1,0 +1,99 @@
+"""The compiled verification of runs gives the results of the Python one, in memory and from a file."""
+
+from __future__ import annotations
+
+import errno
+import os
+import random
+import struct
+import tempfile
+
+import pytest
+from crc32c import crc32c
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from raftkafka.replica.epochs import EpochHistory
+from raftkafka.storage.runs import DAMAGED, rules_of, sound_run_in_python
+from tests.example_counts import examples
+
+_runs = pytest.importorskip("raftkafka.storage._runs")
+
+PIECE_BYTES = 128 << 10
+NOISE = random.Random(1).randbytes(3 * PIECE_BYTES)
+EPOCHS = EpochHistory([(2, 0), (3, 12), (7, 15), (8, 30)])
+SIZES = st.integers(0, 700) | st.integers(PIECE_BYTES - 200, PIECE_BYTES) | st.integers(0, len(NOISE))
+
+
+def batch(base, count, size):
+    checked = struct.pack(">hi34x", 0, count - 1) + NOISE[:size]
+    return struct.pack(">qiibI", base, len(checked) + 9, EPOCHS.epoch_at(base), 2, crc32c(checked)) + checked
+
+
+@st.composite
+def logs(draw):
+    """Batches with gaps and flipped bits, and rules that they may or may not meet."""
+    content, starts = bytearray(), []
+    first = offset = draw(st.integers(0, 20))
+    for gap, count, size in draw(st.lists(st.tuples(st.sampled_from([0] * 7 + [3]), st.integers(1, 6), SIZES))):
+        starts.append(len(content))
+        content += batch(offset + gap, count, size)
+        offset += gap + count
+    if starts and draw(st.booleans()):
+        at = draw(st.integers(0, len(content) - 1) | st.sampled_from([each + n for each in starts for n in range(27)]))
+        content[at] ^= 1 << draw(st.integers(0, 7))
+    end = draw(st.just(offset) | st.integers(0, offset + 1))
+    gaps_below = draw(st.sampled_from([0, offset, max(0, offset - 1)]))
+    size = draw(st.just(len(content)) | st.integers(0, len(content)))
+    return bytes(content), size, rules_of(first, end, gaps_below, EPOCHS)
+
+
+@settings(max_examples=examples(2000), deadline=None)
+@given(logs())
+def test_the_twins_agree(log):
+    content, size, rules = log
+    run = sound_run_in_python(content[:size], rules)
+    assert _runs.sound_run(memoryview(content)[:size], rules) == run
+    with tempfile.TemporaryFile(buffering=0) as file:
+        file.write(b"abc" + content)
+        left, kept = _runs.read_runs(tuple((file.fileno(), 3, size, rules, keeps) for keeps in (False, True)))
+    assert left == (run, None)
+    assert (kept[0], kept[1][: run[0]]) == (run, content[: run[0]])
+
+
+@pytest.mark.parametrize("sound_run", [sound_run_in_python, _runs.sound_run])
+def test_every_flipped_bit_ends_the_run(sound_run):
+    first, second = batch(10, 2, 5), batch(12, 1, 9)
+    rules = rules_of(10, 13, 0, EPOCHS)
+    assert sound_run(first + second, rules)[:3] == (len(first + second), 10, 13)
+    for bit in range(8 * len(second)):
+        damaged = bytearray(second)
+        damaged[bit // 8] ^= 1 << bit % 8
+        assert sound_run(first + damaged, rules)[:3] == (len(first), 10, 12)
+
+
+def test_checksums_of_all_lengths():
+    rules = rules_of(0, 1, 0, EPOCHS)
+    for size in [*range(900), *range(12_200, 12_400)]:
+        assert _runs.sound_run(batch(0, 1, size), rules)[0] == 61 + size
+
+
+def test_a_file_that_ends_early_is_damaged_and_a_failed_read_is_reported(tmp_path):
+    first, second, rules = batch(0, 1, 5), batch(1, 1, 50), rules_of(0, 2, 0, EPOCHS)
+    (tmp_path / "log").write_bytes(first + second[:-1])
+    readable, unreadable = os.open(tmp_path / "log", os.O_RDONLY), os.open(tmp_path / "log", os.O_WRONLY)
+    try:
+        failed, short = _runs.read_runs(
+            tuple((fd, 0, len(first + second), rules, False) for fd in (unreadable, readable))
+        )
+    finally:
+        os.close(readable)
+        os.close(unreadable)
+    assert failed.errno == errno.EBADF
+    assert short == ((len(first), 0, 1, DAMAGED), None)
+
+
+@pytest.mark.parametrize("rules", [b"", bytes(40), struct.pack("=4q", -1, 0, 0, 0), bytearray(32)])
+def test_malformed_rules_are_refused(rules):
+    with pytest.raises(ValueError, match="malformed"):
+        _runs.sound_run(b"", rules)
