@@ -19,18 +19,20 @@ from raftkafka.broker import background
 from raftkafka.broker.turns import in_slices
 from raftkafka.node.frozen_cycles import collect_frozen, count_unfrozen
 
-LONG_S: Final = 0.005
-"""A full collection that takes longer than this freezes its survivors."""
+LONG_S: Final = 0.002
+"""A longer collection of any generation freezes its survivors. The next older one would examine several times as many."""
 MIDDLE_PER_FULL: Final = 2
 """A full collection follows so many of the middle generation. With CPython's 10, a growing node waits for 40 ms."""
-PILE_MAX: Final = 10_000
-LOOK_S: Final = 0.1
+PILE_MAX: Final = 8_000
+LOOK_S: Final = 0.05
 """CPython counts allocations minus deallocations, so young objects pile up unnoticed while they replace old ones."""
+BUSY_S: Final = 0.02
+"""The processor time between two counts of the pile, so that an idle node rarely counts."""
 THAW_INTERVAL_S: Final = 3_600.0
 
 
 class Collector:
-    """Call `start` in a running loop. `now` is any clock in seconds."""
+    """Call `start` in a running loop. `now` is the processor time of the calling thread, in seconds."""
 
     def __init__(self, *, now: Callable[[], float] = time.thread_time) -> None:
         self._now = now
@@ -56,22 +58,27 @@ class Collector:
         """Runs on the thread that happens to collect."""
         if phase == "start":
             self._began = self._now()
-        elif about["generation"] == 2 and self._now() - self._began > LONG_S:
+        elif self._now() - self._began > LONG_S and not _is_thawing():
             gc.freeze()
 
     async def _run(self) -> None:
-        fewest = 0
+        fewest, counted_at = 0, self._now()
         while True:
             for _ in range(round(THAW_INTERVAL_S / LOOK_S)):
                 await sleep(LOOK_S)
-                if gc.get_threshold()[2] > MIDDLE_PER_FULL:
-                    continue  # a `thaw` of another task is sorting objects into the generations
-                unfrozen = count_unfrozen()
+                if self._now() - counted_at < BUSY_S or _is_thawing():
+                    continue
+                unfrozen, counted_at = count_unfrozen(), self._now()
                 fewest = min(fewest, unfrozen)
                 if unfrozen > fewest + PILE_MAX:
                     gc.collect()
                     fewest = count_unfrozen()
             await thaw()
+
+
+def _is_thawing() -> bool:
+    """Whether `thaw` is sorting objects into the generations. A freeze or a full collection would mix them again."""
+    return gc.get_threshold()[2] > MIDDLE_PER_FULL
 
 
 async def thaw() -> None:

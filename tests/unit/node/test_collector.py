@@ -31,7 +31,8 @@ def thawed() -> Iterator[None]:
     gc.unfreeze()
 
 
-async def test_what_a_long_collection_leaves_is_set_aside():
+@pytest.mark.parametrize("generation", range(3))
+async def test_what_a_long_collection_leaves_is_set_aside(generation):
     clock = Clock()
     collector = Collector(now=clock)
     collector.start()
@@ -43,12 +44,23 @@ async def test_what_a_long_collection_leaves_is_set_aside():
         gc.collect()
         assert gc.get_freeze_count() == set_aside, "a short one changes nothing"
         clock.step_s = 2 * LONG_S
-        gc.collect(1)
-        assert gc.get_freeze_count() == set_aside, "nor one of the young"
-        gc.collect()
+        gc.collect(generation)
         assert gc.get_freeze_count() >= set_aside + len(kept)
     finally:
         collector.stop()
+
+
+async def test_a_long_collection_freezes_nothing_while_a_thaw_sorts_objects(monkeypatch):
+    clock, frozen = Clock(), []
+    clock.step_s = 2 * LONG_S
+    collector = Collector(now=clock)
+    collector.start()
+    try:
+        monkeypatch.setattr(gc, "freeze", lambda: frozen.append(gc.get_threshold()[2]))
+        await module.thaw()
+    finally:
+        collector.stop()
+    assert sum(threshold > module.MIDDLE_PER_FULL for threshold in frozen) <= 1, "only the thaw itself, at its end"
 
 
 async def test_frozen_objects_are_examined_again_and_again(monkeypatch):
