@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import heapq
 from collections import deque
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Sequence
 from typing import Final
 
 from raftkafka.client.types import TopicPartition
@@ -96,16 +96,24 @@ class Lane:
         return seen
 
 
-def merged(lanes: Iterable[Lane], *, step: int) -> Iterator[tuple[Lane, Seen]]:
-    """Yield records by timestamp, then by partition, until a lane needs a refill."""
-    heap = [(step * lane.ahead[0].due, step * lane.partition.partition, lane) for lane in lanes if lane.ahead]
-    heapq.heapify(heap)
-    while heap:
-        _, number, lane = heap[0]
-        yield lane, lane.take()
-        if lane.is_low:
-            return
+class Merge:
+    """The order of the lanes' first records. It lasts across refills, because a topic may have thousands of lanes."""
+
+    def __init__(self, *, step: int) -> None:
+        self._step = step
+        self._heap: list[tuple[int, int, Lane]] = []
+
+    def note(self, lane: Lane) -> None:
+        """Call after a refill, which may make the lane's first record due earlier."""
         if lane.ahead:
-            heapq.heapreplace(heap, (step * lane.ahead[0].due, number, lane))
-        else:
-            heapq.heappop(heap)
+            heapq.heappush(self._heap, (self._step * lane.ahead[0].due, self._step * lane.partition.partition, lane))
+
+    def take(self) -> tuple[Lane, Seen] | None:
+        """The next record by timestamp, then by partition. No lane may be low."""
+        while self._heap:
+            due, _, lane = heapq.heappop(self._heap)
+            if lane.ahead and due == self._step * lane.ahead[0].due:  # otherwise a newer entry has replaced this one
+                seen = lane.take()
+                self.note(lane)
+                return lane, seen
+        return None

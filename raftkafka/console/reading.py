@@ -14,7 +14,7 @@ from typing import Final
 from raftkafka.client.consumer.consumer import Consumer
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.contents import Message, message
-from raftkafka.console.lanes import Lane, Seen, merged
+from raftkafka.console.lanes import Lane, Merge, Seen
 from raftkafka.console.matching import Filter
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.record.iterate import Record
@@ -93,28 +93,33 @@ class Reading:
         Raises:
             ApiError: REQUEST_TIMED_OUT, a partition could not be read, so nothing can be put in order.
         """
+        merge = Merge(step=self._step)
+        used = dict.fromkeys(self._lanes)  # the only lanes that can have room
+        is_low = bool(used)
         while not self._budget.spent():
-            if any(lane.is_low for lane in self._lanes):
-                late = await self._fill([lane for lane in self._lanes if lane.has_room])
-                if late is None:
-                    continue
-                if self.places == self._starts:
-                    raise ApiError(ErrorCode.REQUEST_TIMED_OUT, f"{late} cannot be read at the moment")
-                return
-            for _, seen in merged(self._lanes, step=self._step):
-                self._budget.look_at(seen)
-                self.reached_ms = seen.due
-                if self._budget.spent():
+            if is_low:
+                used = dict.fromkeys([lane for lane in used if lane.has_room])
+                if (late := await self._fill(list(used), merge)) is not None:
+                    if self.places == self._starts:
+                        raise ApiError(ErrorCode.REQUEST_TIMED_OUT, f"{late} cannot be read at the moment")
                     return
-            if not any(lane.is_low for lane in self._lanes):
+                is_low = any(lane.is_low for lane in used)
+                continue
+            if (taken := merge.take()) is None:
                 return
+            lane, seen = taken
+            self._budget.look_at(seen)
+            self.reached_ms = seen.due
+            used[lane], is_low = None, lane.is_low
 
-    async def _fill(self, lanes: Sequence[Lane]) -> TopicPartition | None:
+    async def _fill(self, lanes: Sequence[Lane], merge: Merge) -> TopicPartition | None:
         """Read each lane's next window. Return a partition that timed out, if any."""
         # Each finished window changes the assignment, which costs time for every assigned partition.
         for at in range(0, len(lanes), _ROUND):
             if (late := await self._fill_some(lanes[at : at + _ROUND])) is not None:
                 return late
+            for lane in lanes[at : at + _ROUND]:
+                merge.note(lane)
         return None
 
     async def _fill_some(self, lanes: Sequence[Lane]) -> TopicPartition | None:
@@ -138,7 +143,8 @@ class Reading:
             for partition in done:
                 del windows[partition]
                 by_partition[partition].add(seen.pop(partition))
-            if done:
+            # Without any partition, the consumer would forget the topic, and load all its metadata for the next round.
+            if done and windows:
                 self._consumer.assign(windows)  # buffered records of other partitions would block these fetches
         return None
 
