@@ -9,11 +9,12 @@ bytes.
 
 from __future__ import annotations
 
+from io import BytesIO
 from struct import Struct, pack
 from typing import Final, NoReturn
 
 from raftkafka.model.errors import ProtocolError
-from raftkafka.model.slices import pause, sliced_rows
+from raftkafka.model.slices import pause, sliced, sliced_rows
 
 _INT8: Final = Struct(">b")
 _UINT16: Final = Struct(">H")
@@ -30,6 +31,16 @@ PIECE_MAX_BYTES: Final = 1 << 20
 
 def _malformed(what: str) -> NoReturn:
     raise ProtocolError(f"malformed Kafka message: {what}")
+
+
+def copied(view: memoryview) -> bytes:
+    """As `bytes(view)`, with a mark after each piece."""
+    if len(view) <= PIECE_MAX_BYTES:
+        return bytes(view)
+    copy = BytesIO()
+    for at in sliced(range(0, len(view), PIECE_MAX_BYTES)):
+        copy.write(view[at : at + PIECE_MAX_BYTES])
+    return copy.getvalue()  # this hands over the buffer
 
 
 class Writer:
@@ -220,6 +231,13 @@ class Reader:
         self._at += size
         return taken
 
+    def _take_long(self, size: int) -> bytes:
+        """As `_take`, with marks in a copy of many megabytes."""
+        if not PIECE_MAX_BYTES < size <= self.left:
+            return self._take(size)
+        self._at += size
+        return copied(memoryview(self._raw)[self._at - size : self._at])
+
     def nullable_string(self) -> str | None:
         size = self.int16()
         if size == -1:
@@ -237,7 +255,7 @@ class Reader:
 
     def nullable_byte_string(self) -> bytes | None:
         size = self.int32()
-        return None if size == -1 else self._take(size)
+        return None if size == -1 else self._take_long(size)
 
     def byte_string(self) -> bytes:
         value = self.nullable_byte_string()
@@ -295,6 +313,8 @@ class FlexibleReader(Reader):
         size = self._varint() - 1
         if size == -1:
             return None
+        if size > PIECE_MAX_BYTES:  # decoding cannot pause; Apache Kafka stops at STRING_MAX_BYTES
+            _malformed(f"a string of more than {PIECE_MAX_BYTES} bytes")
         try:
             return self._take(size).decode()
         except UnicodeDecodeError:
@@ -302,7 +322,7 @@ class FlexibleReader(Reader):
 
     def nullable_byte_string(self) -> bytes | None:
         size = self._varint() - 1
-        return None if size == -1 else self._take(size)
+        return None if size == -1 else self._take_long(size)
 
     def _length(self) -> int:
         return self._varint() - 1
@@ -314,4 +334,4 @@ class FlexibleReader(Reader):
         if count * 2 > self.left:
             _malformed("the number of tagged fields exceeds the remaining bytes")
         self._note_elements(count)
-        return {self._varint(): self._take(self._varint()) for _ in sliced_rows(range(count))}
+        return {self._varint(): self._take_long(self._varint()) for _ in sliced_rows(range(count))}

@@ -13,10 +13,11 @@ from typing import Any, Final, NamedTuple
 
 from raftkafka.model import cbor
 from raftkafka.model.api import Request, Response, name_of, requests
+from raftkafka.model.cbor_windows import decode_in_slices
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.frozen import frozen_tuple
 from raftkafka.model.shape import decode_error, malformed
-from raftkafka.model.slices import sliced_rows
+from raftkafka.model.slices import sliced
 from raftkafka.wire.native.apis import APIS, by_key
 from raftkafka.wire.native.codec import Api, Buffer
 
@@ -265,7 +266,7 @@ class ServerSession:
 
 
 def _request(header: memoryview, records: memoryview, rows_max: int) -> Incoming:
-    fields = cbor.decode(header, size_max=REQUEST_HEADER_MAX_BYTES)
+    fields = decode_in_slices(header, size_max=REQUEST_HEADER_MAX_BYTES)
     if type(fields) is not list or len(fields) != 5:
         malformed("expected a request header of five fields")
     api_key, version, correlation_id, client_id, body = fields
@@ -295,7 +296,7 @@ def _rows(item: object) -> int:
         return 0
     is_array = len(item) > FIELDS_MAX or (len(item) > 1 and len(set(map(type, item))) == 1 and type(item[0]) is not int)
     count = len(item) if is_array else 0
-    return count + sum([_rows(each) for each in sliced_rows(item) if type(each) is list])
+    return count + sum([_rows(each) for each in sliced(item) if type(each) is list])
 
 
 @frozen_tuple

@@ -8,7 +8,6 @@ protocol has no response for those cases.
 from __future__ import annotations
 
 import re
-from io import BytesIO
 from struct import Struct
 from typing import Final
 
@@ -26,8 +25,8 @@ from raftkafka.model.features import (
     transaction_version,
 )
 from raftkafka.model.ids import NodeId
-from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer
-from raftkafka.model.slices import sliced, sliced_rows
+from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer, copied
+from raftkafka.model.slices import sliced_rows
 from raftkafka.wire.kafka import fetch, produce
 from raftkafka.wire.kafka.api import TopicNames, request_reader, response_writer
 from raftkafka.wire.kafka.apis import API_VERSIONS, API_VERSIONS_HIGH, APIS, FETCH, PRODUCE, VERSIONS
@@ -168,8 +167,8 @@ class KafkaSession:
 
     def _reader(self, frame: memoryview, at: int, version: int, *, flexible: bool) -> Reader:
         if not flexible:
-            return Reader(_copied(frame[at:]), version, elements_max=self.rows_max)
-        given = FlexibleReader(_copied(frame[at:]), version, elements_max=self.rows_max)
+            return Reader(copied(frame[at:]), version, elements_max=self.rows_max)
+        given = FlexibleReader(copied(frame[at:]), version, elements_max=self.rows_max)
         given.end_of_structure()  # tagged fields of the header
         return given
 
@@ -256,15 +255,6 @@ class KafkaSession:
             response_writer(api, version)(out, told)
             body = [*out.pieces()]
         return _frame(incoming.correlation_id, b"\0" if flexible else b"", body)
-
-
-def _copied(view: memoryview) -> bytes:
-    if len(view) <= COPY_MAX_BYTES:
-        return bytes(view)
-    copy = BytesIO()
-    for at in sliced(range(0, len(view), COPY_MAX_BYTES)):
-        copy.write(view[at : at + COPY_MAX_BYTES])
-    return copy.getvalue()  # this hands over the buffer
 
 
 def _frame(correlation_id: int, tags: bytes, body: list[Buffer]) -> list[Buffer]:

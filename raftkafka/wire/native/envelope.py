@@ -8,6 +8,7 @@ from __future__ import annotations
 from raftkafka.model import cbor
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.envelope import Envelope, EnvelopeResponse
+from raftkafka.model.cbor_windows import decode_in_slices
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError
 from raftkafka.model.shape import malformed
@@ -54,7 +55,7 @@ def _joined(body: object, records: list[Buffer]) -> bytes:
 
 
 def _split(enclosed: bytes) -> tuple[object, memoryview]:
-    parts = cbor.decode(enclosed, size_max=len(enclosed))
+    parts = decode_in_slices(enclosed, size_max=len(enclosed))
     if type(parts) is not list or len(parts) != 2 or type(parts[1]) is not bytes:
         malformed("expected a body and its records")
     return parts[0], memoryview(parts[1])
