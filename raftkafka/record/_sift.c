@@ -510,6 +510,7 @@ static PyObject *find_time(PyObject *module, PyObject *arguments)
     Batch batch = {0};
     const uint8_t *at;
     Outline record;
+    PyThreadState *released;
     int is_whole;
 
     (void)module;
@@ -517,6 +518,8 @@ static PyObject *find_time(PyObject *module, PyObject *arguments)
         return NULL;
     if (batch.section.obj == NULL)
         Py_RETURN_NONE;
+    /* A large section is searched in a thread. For a small one, the wait to get the GIL back would cost more. */
+    released = batch.section.len > (2 << 20) ? PyEval_SaveThread() : NULL;
     for (index = 0, at = start_of(&batch); index < batch.count && outline(at, end_of(&batch), &record); index++, at = record.stop) {
         if (batch.count > batch.last_delta)
             record.offset_delta = index;
@@ -530,6 +533,8 @@ static PyObject *find_time(PyObject *module, PyObject *arguments)
             best_delta = previous;
         }
     }
+    if (released != NULL)
+        PyEval_RestoreThread(released);
     is_whole = index == batch.count && at == end_of(&batch);
     PyBuffer_Release(&batch.section);
     if (!is_whole)

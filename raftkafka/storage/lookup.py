@@ -12,9 +12,10 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Final
 
-from raftkafka.model.errors import ApiError, CorruptionError
+from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.ids import LeaderEpoch, Offset, TimestampMs
 from raftkafka.ports.disk import Disk
+from raftkafka.record.compression import UNFOLDED_BYTES_MAX
 from raftkafka.record.header import HEADER_BYTES, read_header
 from raftkafka.record.iterate import decode_records
 from raftkafka.record.rewrite import section_of
@@ -26,8 +27,31 @@ from raftkafka.storage.segment import Segment
 
 HEADERS_CHUNK_BYTES: Final = 64 << 10
 REBUILD_CHUNK_BYTES: Final = 256 << 10
+LIGHT_BYTES: Final = 2 << 20
 
+_InBatch = tuple[int, int] | None
+Finished = dict[tuple[object, ...], _InBatch]
+
+_FINISHED: Final[ContextVar[Finished | None]] = ContextVar("finished heavy searches", default=None)
 _PAUSE: Final[ContextVar[Callable[[Segment], None] | None]] = ContextVar("pause of a search", default=None)
+
+
+class HeavySearchError(Exception):
+    """A batch decompresses to more than `LIGHT_BYTES`. See `only_light`."""
+
+    def finish(self) -> Finished:
+        """Search the batch. This uses nothing but a copy of its bytes, so it may run in a thread."""
+        return {self.args: _search(*self.args, is_light=False)}
+
+
+@contextmanager
+def only_light(finished: Finished) -> Iterator[None]:
+    """Searches raise HeavySearchError instead of holding the loop. The caller adds its `finish` to `finished`, and retries."""
+    token = _FINISHED.set(finished)
+    try:
+        yield
+    finally:
+        _FINISHED.reset(token)
 
 
 @contextmanager
@@ -272,21 +296,35 @@ def _before(segment: Segment, timestamp_ms: int) -> int:
 def _find_in(segment: Segment, position: int, batch: StoredBatch, start: int, since_ms: int) -> Found | None:
     """The first of `records_from` with a timestamp >= `since_ms`, or else the first newest. No record is decoded."""
     content = _content(segment, position, batch)
-    try:
-        header = read_header(content)
-        section = section_of(content, header) if header.compression else memoryview(content)[HEADER_BYTES:]
-        found = find_time(
-            header, section, start - batch.base_offset, TIME_MIN if header.has_log_append_time else since_ms
-        )
-    except (ApiError, CorruptionError):
-        found = None
+    wanted, finished = (content, start - batch.base_offset, since_ms), _FINISHED.get()
+    found = finished[wanted] if finished and wanted in finished else _search(*wanted, is_light=finished is not None)
     if found is None:
         time_ms, offset = batch.max_timestamp, min(max(batch.base_offset, start), batch.last_offset)
     elif found[1] < 0:
         return None
     else:
-        time_ms, offset = batch.max_timestamp if header.has_log_append_time else found[0], batch.base_offset + found[1]
+        time_ms, offset = found[0], batch.base_offset + found[1]
     return (TimestampMs(time_ms), Offset(offset), LeaderEpoch(batch.leader_epoch)) if offset >= start else None
+
+
+def _search(content: bytes, from_delta: int, since_ms: int, *, is_light: bool) -> _InBatch:
+    """`find_time` for a whole batch; None if it cannot be decoded. If `is_light`, may raise HeavySearchError."""
+    try:
+        header = read_header(content)
+        max_bytes = LIGHT_BYTES if is_light else UNFOLDED_BYTES_MAX
+        section = (
+            section_of(content, header, max_bytes=max_bytes)
+            if header.compression
+            else memoryview(content)[HEADER_BYTES:]
+        )
+        found = find_time(header, section, from_delta, TIME_MIN if header.has_log_append_time else since_ms)
+    except ApiError as error:
+        if is_light and error.code is ErrorCode.RECORD_LIST_TOO_LARGE:
+            raise HeavySearchError(content, from_delta, since_ms) from None
+        return None
+    except CorruptionError:
+        return None
+    return (header.max_timestamp, found[1]) if found is not None and header.has_log_append_time else found
 
 
 def _content(segment: Segment, position: int, batch: StoredBatch) -> bytes:

@@ -5,10 +5,15 @@ Layer 3.
 
 from __future__ import annotations
 
+import asyncio
+from collections.abc import Awaitable, Callable
+from functools import partial
+
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.fetch import READ_COMMITTED
 from raftkafka.model.api.offsets import (
     EARLIEST,
@@ -37,23 +42,52 @@ from raftkafka.model.ids import (
 )
 from raftkafka.model.slices import sliced
 from raftkafka.storage.log import LogChangedError
+from raftkafka.storage.lookup import Finished, HeavySearchError, only_light
 
 
 class OffsetsHandler:
     def __init__(self, *, replicas: ReplicaTable, store: MetadataStore) -> None:
         self._replicas = replicas
         self._store = store
+        self._decompressing = asyncio.Lock()
+        """One batch at a time, because each may take 64 MiB."""
 
-    def list_offsets(self, context: RequestContext, request: ListOffsets) -> ListOffsetsResponse:
+    def list_offsets(
+        self, context: RequestContext, request: ListOffsets
+    ) -> ListOffsetsResponse | Awaitable[ListOffsetsResponse]:
         replica = request.replica_id != NO_NODE and request.replica_id == context.node_id
-        return ListOffsetsResponse(
-            partitions=tuple(
-                [
-                    self._list_one(wanted, replica=replica, committed=request.isolation_level == READ_COMMITTED)
-                    for wanted in sliced(request.partitions)
-                ]
-            )
-        )
+        find = partial(self._list_one, replica=replica, committed=request.isolation_level == READ_COMMITTED)
+        rows: list[ListOffsetsPartitionResponse] = []
+        try:
+            with only_light({}):
+                for wanted in sliced(request.partitions):
+                    rows.append(find(wanted))  # noqa: PERF401 - the rows before an exception are needed
+        except HeavySearchError:
+            return self._list_rest(request, find, rows)
+        return ListOffsetsResponse(partitions=tuple(rows))
+
+    async def _list_rest(
+        self,
+        request: ListOffsets,
+        find: Callable[[ListOffsetsPartition], ListOffsetsPartitionResponse],
+        rows: list[ListOffsetsPartitionResponse],
+    ) -> ListOffsetsResponse:
+        """Go on after `rows`, and decompress large batches in a thread."""
+        finished: Finished = {}
+
+        def go_on() -> None:
+            with only_light(finished):
+                for at in sliced(range(len(rows), len(request.partitions))):
+                    rows.append(find(request.partitions[at]))
+                    finished.clear()
+
+        while len(rows) < len(request.partitions):
+            async with self._decompressing:
+                try:
+                    await in_slices(go_on)
+                except HeavySearchError as heavy:
+                    finished.update(await asyncio.get_running_loop().run_in_executor(None, heavy.finish))
+        return ListOffsetsResponse(partitions=tuple(rows))
 
     def _list_one(
         self, wanted: ListOffsetsPartition, *, replica: bool, committed: bool

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+
 import pytest
 
 from raftkafka.broker.handlers.offsets import OffsetsHandler
@@ -17,7 +19,9 @@ from raftkafka.model.api.offsets import (
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import CorruptionError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId, PartitionIndex, TopicId, TopicIdPartition
-from raftkafka.record.build import encode_values
+from raftkafka.record.build import encode_records, encode_values
+from raftkafka.record.header import GZIP
+from raftkafka.storage import lookup
 
 
 @pytest.fixture
@@ -106,3 +110,31 @@ async def test_the_end_of_an_epoch(world, shared):
 
     assert [(end(each).leader_epoch, end(each).end_offset) for each in (0, 1, 2)] == [(0, 3), (0, 3), (2, 3)]
     assert end(0, current=1).error_code is ErrorCode.FENCED_LEADER_EPOCH
+
+
+async def test_batches_that_decompress_to_megabytes_are_searched_in_a_thread(world, monkeypatch):
+    world.start_brokers(1)
+    world.run()
+    partition = await world.leading("heavy", 1)
+    for times in ((1_000, 2_000), (3_000, 4_000)):
+        records = [(None, bytes(lookup.LIGHT_BYTES), time, ()) for time in times]
+        world.send(partition, acks=1, records=memoryview(encode_records(records, compression=GZIP)))
+    await world.until(lambda: partition.high_watermark == 4)
+    handed_over = []
+
+    async def in_thread(executor, work):
+        handed_over.append(work)
+        return work()
+
+    monkeypatch.setattr(asyncio.get_running_loop(), "run_in_executor", in_thread)
+    topic_id, index = partition.topic_partition
+    times = (LATEST, 1_500, EARLIEST, 2_500, MAX_TIMESTAMP, 5_000)
+    answer = await OffsetsHandler(replicas=world.replicas, store=world.store).list_offsets(
+        RequestContext(listener="PLAINTEXT", client_address="test"),
+        ListOffsets(
+            partitions=tuple(ListOffsetsPartition(topic_id=topic_id, partition=index, timestamp=at) for at in times)
+        ),
+    )
+    found = [(each.offset, each.timestamp) for each in answer.partitions]
+    assert found == [(4, -1), (1, 2_000), (0, -1), (2, 3_000), (3, 4_000), (-1, -1)]
+    assert len(handed_over) == 3
