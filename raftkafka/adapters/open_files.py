@@ -25,6 +25,8 @@ _T = TypeVar("_T")
 
 LOOKS: Final = 16
 """The number of files to examine per descriptor to reclaim, before falling back to a full scan."""
+KEEP_EVERY: Final = 7
+"""At the limit, one of so many new files displaces an old one, so that files which are no longer used leave in time."""
 PATIENCE_S: Final = 10.0
 """How long a short operation waits if another thread takes the spare descriptor while it is released."""
 NO_DESCRIPTOR: Final = frozenset({errno.EMFILE, errno.ENFILE})
@@ -55,6 +57,7 @@ class OpenFiles:
         self._sizes: OrderedDict[Rests, int] = OrderedDict()
         """The size of each file at its last check. A file that has grown since then stays open."""
         self._all_in_use = False
+        self._opened_at_limit = 0
         self._told = False
 
     def __len__(self) -> int:
@@ -79,7 +82,15 @@ class OpenFiles:
             raise NoDescriptorError(refusal)
 
     def opened(self, file: Rests) -> None:
+        """At the limit, most new files are the next to be closed.
+
+        Otherwise a reader that goes round more files than the limit would find none of them open.
+        """
         self._sizes[file] = file.size
+        if len(self._sizes) >= self._limit:
+            self._opened_at_limit += 1
+            if self._opened_at_limit % KEEP_EVERY:
+                self._sizes.move_to_end(file, last=False)
 
     def closed(self, file: Rests) -> None:
         self._sizes.pop(file, None)

@@ -7,7 +7,7 @@ caller's principal and host, or a wildcard for them.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable
 from itertools import product
 from typing import Final
 
@@ -18,6 +18,8 @@ from raftkafka.model.rights import ANY_NAME, ANYWHERE, EVERYBODY, AclBinding, Ac
 from raftkafka.model.slices import sliced
 
 _ALL: Final = AclOperation.ALL
+_ALLOW: Final = AclPermission.ALLOW
+_DENY: Final = AclPermission.DENY
 _LITERAL: Final = PatternType.LITERAL
 _PREFIXED: Final = PatternType.PREFIXED
 _INCLUDED_IN: Final[dict[int, frozenset[int]]] = {
@@ -64,28 +66,40 @@ class Rights:
         return caller.principal in self._super_users or not self._super_users.isdisjoint(caller.aliases)
 
     def allows(self, caller: Caller, operation: int, resource_type: int, name: str) -> bool:
-        if self.is_super_user(caller):
-            return True
-        patterns = [each for each in self._of(resource_type, name) if each is not None]
-        if not patterns:
-            return self._allow_without_acls
-        keys = self._keys(caller)
-        mine = _in_zone(caller, [acl for acls in patterns for key in keys for acl in acls.get(key, ())])
-        if any(acl.permission_type == AclPermission.DENY and acl.operation in (operation, _ALL) for acl in mine):
-            return False
-        enough = {operation, _ALL, *_INCLUDED_IN.get(operation, ())}
-        return any(acl.permission_type == AclPermission.ALLOW and acl.operation in enough for acl in mine)
+        return self.test_for(caller, operation, resource_type)(name)
 
-    def _of(self, resource_type: int, name: str) -> Iterator[ByCaller | None]:
-        """For each pattern that matches the resource, its ACLs or None."""
+    def test_for(self, caller: Caller, operation: int, resource_type: int) -> Callable[[str], bool]:
+        """`allows` for any name. What depends only on the caller is worked out once, and no ACL is read before a call."""
+        if self.is_super_user(caller):
+            return lambda _: True
+        keys = self._keys(caller)
+        enough = {operation, _ALL, *_INCLUDED_IN.get(operation, ())}
+
+        def allows(name: str) -> bool:
+            patterns = self._of(resource_type, name)
+            if not patterns:
+                return self._allow_without_acls
+            is_allowed = False
+            for acl in [acl for acls in patterns for key in keys if key in acls for acl in acls[key]]:
+                if "%" in acl.host and not _in_zone(caller, [acl]):
+                    continue
+                if acl.permission_type == _ALLOW:
+                    is_allowed = is_allowed or acl.operation in enough
+                elif acl.permission_type == _DENY and acl.operation in (operation, _ALL):
+                    return False
+            return is_allowed
+
+        return allows
+
+    def _of(self, resource_type: int, name: str) -> list[ByCaller]:
+        """The ACLs of each pattern that matches the resource."""
         find = self._acls.by_pattern.get
-        yield find((resource_type, _LITERAL, name))
-        if name != ANY_NAME:
-            yield find((resource_type, _LITERAL, ANY_NAME))
+        found = [find((resource_type, _LITERAL, name)), find((resource_type, _LITERAL, ANY_NAME))]
         for length in self._prefix_lengths:
             if length > len(name):
                 break
-            yield find((resource_type, _PREFIXED, name[:length]))
+            found.append(find((resource_type, _PREFIXED, name[:length])))
+        return list(filter(None, found))
 
     def allows_on_any(self, caller: Caller, operation: int, resource_type: int) -> bool:
         """Whether there can be a resource of this type on which the caller may do this (KIP-679): one that no ACL names
@@ -124,7 +138,7 @@ class Rights:
         def allows(name: str) -> bool:
             if is_allowed(name):
                 return not is_denied(name)
-            return self._allow_without_acls and not any(self._of(grants.resource_type, name))
+            return self._allow_without_acls and not self._of(grants.resource_type, name)
 
         return allows
 

@@ -44,6 +44,8 @@ class Authorizer:
             allow_without_acls=self._settings.allow_without_acls,
         )
         self._decisions: dict[tuple[tuple[str, ...], str, int, int, str], bool] = {}
+        self._tests: dict[tuple[tuple[str, ...], str, int, int], Callable[[str], bool]] = {}
+        """They keep a miss cheap: one request may name more resources than `_decisions` holds."""
         self._listed: tuple[TopicMetadata, ...] = ()
         self._visible: Memo = {}
 
@@ -68,8 +70,10 @@ class Authorizer:
         if decision is None:
             if len(self._decisions) >= DECISIONS_MAX:
                 self._decisions.clear()
-            decision = self._rights.allows(caller_of(context), operation, resource_type, name)
-            self._decisions[key] = decision
+                self._tests.clear()
+            if (test := self._tests.get(key[:-1])) is None:
+                test = self._tests[key[:-1]] = self._rights.test_for(caller_of(context), operation, resource_type)
+            decision = self._decisions[key] = test(name)
         return decision
 
     def visible_topics(self, context: RequestContext, topics: tuple[TopicMetadata, ...]) -> tuple[TopicMetadata, ...]:

@@ -138,3 +138,24 @@ async def test_a_process_without_descriptors_takes_them_back_from_idle_files_or_
     for file in [*dirty, *files]:
         file.close()
     disk.close()
+
+
+async def test_a_reader_that_goes_round_too_many_files_finds_most_of_them_open(tmp_path, monkeypatch):
+    disk = OsDisk(files_max=30)
+    try:
+        files = await made(disk, tmp_path, 40)
+        reopened, note = [], disk.open_files.opened
+        monkeypatch.setattr(disk.open_files, "opened", lambda file: (reopened.append(file), note(file)))
+        for file in files * 5:
+            file.read(0, 1)
+        assert len(reopened) < 5 * len(files) // 2
+        for file in files[:10] * 50:
+            file.read(0, 1)
+        reopened.clear()
+        for file in files[:10]:
+            file.read(0, 1)
+        assert not reopened, "a small set of files comes to stay open"
+        for file in files:
+            file.close()
+    finally:
+        disk.close()
