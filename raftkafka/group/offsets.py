@@ -8,7 +8,7 @@ of an open transaction become visible once it is committed (T8).
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar
 
 from raftkafka.group.records import CommittedOffset, OffsetRecord
 from raftkafka.model.ids import NO_TIMESTAMP, PartitionIndex
@@ -58,8 +58,9 @@ class CommittedOffsets:
 
     def copied(self, topics: Iterable[str] | None, *, require_stable: bool) -> _ByTopic[CommittedOffset | None]:
         """The offsets of these topics, or of all. With `require_stable`, None stands for an undecided one."""
-        names = self._offsets if topics is None else [each for each in topics if each in self._offsets]
-        copy: _ByTopic[CommittedOffset | None] = {name: {**self._offsets[name]} for name in names}
+        offsets = self._offsets
+        names = list(offsets if topics is None else filter(offsets.__contains__, topics))
+        copy: _ByTopic[Any] = dict(zip(names, map(dict.copy, map(offsets.__getitem__, names)), strict=True))
         if require_stable:
             for name in self._undecided if topics is None else [each for each in topics if each in self._undecided]:
                 copy.setdefault(name, {}).update(dict.fromkeys(self._undecided[name]))

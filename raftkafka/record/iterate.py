@@ -61,10 +61,8 @@ def decode_pairs(
     buffer: Buffer, position: int = 0, *, check_crc: bool = True, max_bytes: int = UNFOLDED_BYTES_MAX
 ) -> list[tuple[int, bytes | None, bytes | None]]:
     """`(offset, key, value)` of the records of the batch at `position`; raises as `decode_values` does."""
-    header = _whole(buffer, position, check_crc)
-    columns = _columns(*_section(buffer, position, header, max_bytes), header)
-    keys = repeat(None) if columns.keys is None else columns.keys
-    return list(zip(columns.offsets, keys, columns.values, strict=False))
+    records = decode_records(buffer, position, check_crc=check_crc, max_bytes=max_bytes)
+    return [(each.offset, each.key, each.value) for each in records]
 
 
 def decode_records(

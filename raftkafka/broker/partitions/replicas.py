@@ -5,13 +5,14 @@ Layer 3.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any, cast
 
 from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import PartitionIndex, TopicId, TopicIdPartition
+from raftkafka.model.slices import sliced_rows
 
 
 class ReplicaTable:
@@ -46,10 +47,10 @@ class ReplicaTable:
     def get(self, key: TopicIdPartition) -> Partition | None:
         return self._partitions.get(key)
 
-    def leads_all(self, rows: Iterable[Any]) -> bool:
-        """Whether this node leads the partition of each row of a request."""
+    def leads_all(self, rows: Sequence[Any]) -> bool:
+        """Whether this node leads the partition of each row of a request. May pause."""
         partitions = self._partitions
-        for row in rows:
+        for row in sliced_rows(rows):
             partition = partitions.get((row.topic_id, row.partition))
             if partition is None or partition.leader is None:
                 return False
