@@ -74,7 +74,7 @@ def up(nodes: int | None, data_dir: Path, port: int, http_port: int, secure: boo
         raise StartupError(f"port {taken} is in use; choose others with --port and --http-port")
     voters = voters_in(directory) if there else frozenset(place.node_id for place in places)
     secure = secure or security.is_secured(directory)
-    more = partial(security.properties, directory) if secure else _nothing
+    more = partial(security.properties, directory, nodes=len(places)) if secure else _nothing
     prepare(directory, places, voters=voters, more=more)
     if secure:
         security.secure(directory, places)

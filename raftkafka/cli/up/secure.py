@@ -58,14 +58,14 @@ def _client_properties(directory: Path, places: Sequence[NodePlace], password: s
     yield "sasl.jaas.config", f'{module} required username="{USER}" password="{password}";'
 
 
-def properties(directory: Path, place: NodePlace) -> list[str]:
-    """The settings that override a node's plaintext defaults."""
+def properties(directory: Path, place: NodePlace, *, nodes: int) -> list[str]:
+    """The settings that override a node's plaintext defaults. A single node has no controller listener."""
     return [
         f"listeners=SASL_SSL://{place.address}",
         "listener.security.protocol.map=CONTROLLER:SSL,SASL_SSL:SASL_SSL",
         f"ssl.keystore.location={directory / 'certs' / _NODES}.pem",
         f"ssl.truststore.location={directory / 'certs' / 'ca.pem'}",
-        "listener.name.controller.ssl.client.auth=required",
+        *(["listener.name.controller.ssl.client.auth=required"] if nodes > 1 else []),
         "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         f"super.users=User:{USER}",
     ]
