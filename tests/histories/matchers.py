@@ -36,8 +36,22 @@ def commit_to_no_group(found: Difference) -> bool:
 
 
 def time_of_duplicate(found: Difference) -> bool:
-    """Kafka's time is a number only if it is the time of a record, not of the broker's clock."""
-    return found.field == "append_time" and found.ours == "none" and isinstance(found.kafkas, int)
+    """Kafka's time is that of a record, or the broker's if the topic has left `LogAppendTime` since the first write."""
+    if found.field != "append_time" or found.ours != "none":
+        return False
+    return isinstance(found.kafkas, int) or (found.kafkas == "now" and _is_reconfigured_since_stamp(found))
+
+
+def _is_reconfigured_since_stamp(found: Difference) -> bool:
+    """Whether an earlier step wrote this batch with the broker's time, and a later one has altered settings."""
+    offset_key = found.key.removesuffix("append_time") + "offset"
+    is_stamped = False
+    for step, answer in found.before:
+        if step.api == "Produce" and answer.get(offset_key) == found.kafkas_answers[-1][offset_key]:
+            is_stamped = is_stamped or answer.get(found.key) == "now"
+        elif is_stamped and step.api in ("AlterConfigs", "IncrementalAlterConfigs"):
+            return True
+    return False
 
 
 def join_with_late_instance_id(found: Difference) -> bool:
