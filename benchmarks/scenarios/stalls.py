@@ -5,18 +5,16 @@ from __future__ import annotations
 from benchmarks.figures import Figure, rounded
 from benchmarks.scenarios.plan import Plan
 from benchmarks.stalls.rows import ROWS
-from benchmarks.stalls.scene import SIZE, SIZE_MIN
-from benchmarks.stalls.table import GROWTH_MAX, TURN_MAX_MS, Result, play
+from benchmarks.stalls.scene import SIZE
+from benchmarks.stalls.table import GROWTH_MAX, TURN_MAX_MS, Result, results
 
 
 async def run(plan: Plan) -> list[Figure]:
     """Each row runs once, whatever `plan.runs` is."""
-    size = plan.number(SIZE)
-    tenths, wholes = [await play(ROWS, max(SIZE_MIN, each), plan.directory) for each in (size // 10, size)]
-    results = [Result(row.name, whole, tenth) for row, whole, tenth in zip(ROWS, wholes, tenths, strict=True)]
-    failures = {each.name: each.failure for each in results if each.failure}
+    played = [each async for each in results(ROWS, plan.number(SIZE), plan.directory)]
+    failures = {each.name: each.failure for each in played if each.failure}
     figures = [_at_most(0, "rows that failed", "rows", len(failures), failures)]
-    for result in results:
+    for result in played:
         if not result.failure:
             figures += figures_of(result)
     return figures

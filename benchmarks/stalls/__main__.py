@@ -9,10 +9,9 @@ from pathlib import Path
 
 import uvloop
 
-from benchmarks.stalls.row import Row
 from benchmarks.stalls.rows import ROWS
 from benchmarks.stalls.scene import SIZE, SIZE_MIN
-from benchmarks.stalls.table import HEADING, Reading, Result, play
+from benchmarks.stalls.table import HEADING, results
 
 
 def main() -> int:
@@ -32,21 +31,17 @@ def main() -> int:
     if arguments.list:
         print("\n".join(row.name for row in rows))
         return 0
-    tenths: dict[str, Reading] = {}
-    if not arguments.no_tenth:
-        readings = uvloop.run(play(rows, max(SIZE_MIN, arguments.size // 10), arguments.directory))
-        tenths = {row.name: reading for row, reading in zip(rows, readings, strict=True)}
     missed = []
 
-    def told(row: Row, reading: Reading) -> None:
-        result = Result(row.name, reading, tenths.get(row.name))
-        print(result.line(), flush=True)
-        if not result.failure and (result.misses or arguments.profile):
-            print(result.profile(), flush=True)
-        missed.extend(result.misses[:1])
+    async def show() -> None:
+        async for result in results(rows, arguments.size, arguments.directory, tenth=not arguments.no_tenth):
+            print(result.line(), flush=True)
+            if not result.failure and (result.misses or arguments.profile):
+                print(result.profile(), flush=True)
+            missed.extend(result.misses[:1])
 
     print(HEADING, flush=True)
-    uvloop.run(play(rows, arguments.size, arguments.directory, told))
+    uvloop.run(show())
     print(f"{len(rows) - len(missed)} of {len(rows)} rows meet their targets")
     return 1 if missed else 0
 

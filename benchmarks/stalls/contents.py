@@ -246,6 +246,18 @@ def forget(scene: Scene, contents: Iterable[str]) -> None:
         scene.present -= {"records", "groups"}
 
 
+async def _patiently(fill: Step, scene: Scene) -> None:
+    """Filling is not measured, and on a busy machine a commit may time out."""
+    while True:
+        try:
+            await fill(scene)
+        except RowFailedError as error:
+            if ErrorCode.REQUEST_TIMED_OUT.name not in str(error):
+                raise
+        else:
+            return
+
+
 async def arrange(scene: Scene, *, needs: Iterable[str], without: str | None) -> None:
     """`needs` may include `wide`: the partitions then belong to one topic, instead of a topic each."""
     wanted = {*USUAL, *needs} - ({"topics", "records", "groups"} if without == "topics" else {without})
@@ -257,6 +269,6 @@ async def arrange(scene: Scene, *, needs: Iterable[str], without: str | None) ->
         scene.present ^= {"wide"}
     for name, fill in FILL.items():
         if name in wanted - scene.present:
-            await fill(scene)
+            await _patiently(fill, scene)
             scene.present.add(name)
     await scene.links("kafka", scene.crowd)

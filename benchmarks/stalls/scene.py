@@ -186,13 +186,25 @@ class Scene:
         if hasattr(self, "operator"):
             self.operator.close()
 
+    async def settle(self) -> None:
+        await asyncio.gather(*[node.order("settle") for node in self.running()])
+
+    async def until_idle_and(self, condition: Condition) -> None:
+        """Ask only idle nodes. A question costs time for every item, so asking at intervals would cost quadratic time."""
+
+        async def is_met() -> Any:
+            await self.settle()
+            return await condition()
+
+        await until(is_met)
+
     @asynccontextmanager
     async def measured(self) -> AsyncIterator[None]:
         """Sets `reading` to that of the node with the longest turn, with the largest time and memory of any node."""
         for order in ("begin", "settle", "begin"):
             await asyncio.gather(*[node.order(order) for node in self.running()])
         yield
-        await asyncio.gather(*[node.order("settle") for node in self.running()])
+        await self.settle()
         readings = [await node.order("end") for node in self.running()]
         largest = {name: max(each[name] for each in readings) for name in ("total_ms", "memory_mb")}
         self.reading = max(readings, key=lambda each: each["turn_ms"]) | largest
@@ -211,7 +223,7 @@ class Scene:
         async with self.measured():
             received = await asyncio.gather(*[link.exchange(sent) for link, sent in encoded])
             if done is not None:
-                await until(done)
+                await self.until_idle_and(done)
         decoded: dict[bytes, Any] = {}
         for (link, requests), answers in zip(work, received, strict=True):
             for request, frame in zip(requests, answers, strict=True):

@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 import tempfile
 import time
-from collections import Counter
-from collections.abc import Callable, Sequence
+from collections import Counter, deque
+from collections.abc import AsyncGenerator, AsyncIterator, Sequence
+from contextlib import aclosing
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -14,7 +15,7 @@ from typing import Any, Final
 from benchmarks.stalls.contents import arrange, forget
 from benchmarks.stalls.links import RowFailedError, demand
 from benchmarks.stalls.row import Row
-from benchmarks.stalls.scene import PATIENCE_S, Scene
+from benchmarks.stalls.scene import PATIENCE_S, SIZE_MIN, Scene
 from raftkafka.node.descriptors import raise_limit
 
 TURN_MAX_MS: Final = 50
@@ -26,25 +27,38 @@ Reading = dict[str, Any]
 """The figures of `probe.Meter`, or only `failure`."""
 
 
-async def play(
-    rows: Sequence[Row], size: int, parent: Path | None, told: Callable[[Row, Reading], None] = lambda *_: None
-) -> list[Reading]:
-    """One reading per row. After a row has failed, the next one gets a new node."""
+async def play(rows: Sequence[Row], size: int, parent: Path | None) -> list[Reading]:
+    """One reading per row."""
+    return [reading async for reading in _readings(rows, size, parent)]
+
+
+async def results(rows: Sequence[Row], size: int, parent: Path | None, *, tenth: bool = True) -> AsyncIterator[Result]:
+    """Play each row at a tenth and at once at the whole size, because the speed of a shared machine drifts."""
+    async with (
+        aclosing(_readings(rows, max(SIZE_MIN, size // 10), parent)) as tenths,
+        aclosing(_readings(rows, max(SIZE_MIN, size), parent)) as wholes,
+    ):
+        for row in rows:
+            small = await anext(tenths) if tenth else None
+            yield Result(row.name, await anext(wholes), small)
+
+
+async def _readings(rows: Sequence[Row], size: int, parent: Path | None) -> AsyncGenerator[Reading]:
+    """After a row has failed, the next one gets a new node."""
     raise_limit()
-    readings: list[Reading] = []
-    while len(readings) < len(rows):
+    left = deque(rows)
+    while left:
         with tempfile.TemporaryDirectory(prefix="raftkafka-stalls-", dir=parent) as directory:
             scene = Scene(Path(directory), size)
             try:
                 await scene.start()
-                for row in rows[len(readings) :]:
-                    readings.append(await _play(row, scene))
-                    told(row, readings[-1])
-                    if "failure" in readings[-1]:
+                while left:
+                    reading = await _play(left.popleft(), scene)
+                    yield reading
+                    if "failure" in reading:
                         break
             finally:
                 scene.stop()
-    return readings
 
 
 async def _play(row: Row, scene: Scene) -> Reading:

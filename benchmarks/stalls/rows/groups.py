@@ -10,7 +10,7 @@ from benchmarks.stalls.links import checked, demand
 from benchmarks.stalls.row import all_but_one, ask, in_protocols
 from benchmarks.stalls.rows.records import values
 from benchmarks.stalls.rows.topics import WIDE, by_topic, within_limit
-from benchmarks.stalls.scene import PATIENCE_MS, Scene, until
+from benchmarks.stalls.scene import PATIENCE_MS, Scene
 from raftkafka.model.api.committed_offsets import (
     OffsetCommit,
     OffsetDelete,
@@ -87,7 +87,7 @@ async def _rebalance(scene: Scene, protocol: str = "kafka") -> list[dict[str, An
 
     async with scene.measured():
         waiting = asyncio.gather(*[link.exchange([frame]) for link, frame in zip(others, frames, strict=True)])
-        await until(all_wait)
+        await scene.until_idle_and(all_wait)
         received = [await leader.exchange([leader.encode(again)]), *await waiting]
     joined = [checked(leader.decode(again, frame)) for [frame] in received]
     demand(len(joined[0]["members"]) == scene.crowd, "the leader does not learn of all members")
