@@ -2,7 +2,8 @@
 
 Layer 3. Work is an ordinary function with the marks of `model.slices`. It runs in a greenlet, so it can pause at any
 depth, and on the loop's thread, so it needs no locks. Timers and sockets, and with them Raft and the broker's
-heartbeats, are served between two turns.
+heartbeats, are served between two turns. One greenlet runs new jobs one after the other until one of them pauses, so
+short jobs share the cost of the switch.
 
 Work that has had the least time goes first: it sinks one level whenever it has used the share of its level, and each
 level has a larger share. Invariant: a quarter of each turn goes to the lower levels in rotation, so no work starves.
@@ -26,7 +27,7 @@ from raftkafka.model.slices import PAUSE
 TURN_S: Final = 0.004
 """The time that all slices of one loop iteration may take together."""
 FIRST_SLICE_S: Final = 0.0002
-"""Enough for a small request. A burst of large ones thus delays a small one only a little."""
+"""The least time for new work, enough for a small request. A burst of large ones thus delays a small one little."""
 SHARES_S: Final = (*[FIRST_SLICE_S * 4**level for level in range(7)], 1.0)
 """The time that work gets at each level. In the last level it goes to the back of the queue instead of sinking."""
 _RENEW_BELOW_S: Final = TURN_S * 0.75
@@ -42,41 +43,37 @@ _P = ParamSpec("_P")
 class Job:
     """The context of some work, and its place in a scheduler. It runs one function at a time, and may be reused."""
 
-    __slots__ = ("caller", "context", "function", "level", "raised", "result", "share_s", "worker")
+    __slots__ = ("context", "function", "is_woken", "level", "loop", "result", "share_s", "worker")
 
     def __init__(self, if_due: Callable[[], None]) -> None:
+        self.loop = asyncio.get_running_loop()
         self.context = contextvars.copy_context()
         self.context.run(PAUSE.set, if_due)
         self.function: Callable[[], object] | None = None
         """None unless the work is queued, running or paused."""
+        self.is_woken = False
+        """True if the job was woken since its function began, so that it runs again."""
         self.worker: greenlet | None = None
-        self.caller = getcurrent()
-        self.raised: BaseException | None = None
+        """None unless the function has paused and not yet returned."""
         self.result: asyncio.Future[Any] | None = None
         self.level = 0
         self.share_s = 0.0
 
 
 def _idle_worker() -> greenlet:
-    """The arguments of a greenlet's first switch live as long as it does, so they must not be a job."""
+    """The arguments of a greenlet's first switch live as long as it does, so they must not be work."""
     worker = greenlet(_work)
     worker.switch(getcurrent())
     return worker
 
 
 def _work(caller: greenlet) -> None:
-    """A worker runs one job after another. While idle it keeps none, because the collector cannot free a greenlet."""
+    """Call each function that arrives, and switch to the greenlet that it returns.
+
+    An idle worker refers to no work, because the collector cannot free a greenlet.
+    """
     while True:
-        job: Job = caller.switch()
-        try:
-            job.function()  # type: ignore[misc]
-        except GreenletExit:
-            return
-        except BaseException as error:  # noqa: BLE001 - raised again in the caller's greenlet
-            job.raised = error
-        caller = job.caller
-        job.function = None
-        del job
+        caller = caller.switch()()
 
 
 class Turns:
@@ -88,16 +85,20 @@ class Turns:
     def __init__(self, *, now: Callable[[], float] = time.perf_counter, lone_slice_s: float = TURN_S / 8) -> None:
         self._now = now
         self._lone_slice_s = lone_slice_s
-        self._levels: list[deque[Job]] = [deque() for _ in SHARES_S]
-        self._new = self._levels[0]
-        self._waiting = 0
+        self.new: deque[Job] = deque()
+        """The jobs that have not begun. It is read-only."""
+        self._levels: list[deque[Job]] = [self.new, *[deque() for _ in SHARES_S[1:]]]
+        self._paused = 0
         self._rotation = deque(self._levels[1:])
         self._idle: list[greenlet] = []
-        self._running: Job | None = None
-        self._until = 0.0
         self._left_s = TURN_S
         self._takes_newest = False
         self._is_scheduled = False
+        # The current switch to a worker
+        self._caller = self._worker = getcurrent()
+        self._running: Job | None = None
+        self._slice_s = self._until = self._begins_until = 0.0
+        self._raised: BaseException | None = None
 
     @cached_property
     def reserved(self) -> Turns:
@@ -110,87 +111,146 @@ class Turns:
     def start(self, function: Callable[[], _T]) -> asyncio.Future[_T]:
         """Run `function`, beginning at once if the turn has time left. The future of short work is then already done.
 
-        Cancelling the future raises CancelledError at the mark where the work has paused.
+        Work that other work starts begins when that slice has ended. Cancelling the future raises CancelledError at the
+        mark where the work has paused.
         """
-        job = self.job()
-        result = job.result = asyncio.get_running_loop().create_future()
-        self.run(job, partial(_settle, result, function))
+        job, new = self.job(), self.new
+        result = job.result = job.loop.create_future()
+        job.function = partial(_settle, result, function)
+        new.append(job)
+        try:
+            if len(new) == 1 and self._running is None:
+                # Woken jobs wait for the turn: the caller may be in the middle of changing what they use.
+                while 0 < len(new) <= BURST and new[0].result is not None and self._left_s > 0:
+                    self._begin(0.0)
+        finally:
+            # Short work shares a budget across iterations, which saves a callback.
+            if not self._is_scheduled and (new or self._paused or self._left_s < _RENEW_BELOW_S):
+                self._is_scheduled = True
+                job.loop.call_soon(self._turn)
         return result
 
-    def run(self, job: Job, function: Callable[[], object]) -> bool:
-        """As `start`, without the cost of a future. True if the function has already returned.
-
-        Work that other work starts begins when that slice has ended.
-        """
+    def wake(self, job: Job, function: Callable[[], object]) -> None:
+        """Run `function` in the next turn. If the job has begun already, its function runs once more afterwards."""
+        if job.function is not None:
+            job.is_woken = True
+            return
         job.function = function
-        job.level = 0
-        new = self._new
-        left_s = self._left_s
-        if new or left_s <= 0 or self._running is not None:
-            new.append(job)
-            self._waiting += 1
-            self._schedule()
-            return False
-        try:
-            self._advance(job, FIRST_SLICE_S if self._waiting or left_s < self._lone_slice_s else self._lone_slice_s)
-            while new and self._left_s > 0:
-                self._advance_first(new)
-        finally:
-            # Small requests share a budget across iterations, which saves each of them a callback.
-            if self._waiting or self._left_s < _RENEW_BELOW_S:
-                self._schedule()
-        return job.function is None
+        self.new.append(job)
+        if not self._is_scheduled:
+            self._is_scheduled = True
+            job.loop.call_soon(self._turn)
 
     def is_due(self) -> bool:
-        """Whether the running slice is used up. Work that can simply end asks this instead of pausing."""
-        return self._now() >= self._until
+        """Whether the running job has used up its first slice. Work that can simply end asks this instead of pausing."""
+        return self._now() >= self._until or self._running.worker is not None  # type: ignore[union-attr]
 
     def _pause_if_due(self) -> None:
         if self._now() < self._until:
             return
         job = self._running
         # Tasks and callbacks inherit the context of the work that made them, but they do not run in its greenlet.
-        if job is not None and job.worker is getcurrent():
-            job.caller.switch()
+        if job is not None and self._worker is getcurrent():
+            self._caller.switch()
             if job.result is not None and job.result.cancelled():
                 raise asyncio.CancelledError
 
-    def _advance_first(self, level: deque[Job]) -> None:
-        # In a burst, every other slice goes to the newest request, which would otherwise wait for the whole burst.
-        self._takes_newest = len(level) > BURST and not self._takes_newest and level is self._new
-        job = level.pop() if self._takes_newest and level[-1].result is None else level.popleft()
-        self._waiting -= 1
-        self._advance(job, min(job.share_s, TURN_S / 4) if job.level else FIRST_SLICE_S)
-
-    def _advance(self, job: Job, slice_s: float) -> None:
-        worker, idle = job.worker, self._idle
-        if worker is None:
-            worker = job.worker = idle.pop() if idle else _idle_worker()
-            worker.gr_context = job.context
-        job.caller = getcurrent()
-        now = self._now
-        began = now()
-        self._running = job
-        self._until = began + slice_s
+    def _turn(self) -> None:
+        new = self.new
+        self._left_s = TURN_S
         try:
-            worker.switch(job)
+            if self._paused:
+                if new:
+                    self._begin(0.0)  # even if one step of the other work takes a whole turn
+                while self._left_s > TURN_S * 0.75 and any(self._rotation):
+                    self._rotation.rotate(-1)
+                    if self._rotation[-1]:
+                        self._resume(self._rotation[-1])
+            while True:
+                if new and self._left_s > 0:
+                    self._begin(self._left_s)
+                elif self._paused and self._left_s > TURN_S / 4:  # the rest is for `start` in this iteration
+                    self._resume(next(filter(None, self._levels)))
+                else:
+                    break
         finally:
-            self._running = None
-        spent_s = now() - began
+            if new or self._paused or self._left_s < _RENEW_BELOW_S:
+                asyncio.get_running_loop().call_soon(self._turn)
+            else:
+                self._is_scheduled = False
+
+    def _begin(self, within_s: float) -> None:
+        """Begin one new job, and further ones during `within_s`. A few of them share the time that is left."""
+        slice_s = FIRST_SLICE_S if self._paused else self._left_s / len(self.new)
+        if slice_s > self._lone_slice_s:
+            slice_s = self._lone_slice_s
+        elif slice_s < FIRST_SLICE_S:
+            slice_s = FIRST_SLICE_S
+        self._slice_s = slice_s
+        self._switch(self._idle.pop() if self._idle else _idle_worker(), slice_s, within_s)
+
+    def _resume(self, level: deque[Job]) -> None:
+        job = self._running = level.popleft()
+        self._paused -= 1
+        assert job.worker is not None
+        self._switch(job.worker, min(job.share_s, TURN_S / 4), 0.0)
+
+    def _switch(self, worker: greenlet, slice_s: float, within_s: float) -> None:
+        self._caller, self._worker = getcurrent(), worker
+        began = self._now()
+        self._until = began + slice_s
+        self._begins_until = began + within_s
+        try:
+            worker.switch(self._run_new)  # a paused worker ignores the argument
+        finally:
+            paused, self._running = self._running, None
+        spent_s = self._now() - began
         self._left_s -= spent_s
-        if job.function is not None:
-            self._put_back(job, spent_s)
+        if paused is not None:
+            paused.worker = worker
+            self._put_back(paused, spent_s)
             return
-        job.worker = job.result = worker.gr_context = None
-        if len(idle) < IDLE_MAX:
-            idle.append(worker)
-        if job.raised is not None:
-            error, job.raised = job.raised, None
+        worker.gr_context = None
+        if len(self._idle) < IDLE_MAX:
+            self._idle.append(worker)
+        if self._raised is not None:
+            error, self._raised = self._raised, None
             raise error
+
+    def _run_new(self) -> greenlet:
+        """Runs in a worker. It ends with the first job that pauses or raises."""
+        new, worker = self.new, self._worker
+        while True:
+            job = self._running = new.popleft() if len(new) <= BURST else self._next_of_burst()
+            job.is_woken = False
+            worker.gr_context = job.context
+            try:
+                job.function()  # type: ignore[misc]
+            except GreenletExit:
+                raise
+            except BaseException as error:  # noqa: BLE001 - raised again in the caller's greenlet
+                self._raised, self._begins_until = error, float("-inf")
+            if job.is_woken:
+                new.append(job)
+            else:
+                job.function = None
+            if job.level:
+                job.level, job.worker = 0, None
+                break
+            if not new or (now := self._now()) >= self._begins_until:
+                break
+            self._until = now + self._slice_s
+        self._running = None
+        return self._caller
+
+    def _next_of_burst(self) -> Job:
+        """Every other slice goes to the newest request, which would otherwise wait for the whole burst."""
+        self._takes_newest = not self._takes_newest
+        return self.new.pop() if self._takes_newest and self.new[-1].result is None else self.new.popleft()
 
     def _put_back(self, job: Job, spent_s: float) -> None:
         """Work keeps its place until its share is used, so that few large responses are half built at a time."""
-        self._waiting += 1
+        self._paused += 1
         job.share_s -= spent_s
         if job.level and job.share_s > 0:
             self._levels[job.level].appendleft(job)
@@ -198,28 +258,6 @@ class Turns:
             job.level = min(job.level + 1, len(SHARES_S) - 1)
             job.share_s = SHARES_S[job.level]
             self._levels[job.level].append(job)
-
-    def _schedule(self) -> None:
-        if not self._is_scheduled:
-            self._is_scheduled = True
-            asyncio.get_running_loop().call_soon(self._turn)
-
-    def _turn(self) -> None:
-        self._is_scheduled = False
-        self._left_s = TURN_S
-        try:
-            if self._new:
-                self._advance_first(self._new)  # even if one step of the other work takes a whole turn
-            while self._left_s > TURN_S * 0.75 and any(self._rotation):
-                self._rotation.rotate(-1)
-                if self._rotation[-1]:
-                    self._advance_first(self._rotation[-1])
-            # Begun work leaves some time for the requests that arrive in this iteration.
-            while self._waiting and self._left_s > (0 if self._new else TURN_S / 4):
-                self._advance_first(next(filter(None, self._levels)))
-        finally:
-            if self._waiting or self._left_s < _RENEW_BELOW_S:
-                self._schedule()
 
 
 def _settle(result: asyncio.Future[_T], function: Callable[[], _T]) -> None:

@@ -14,7 +14,6 @@ from typing import Any, Protocol
 from raftkafka.model.api import Request
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError
-from raftkafka.wire.session import Incoming
 
 _LOG = logging.getLogger("raftkafka.network")
 
@@ -35,41 +34,30 @@ class Gate(Protocol):
 class Hold:
     """One per connection. `resume` is called after each wait, and `give_up` if the request cannot be served."""
 
-    __slots__ = ("_context", "_gate", "_give_up", "_passed", "_resume", "waiting")
+    __slots__ = ("_context", "_give_up", "_resume", "_waiting", "passed")
 
-    def __init__(
-        self, gate: Gate | None, context: RequestContext, *, resume: Callable[[], None], give_up: Callable[[], None]
-    ) -> None:
-        self._gate = gate
+    def __init__(self, context: RequestContext, *, resume: Callable[[], None], give_up: Callable[[], None]) -> None:
         self._context = context
         self._resume = resume
         self._give_up = give_up
-        self._passed = 0
-        self.waiting: asyncio.Task[int] | None = None
+        self._waiting: asyncio.Task[int] | None = None
+        self.passed = 0
+        """The argument for the gate. The connection resets it when a request has passed."""
 
-    def keeps(self, incoming: Incoming) -> bool:
-        """True if the connection must leave this request unread."""
-        gate, request = self._gate, incoming.request
-        if gate is None or request is None:
-            return False
-        wait = gate(self._context, request, incoming.kafka_version >= 0, incoming.names_unknown, self._passed)
-        if wait is None:
-            self._passed = 0
-            return False
-        self.waiting = asyncio.ensure_future(wait)
-        self.waiting.add_done_callback(self._on_done)
-        return True
+    def begin(self, wait: Coroutine[Any, Any, int]) -> None:
+        self._waiting = asyncio.ensure_future(wait)
+        self._waiting.add_done_callback(self._on_done)
 
     def cancel(self) -> None:
-        if self.waiting is not None:
-            self.waiting.cancel()
+        if self._waiting is not None:
+            self._waiting.cancel()
 
     def _on_done(self, done: asyncio.Task[int]) -> None:
-        self.waiting = None
+        self._waiting = None
         if done.cancelled():
             return
         try:
-            self._passed = done.result()
+            self.passed = done.result()
         except ApiError as error:
             _LOG.debug("closing %s: %s", self._context.client_address, error)
             self._give_up()

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import contextvars
 import gc
 import weakref
+from functools import partial
 
 import pytest
 
@@ -72,9 +74,9 @@ async def test_small_work_overtakes_large_work(clock):
 async def test_a_small_request_overtakes_a_burst(clock):
     burst = [turns().job() for _ in range(500)]
     for job in burst:
-        turns().run(job, lambda: clock.work(2))
+        turns().wake(job, lambda: clock.work(2))
     asked, answered = clock.now, asyncio.get_running_loop().create_future()
-    turns().run(turns().job(), lambda: answered.set_result(clock.now))
+    turns().wake(turns().job(), lambda: answered.set_result(clock.now))
     assert await answered - asked <= TURN_S
     while any(job.function for job in burst):
         await asyncio.sleep(0)
@@ -90,11 +92,55 @@ async def test_medium_work_overtakes_work_that_has_had_more_time(clock):
     await asyncio.gather(*large)
 
 
-async def test_the_error_of_a_job_reaches_its_caller_and_the_job_can_run_again(clock):
+async def test_the_error_of_a_job_reaches_the_loop_and_all_jobs_go_on(clock):
+    errors, done = [], []
+    asyncio.get_running_loop().set_exception_handler(lambda loop, context: errors.append(context["exception"]))
     job = turns().job()
-    with pytest.raises(ZeroDivisionError):
-        turns().run(job, lambda: 1 / 0)
-    assert turns().run(job, lambda: clock.work(1))
+    turns().wake(job, lambda: 1 / 0)
+    turns().wake(turns().job(), lambda: done.append("other"))
+    await asyncio.sleep(0)
+    assert [type(each) for each in errors] == [ZeroDivisionError]
+    turns().wake(job, lambda: done.append("again"))
+    await asyncio.sleep(0)
+    assert done == ["other", "again"]
+
+
+async def test_a_job_runs_once_for_all_wakes_before_it_begins_and_once_for_all_during_a_pause(clock):
+    job, runs = turns().job(), []
+
+    def work():
+        runs.append(clock.work(0 if runs else 100))
+
+    for _ in range(2):
+        turns().wake(job, work)
+        turns().wake(job, work)
+        await asyncio.sleep(0)
+    while job.function:
+        await asyncio.sleep(0)
+    assert runs == [100, 0]
+
+
+async def test_jobs_that_share_a_greenlet_keep_their_own_contexts(clock):
+    name, seen = contextvars.ContextVar("name"), []
+
+    def work(own, items):
+        name.set(own)
+        clock.work(items)
+        seen.append((own, name.get()))
+
+    for own, items in enumerate([1, 100, 1, 1, 100, 1]):
+        turns().wake(turns().job(), partial(work, own, items))
+    while len(seen) < 6:
+        await asyncio.sleep(0)
+    assert sorted(seen) == [(own, own) for own in range(6)]
+
+
+async def test_a_job_that_started_work_wakes_does_not_run_in_the_caller(clock):
+    done = []
+    in_slices(turns().wake, turns().job(), lambda: done.append(True))
+    assert not done
+    await asyncio.sleep(0)
+    assert done
 
 
 async def test_a_stream_of_new_work_does_not_starve_begun_work(clock):

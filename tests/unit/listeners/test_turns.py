@@ -112,7 +112,6 @@ async def test_connections_that_are_readable_together_share_one_budget(clock):
     clients = sockets(300, dispatch)
     for each in clients:
         each.ask(Metadata())
-    assert clock.now <= TURN_S * 1.1
     assert (
         await longest_turn(clock, lambda: all(each.writes and not each.is_paused for each in clients)) <= TURN_S * 1.1
     )
@@ -127,7 +126,8 @@ async def test_a_long_pipeline_ends_its_turn_and_sends_what_is_ready(clock):
     client.receive(b"".join(client.session.encode_request(1, "", Metadata())) * 200)
     await longest_turn(clock, lambda: client.writes)  # the first slice may end at a mark of the codec
     assert clock.now <= TURN_S * 1.25
-    assert await longest_turn(clock, lambda: not client.is_paused) <= TURN_S * 1.1
+    assert await longest_turn(clock, lambda: client.connection._job.function is None) <= TURN_S * 1.1
+    assert not client.is_paused
     assert clock.now == pytest.approx(200 * ITEM_S)
 
 
@@ -151,6 +151,30 @@ async def test_a_paused_request_keeps_its_records_and_its_context(clock):
     assert seen == [("fast", b"fast" * 400), ("slow", b"slow" * 400), ("late", b"late")]
 
 
+async def test_requests_that_arrive_with_the_end_of_the_stream_are_answered(clock):
+    (client,) = sockets(1, lambda context, request: clock.work(1) and metadata())
+    client.receive(b"".join(client.session.encode_request(1, "", Metadata())) * 200)
+    assert client.connection.eof_received()
+    await longest_turn(clock, lambda: client.is_closed)
+    assert clock.now == pytest.approx(200 * ITEM_S)
+    one = len(b"".join(client.writes)) // 200
+    assert b"".join(client.writes) == client.writes[0][:one] * 200
+
+
+async def test_reading_stops_before_requests_that_wait_for_their_turn_fill_the_buffer(clock):
+    (client,) = sockets(1, lambda context, request: clock.work(20) and None, receive_ring_bytes=4096)
+    stream = b"".join(client.session.encode_request(1, "", produce(b"x" * 100, acks=0))) * 200
+    while stream:
+        if not client.is_paused:
+            room = min(len(client.connection.get_buffer(-1)), 1_500)
+            assert room
+            client.receive(stream[:room])
+            stream = stream[room:]
+        await asyncio.sleep(0)
+    await longest_turn(clock, lambda: client.connection._job.function is None)
+    assert clock.now == pytest.approx(200 * 20 * ITEM_S)
+
+
 async def test_a_wait_that_begins_after_the_client_has_left_is_cancelled(clock):
     pending = Pending()
     (client,) = sockets(1, lambda context, request: clock.work(100) and pending)
@@ -166,12 +190,15 @@ async def test_a_node_does_not_queue_behind_clients(clock):
 
     node, *clients = sockets(30, dispatch)
     node.connection._context.node_id = NodeId(2)
-    node.connection._schedule_turn()  # as after its login
+    node.connection.on_login_step()
     await asyncio.sleep(0)
     for each in clients:
         each.ask(Metadata())
     node.ask(Metadata())
+    began = clock.now
+    await asyncio.sleep(0)
     assert node.writes
+    assert clock.now - began <= TURN_S * 1.25
     await longest_turn(clock, lambda: all(each.writes for each in clients))
 
 
@@ -191,6 +218,7 @@ async def test_a_large_response_leaves_in_pieces_even_if_the_connection_is_closi
     (client,) = sockets(1, lambda context, request: response, tls)
     client.connection.pause_writing()
     client.ask(Fetch(partitions=()))
+    await longest_turn(clock, lambda: client.connection.held_bytes > len(records))
     client.connection.close()
     await asyncio.sleep(0)
     assert (client.writes, client.is_closed) == ([], False)
