@@ -1,47 +1,66 @@
-"""Writes the responses of one connection to its transport, and closes the transport. Layer 4.
+"""Sends the responses of one connection, and closes its transport. Layer 4.
 
-Invariant: while the transport is over its limit, responses stay in the queue, where they count against the budget.
+The transport writes small responses at once. Large ones and regions of files go to the sender's threads (ADR 41).
+Invariants: only one of the two has unsent bytes at any time, so the bytes leave in order. While either is busy, responses
+stay in the queue, where they count against the budget.
 """
 
 from __future__ import annotations
 
 import asyncio
+import logging
 from collections.abc import Callable
-from typing import Final
+from typing import Any, Final
 
 from raftkafka.listeners.held_bytes import LIGHT_BYTES
 from raftkafka.listeners.responses import ResponseQueue, Slot, copy_tail
+from raftkafka.model.errors import StorageError
 from raftkafka.model.fetch_memory import Reserved
+from raftkafka.model.file_region import FileRegion
 from raftkafka.model.slices import pause
-from raftkafka.wire.native.codec import Buffer
+from raftkafka.ports.sender import Sender, Sending
+from raftkafka.storage.runs import sound_run
 from raftkafka.wire.session import Incoming
+
+_LOG: Final = logging.getLogger("raftkafka.network")
 
 WRITE_MAX_BYTES: Final = 1 << 20
 TLS_WRITE_MAX_BYTES: Final = 64 << 10
 """The size of one write. TLS encrypts all of it at once, and its buffer never shrinks."""
 TRANSPORT_MAX_BYTES: Final = 64 << 10
 """While the transport holds more, responses stay in the queue: what the transport sends later is outside the budget."""
+SENDER_MIN_BYTES: Final = LIGHT_BYTES
+"""Writing fewer bytes takes less time than waking a thread and being woken by it."""
 
 
 class Outlet:
     """`wake` asks the connection to call `send` again. The public attributes are read-only."""
 
     __slots__ = (
-        "_is_tls", "_responses", "_transport", "_transport_max_bytes", "_wake", "_write_max_bytes", "backlog_bytes",
-        "is_closed",
+        "_has_regions", "_is_tls", "_responses", "_sender", "_sending", "_transport", "_transport_max_bytes", "_wake",
+        "_write_max_bytes", "backlog_bytes", "is_closed",
     )  # fmt: skip
 
     def __init__(
-        self, responses: ResponseQueue, *, is_tls: bool, unsent_max_bytes: int, wake: Callable[[], None]
+        self,
+        responses: ResponseQueue,
+        *,
+        is_tls: bool,
+        unsent_max_bytes: int,
+        wake: Callable[[], None],
+        sender: Sender | None = None,
     ) -> None:
         self._responses = responses
         self._is_tls = is_tls
         self._wake = wake
+        self._sender = sender
+        self._sending: Sending | None = None
         self._transport: asyncio.Transport | None = None
+        self._has_regions = False  # the queue may hold some
         self._write_max_bytes = TLS_WRITE_MAX_BYTES if is_tls else WRITE_MAX_BYTES
         self._transport_max_bytes = max(1, min(TRANSPORT_MAX_BYTES, unsent_max_bytes))
         self.backlog_bytes = 0
-        """What the transport counts against the connection's limit on unsent bytes: 0 unless writing is paused."""
+        """What the transport or the sender counts against the limit on unsent bytes: 0 unless responses must wait."""
         self.is_closed = False
         """True once no more responses are sent."""
 
@@ -53,16 +72,22 @@ class Outlet:
         """The connection is lost. `send` discards the responses from now on."""
         self.is_closed = True
         self._transport = None
+        if self._sending is not None:
+            self._sending.interrupt()
 
     @property
     def unsent_bytes(self) -> int:
         """The bytes that have left the queue, but not the process."""
-        return 0 if self._transport is None else self._transport.get_write_buffer_size()
+        if self._transport is None:
+            return 0
+        return self._transport.get_write_buffer_size() if self._sending is None else self.backlog_bytes
 
-    def add(self, incoming: Incoming, frame: list[Buffer], reserved: Reserved | None, slot: Slot | None) -> None:
-        """Put a response into its slot, or else at the end of the queue."""
-        # The memory of a fetch is released when the transport holds no more than the tail of its frame.
-        if reserved is not None and not self._is_tls and reserved.size_bytes > LIGHT_BYTES:
+    def add(self, incoming: Incoming, frame: list[Any], reserved: Reserved | None, slot: Slot | None) -> None:
+        """Put a response into its slot, or else at the end of the queue. A frame never begins with a region."""
+        if len(frame) > 1 and FileRegion in map(type, frame):
+            self._has_regions = True
+        elif reserved is not None and self._sender is None and not self._is_tls and reserved.size_bytes > LIGHT_BYTES:
+            # The memory of a fetch is released when the transport holds no more than the tail of its frame.
             copy_tail(frame, self._transport_max_bytes)
         if slot is None:
             self._responses.add(incoming, frame, reserved)
@@ -70,14 +95,19 @@ class Outlet:
             self._responses.fill(slot, frame, reserved)
 
     def send(self) -> None:
-        """Responses that are ready together leave in one `writelines`, and large ones in pieces. It may pause."""
+        """Responses that are ready together leave together, and large ones in pieces. It may pause."""
         responses = self._responses
         while responses.sendable_bytes and (self.is_closed or not self.backlog_bytes):
-            out = responses.take(self._write_max_bytes)
             transport = self._transport
             if transport is None or self.is_closed or transport.is_closing():
-                continue
-            if len(out) == 1:
+                responses.take(responses.sendable_bytes)
+                return
+            if (self._has_regions or responses.sendable_bytes >= SENDER_MIN_BYTES) and self._hand_over(transport):
+                return
+            out: list[Any] = responses.take(self._write_max_bytes)
+            if self._has_regions:
+                self._write_regions(transport, out)
+            elif len(out) == 1:
                 transport.write(out[0])
             else:
                 transport.writelines(out)
@@ -86,11 +116,58 @@ class Outlet:
             if responses.sendable_bytes:
                 pause()
 
+    def _hand_over(self, transport: asyncio.Transport) -> bool:
+        """Give all sendable bytes to the sender, or wait for the transport to drain first. False without a sender."""
+        if self._sender is None:
+            return False
+        if transport.get_write_buffer_size():
+            transport.set_write_buffer_limits(high=0)  # it pauses now, and resumes when it is empty
+            return True
+        responses = self._responses
+        try:
+            self._sending = self._sender(transport.get_extra_info("socket").fileno(), responses.sendable, self._on_sent)
+        except OSError:
+            return False  # out of descriptors or threads; the transport needs neither
+        self.backlog_bytes = responses.sendable_bytes
+        responses.take(responses.sendable_bytes)
+        self._has_regions &= responses.bytes > 0
+        return True
+
+    def _on_sent(self, unsent_bytes: int, failure: Exception | None) -> None:
+        if unsent_bytes and failure is None:
+            self._responses.note_progress()
+            return
+        self._sending, self.backlog_bytes = None, 0
+        if failure is not None:
+            self._fail(failure)
+            return
+        self._responses.confirm_sent()
+        if not self.is_closed:
+            self._wake()
+        elif self._transport is not None:
+            self._transport.close()
+
+    def _write_regions(self, transport: asyncio.Transport, out: list[Any]) -> None:
+        """Read the regions on the loop. This is rare: the sender has refused them."""
+        self._has_regions = self._responses.bytes > 0
+        try:
+            transport.writelines([_verified(part) if type(part) is FileRegion else part for part in out])
+        except StorageError as error:
+            self._fail(error)
+
+    def _fail(self, failure: Exception) -> None:
+        """A part of the frame may have left, so it cannot become an error response. The client fetches again."""
+        if isinstance(failure, StorageError):
+            _LOG.warning("closing a connection: %s", failure)
+        self.abort()
+
     def pause_writing(self) -> None:
         self.backlog_bytes = self._transport_max_bytes
 
     def resume_writing(self) -> None:
         self.backlog_bytes = 0
+        if self._sender is not None and self._transport is not None and not self._transport.is_closing():
+            self._transport.set_write_buffer_limits(high=self._transport_max_bytes)  # see `_hand_over`
         self._responses.confirm_sent()
         self._wake()
 
@@ -98,9 +175,19 @@ class Outlet:
         """Close once the bytes that have left the queue are sent."""
         if not self.is_closed and self._transport is not None:
             self.is_closed = True
-            self._transport.close()
+            if self._sending is None:
+                self._transport.close()
 
     def abort(self) -> None:
         self.is_closed = True
+        if self._sending is not None:
+            self._sending.interrupt()
         if self._transport is not None:
             self._transport.abort()
+
+
+def _verified(region: FileRegion) -> bytes:
+    content = bytes(region)
+    if sound_run(content, region.rules)[0] != len(content):
+        raise StorageError(f"{region.path} was damaged before its records were sent")
+    return content

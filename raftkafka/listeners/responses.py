@@ -10,6 +10,8 @@ from typing import Any
 
 from raftkafka.broker.requests.pending import Pending
 from raftkafka.model.fetch_memory import Reserved
+from raftkafka.model.file_region import FileRegion
+from raftkafka.ports.sender import FramePart
 from raftkafka.wire.native.codec import Buffer
 from raftkafka.wire.session import Incoming
 
@@ -24,14 +26,14 @@ class Slot:
         self.parts = incoming.parts
         self.pending = pending
         self.reserved: Reserved | None = None
-        self.frame: list[Buffer] | None = None
+        self.frame: list[FramePart] | None = None
         self.bytes = 0
 
 
 class ResponseQueue:
     """The attributes are read-only. They are plain attributes because every request reads them."""
 
-    __slots__ = ("_sendable", "_taken_bytes", "bytes", "parts", "requests", "reserved", "sendable_bytes", "slots")
+    __slots__ = ("_taken_bytes", "bytes", "parts", "requests", "reserved", "sendable", "sendable_bytes", "slots")
 
     def __init__(self) -> None:
         self.slots: deque[Slot] = deque()
@@ -45,10 +47,10 @@ class ResponseQueue:
         self.sendable_bytes = 0
         self.reserved: deque[tuple[int, Reserved]] = deque()
         """The memory of fetch responses that are sendable or taken, each with the stream position at which it ends."""
-        self._sendable: list[Buffer] = []
+        self.sendable: list[FramePart] = []
         self._taken_bytes = 0
 
-    def add(self, incoming: Incoming, frame: list[Buffer], reserved: Reserved | None = None) -> None:
+    def add(self, incoming: Incoming, frame: list[FramePart], reserved: Reserved | None = None) -> None:
         """Queue a response that is ready."""
         if self.slots:
             self.fill(self.reserve(incoming, None), frame, reserved)
@@ -56,7 +58,7 @@ class ResponseQueue:
             size = _size(frame)
             self.bytes += size
             self.sendable_bytes += size
-            self._sendable += frame
+            self.sendable += frame
             if reserved is not None:
                 self.reserved.append((self._taken_bytes + self.sendable_bytes, reserved))
 
@@ -68,7 +70,7 @@ class ResponseQueue:
         self.requests += incoming.requests
         return slot
 
-    def fill(self, slot: Slot, frame: list[Buffer], reserved: Reserved | None = None) -> None:
+    def fill(self, slot: Slot, frame: list[FramePart], reserved: Reserved | None = None) -> None:
         if not self.slots:
             return  # dropped while the response was encoded
         slot.pending, slot.frame, slot.bytes, slot.reserved = None, frame, _size(frame), reserved
@@ -79,24 +81,33 @@ class ResponseQueue:
             self.parts -= first.parts
             self.requests -= first.incoming.requests
             self.sendable_bytes += first.bytes
-            self._sendable += ready
+            self.sendable += ready
             if first.reserved is not None:
                 self.reserved.append((self._taken_bytes + self.sendable_bytes, first.reserved))
 
-    def take(self, max_bytes: int) -> list[Buffer]:
-        """Remove and return the next sendable bytes, at most `max_bytes` of them."""
-        taken, size = self._sendable, self.sendable_bytes
+    def take(self, max_bytes: int) -> list[FramePart]:
+        """Remove and return the next sendable bytes, at most `max_bytes` of them. A region is never split, so a first
+        one may be larger.
+        """
+        taken, size = self.sendable, self.sendable_bytes
         if size <= max_bytes:
             if taken:
-                self._sendable = []
+                self.sendable = []
         else:
             count, size, left = 0, max_bytes, max_bytes
             while len(taken[count]) <= left:
                 left -= len(taken[count])
                 count += 1
-            split = memoryview(taken[count])
-            self._sendable = [split[left:], *taken[count + 1 :]]
-            taken = [*taken[:count], split[:left]] if left else taken[:count]
+            part = taken[count]
+            if not isinstance(part, FileRegion):
+                split = memoryview(part)
+                self.sendable = [split[left:], *taken[count + 1 :]]
+                taken = [*taken[:count], split[:left]] if left else taken[:count]
+            else:
+                size -= left
+                if not size:
+                    count, size = count + 1, len(part)
+                self.sendable, taken = taken[count:], taken[:count]
         self.sendable_bytes -= size
         self.bytes -= size
         self._taken_bytes += size
@@ -107,12 +118,16 @@ class ResponseQueue:
         reserved = self.reserved
         while reserved and reserved[0][0] <= self._taken_bytes:
             reserved.popleft()[1].release()
-        if reserved:
-            reserved[0][1].moved()
+        self.note_progress()
+
+    def note_progress(self) -> None:
+        """The socket has taken a part of what was taken."""
+        if self.reserved:
+            self.reserved[0][1].moved()
 
     def drop(self) -> None:
         """Forget all responses, and cancel those that are pending."""
-        slots, self.slots, self._sendable = self.slots, deque(), []
+        slots, self.slots, self.sendable = self.slots, deque(), []
         self.requests = self.parts = self.bytes = self.sendable_bytes = 0
         self.reserved.clear()
         for slot in slots:
@@ -133,5 +148,5 @@ def copy_tail(frame: list[Buffer], tail_bytes: int) -> None:
     frame.append(b"".join(reversed(tail)))
 
 
-def _size(frame: list[Buffer]) -> int:
+def _size(frame: list[FramePart]) -> int:
     return len(frame[0]) if len(frame) == 1 else sum(map(len, frame))

@@ -23,6 +23,7 @@ from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import Listener, NetworkSettings
 from raftkafka.ports.logins import Logins
 from raftkafka.ports.probe import Probe
+from raftkafka.ports.sender import Sender
 from raftkafka.ports.tls import Tls
 from raftkafka.wire.busy_poll import BusyPoll
 from raftkafka.wire.kafka.api import TopicNames
@@ -54,6 +55,7 @@ class BrokerServer:
         on_closed: Callable[[RequestContext, str], None] | None = None,
         merges_produce: bool = False,
         gate: Gate | None = None,
+        sender: Sender | None = None,
     ) -> None:
         self._arrivals = arrivals
         self._tls = tls
@@ -84,6 +86,7 @@ class BrokerServer:
             on_closed=on_closed,
             merges_produce=merges_produce,
             gate=gate,
+            sender=sender if tls is None else None,
             # With TLS the rate limit delays the handshake, which is the expensive step.
             arrivals=arrivals if tls is None else None,
         )

@@ -20,6 +20,7 @@ from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import NetworkSettings
 from raftkafka.ports.logins import Logins
 from raftkafka.ports.probe import Probe
+from raftkafka.ports.sender import Sender
 from raftkafka.wire.busy_poll import BusyPoll
 from raftkafka.wire.kafka.api import TopicNames
 
@@ -67,6 +68,8 @@ class ConnectionSurroundings:
     """Whether small pipelined Produce requests of a Kafka client may reach the dispatch as one."""
     gate: Gate | None
     """None where no request waits for the node."""
+    sender: Sender | None
+    """None where the transports send all responses."""
 
     @property
     def first_request_max_bytes(self) -> int:

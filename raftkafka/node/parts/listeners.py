@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from raftkafka.adapters.sender import SENDER
 from raftkafka.adapters.tracing import Tracing
 from raftkafka.broker.handlers import all_routes
 from raftkafka.broker.requests.client_quotas import ClientQuotas
@@ -91,6 +92,7 @@ def build_listeners(
                 # Injected faults and spans apply to each request as the client sent it.
                 merges_produce=interceptor is None and tracing is None,
                 gate=gate,
+                sender=SENDER,
                 **more,
             )
             for listener in settings.listeners

@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 import pytest
 import uvloop
 
+from raftkafka.adapters.sender import SENDER
 from raftkafka.broker.requests.pending import adapted
 from raftkafka.listeners.server import BrokerServer
 from raftkafka.model.ids import NodeId
@@ -15,7 +16,14 @@ from raftkafka.model.settings.values import Listener, NetworkSettings
 from raftkafka.model.zookeeper.errors import ZkErrorCode
 from raftkafka.ports.probe import NullProbe
 
-BOTH_LOOPS = {"test_busy_polling", "test_connection", "test_authentication", "test_server", "test_zookeeper_connection"}
+BOTH_LOOPS = {
+    "test_busy_polling",
+    "test_connection",
+    "test_authentication",
+    "test_sender",
+    "test_server",
+    "test_zookeeper_connection",
+}
 
 
 @pytest.hookimpl(optionalhook=True)
@@ -72,6 +80,7 @@ async def serve(probe) -> AsyncIterator[Callable[..., Awaitable[BrokerServer]]]:
         busy_poll=None,
         names=None,
         gate=None,
+        sender=SENDER,
         **settings: int,
     ):
         server = BrokerServer(
@@ -86,6 +95,7 @@ async def serve(probe) -> AsyncIterator[Callable[..., Awaitable[BrokerServer]]]:
             busy_poll=busy_poll,
             names=names,
             gate=gate,
+            sender=sender,
         )
         await server.start()
         servers.append(server)

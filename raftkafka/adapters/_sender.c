@@ -1,0 +1,187 @@
+/*
+ * Turns the parts of frames into a job for the workers (_sending.h). sender.py uses it.
+ *
+ * Layer 4, optional, Linux only. Invariant: a job owns all that its thread uses. It has its own descriptor of the socket,
+ * because a transport closes the original as soon as a read fails, and it refers to its buffers and regions.
+ */
+
+#define PY_SSIZE_T_CLEAN
+#include <Python.h>
+#include <fcntl.h>
+
+#include "_sending.h"
+
+typedef struct {
+    Sending sending;
+    PyObject *owners; /* a tuple of the buffers and regions */
+    Py_buffer *views; /* one for a buffer, two for a region */
+    size_t views_count;
+    pid_t process;
+} Owned;
+
+static void release(Owned *owned)
+{
+    if (owned->sending.job.descriptor >= 0)
+        close(owned->sending.job.descriptor);
+    while (owned->views_count)
+        PyBuffer_Release(&owned->views[--owned->views_count]);
+    Py_XDECREF(owned->owners);
+    PyMem_Free(owned->views);
+    PyMem_Free(owned->sending.parts);
+    PyMem_Free(owned);
+}
+
+static void release_capsule(PyObject *capsule)
+{
+    release(PyCapsule_GetPointer(capsule, JOB_CAPSULE));
+}
+
+static Py_buffer *view_of(Owned *owned, PyObject *object)
+{
+    Py_buffer *view = &owned->views[owned->views_count];
+    if (PyObject_GetBuffer(object, view, PyBUF_SIMPLE) < 0)
+        return NULL;
+    owned->views_count++;
+    return view;
+}
+
+enum { DESCRIPTOR, POSITION, SIZE, VERIFIED_AT, TRUNCATED, RULES, FIELDS };
+static const char *const field_texts[FIELDS] = {"descriptor", "position", "size", "verified_at", "truncated", "rules"};
+static PyObject *field_names[FIELDS];
+
+static int read_region(Owned *owned, PyObject *region, Part *part)
+{
+    PyObject *fields = PyTuple_New(FIELDS), *truncated, *rules;
+    for (int at = 0; fields != NULL && at < FIELDS; at++) {
+        PyObject *field = PyObject_GetAttr(region, field_names[at]);
+        if (field == NULL || PyTuple_SetItem(fields, at, field) < 0)
+            Py_CLEAR(fields);
+    }
+    long long position, size;
+    Py_buffer *flag = NULL, *rules_view = NULL;
+    int is_read = fields != NULL &&
+                  PyArg_ParseTuple(fields, "iLLdOO", &part->file, &position, &size, &part->verified_at, &truncated, &rules) &&
+                  (flag = view_of(owned, truncated)) != NULL && (rules_view = view_of(owned, rules)) != NULL;
+    Py_XDECREF(fields);
+    if (!is_read)
+        return -1;
+    if (part->file < 0 || position < 0 || size < 0 || size > INT32_MAX || position > INT64_MAX - size || flag->len != 1) {
+        PyErr_SetString(PyExc_ValueError, "the region is invalid");
+        return -1;
+    }
+    part->position = position;
+    part->size = size;
+    part->truncated = flag->buf;
+    part->rules = rules_view->buf;
+    part->rules_size = (size_t)rules_view->len;
+    return 0;
+}
+
+static int read_parts(Owned *owned)
+{
+    Sending *sending = &owned->sending;
+    Py_ssize_t count = PyTuple_Size(owned->owners), regions = 0;
+    sending->parts = PyMem_New(Part, count);
+    owned->views = PyMem_New(Py_buffer, 2 * count);
+    if (sending->parts == NULL || owned->views == NULL) {
+        PyErr_NoMemory();
+        return -1;
+    }
+    for (Py_ssize_t at = 0; at < count; at++) {
+        PyObject *owner = PyTuple_GetItem(owned->owners, at);
+        Part *part = &sending->parts[sending->count];
+        if (PyObject_CheckBuffer(owner)) {
+            Py_buffer *view = view_of(owned, owner);
+            if (view == NULL)
+                return -1;
+            *part = (Part){.size = view->len, .bytes = view->buf, .file = -1};
+        } else {
+            if (read_region(owned, owner, part) < 0)
+                return -1;
+            regions++;
+        }
+        sending->unsent += part->size;
+        sending->count += part->size > 0;
+    }
+    sending->corks = regions > 1;
+    return 0;
+}
+
+static PyObject *prepare(PyObject *Py_UNUSED(module), PyObject *arguments)
+{
+    int socket;
+    PyObject *parts, *capsule = NULL;
+    double trusted_s;
+    if (!PyArg_ParseTuple(arguments, "iOd", &socket, &parts, &trusted_s))
+        return NULL;
+    Owned *owned = PyMem_Calloc(1, sizeof *owned);
+    if (owned == NULL)
+        return PyErr_NoMemory();
+    owned->process = getpid();
+    owned->sending.trusted_s = trusted_s;
+    owned->sending.report_at = send_now() + SEND_REPORT_S;
+    owned->sending.job.run = send_run;
+    if ((owned->sending.job.descriptor = fcntl(socket, F_DUPFD_CLOEXEC, 3)) < 0)
+        PyErr_SetFromErrno(PyExc_OSError);
+    else if ((owned->owners = PySequence_Tuple(parts)) != NULL && read_parts(owned) == 0)
+        capsule = PyCapsule_New(owned, JOB_CAPSULE, release_capsule);
+    if (capsule == NULL)
+        release(owned);
+    return capsule;
+}
+
+static Owned *owned_of(PyObject *capsule)
+{
+    Job *job = PyCapsule_GetPointer(capsule, JOB_CAPSULE);
+    if (job != NULL && job->run != send_run) {
+        PyErr_SetString(PyExc_TypeError, "the job belongs to another module");
+        return NULL;
+    }
+    return (Owned *)job;
+}
+
+static PyObject *outcome(PyObject *Py_UNUSED(module), PyObject *capsule)
+{
+    Owned *owned = owned_of(capsule);
+    if (owned == NULL)
+        return NULL;
+    return Py_BuildValue("Lin", (long long)owned->sending.unsent, owned->sending.job.error, (Py_ssize_t)owned->sending.at);
+}
+
+static PyObject *interrupt(PyObject *Py_UNUSED(module), PyObject *capsule)
+{
+    Owned *owned = owned_of(capsule);
+    if (owned == NULL)
+        return NULL;
+    if (owned->process == getpid()) /* a forked child shares the socket with its parent */
+        shutdown(owned->sending.job.descriptor, SHUT_RDWR);
+    Py_RETURN_NONE;
+}
+
+static PyMethodDef methods[] = {
+    {"prepare", prepare, METH_VARARGS, "prepare(socket, parts, trusted_s): a job that sends the buffers and regions."},
+    {"outcome", outcome, METH_O, "Return (unsent bytes, error, index among the parts that are not empty) of a job that has ended."},
+    {"interrupt", interrupt, METH_O, "Shut the socket down, which makes the job fail."},
+    {NULL, NULL, 0, NULL},
+};
+
+static struct PyModuleDef definition = {
+    PyModuleDef_HEAD_INIT,
+    .m_name = "raftkafka.adapters._sender",
+    .m_doc = "Jobs that send buffers and regions of files; see sender.py.",
+    .m_size = -1,
+    .m_methods = methods,
+};
+
+PyMODINIT_FUNC PyInit__sender(void)
+{
+    crc32c_prepare();
+    for (int at = 0; at < FIELDS; at++)
+        if ((field_names[at] = PyUnicode_InternFromString(field_texts[at])) == NULL)
+            return NULL;
+    PyObject *module = PyModule_Create(&definition);
+    if (module != NULL && (PyModule_AddIntConstant(module, "TRUNCATED", SEND_TRUNCATED) < 0 ||
+                           PyModule_AddIntConstant(module, "DAMAGED", SEND_DAMAGED) < 0))
+        Py_CLEAR(module);
+    return module;
+}

@@ -1,0 +1,58 @@
+"""Implements `ports.sender` with `sendfile` and `sendmsg` in the workers. Layer 4.
+
+`SENDER` is None without the compiled modules. The connections then read their regions and write to their transports.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from typing import Final
+
+from raftkafka.adapters.workers import IS_COMPILED, workers
+from raftkafka.model.errors import StorageError
+from raftkafka.model.file_region import TRUSTED_S, FileRegion
+from raftkafka.ports.sender import FramePart, Progress, Sender
+
+try:
+    from raftkafka.adapters import _sender
+
+    _IS_USABLE = IS_COMPILED
+except ImportError:  # not compiled for this interpreter or system
+    _IS_USABLE = False
+
+
+class WorkerSending:
+    """One job. It releases its descriptor, buffers and regions before it reports its end."""
+
+    __slots__ = ("_job", "_parts", "_progress")
+
+    def __init__(self, socket: int, parts: Sequence[FramePart], progress: Progress, /) -> None:
+        self._job: object | None = _sender.prepare(socket, parts, TRUSTED_S)
+        self._parts = parts
+        self._progress = progress
+        workers().submit(self._job, self._returned)
+
+    def interrupt(self) -> None:
+        if self._job is not None:
+            _sender.interrupt(self._job)
+
+    def _returned(self) -> None:
+        unsent_bytes, error, at = _sender.outcome(self._job)
+        failure = self._failure(error, at) if error else None
+        if unsent_bytes and not error:
+            workers().submit(self._job, self._returned)
+        else:
+            self._job, self._parts = None, ()
+        self._progress(unsent_bytes, failure)
+
+    def _failure(self, error: int, at: int) -> Exception:
+        if error not in (_sender.TRUNCATED, _sender.DAMAGED):
+            return OSError(error, os.strerror(error))
+        region = [part for part in self._parts if len(part)][at]
+        assert isinstance(region, FileRegion)
+        what = "truncated" if error == _sender.TRUNCATED else "damaged"
+        return StorageError(f"{region.path} was {what} before its records were sent")
+
+
+SENDER: Final[Sender | None] = WorkerSending if _IS_USABLE else None

@@ -1,0 +1,253 @@
+"""Regions of files and large buffers leave through the sender, on real sockets. Without it the result is the same."""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import os
+import random
+import socket
+import struct
+import time
+
+import pytest
+
+from raftkafka.adapters.disk import OsDisk
+from raftkafka.adapters.sender import SENDER
+from raftkafka.adapters.workers import THREADS_MAX, workers
+from raftkafka.broker.fetch.memory import FetchMemory, Reservation
+from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
+from raftkafka.model.file_region import TRUSTED_S, FileRegion
+from raftkafka.model.record_pieces import RecordPieces
+from raftkafka.record.build import encode_values
+from raftkafka.wire.session import PREFACE, ClientSession
+from tests.example_counts import examples
+
+pytestmark = pytest.mark.skipif(SENDER is None, reason="the sender is not compiled")
+
+BATCHES = [
+    bytes(encode_values([random.Random(offset).randbytes(100_000)], timestamp_ms=1, base_offset=offset))
+    for offset in range(10)
+]
+CONTENT = b"".join(BATCHES)
+EPOCH = int.from_bytes(CONTENT[12:16], "big", signed=True)
+BEYOND_BUFFERS = 48
+"""So many copies of CONTENT do not fit into the buffers of two sockets."""
+
+
+def refuse(*_):
+    raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
+
+
+both_ways = pytest.mark.parametrize("sender", [SENDER, refuse], ids=["sender", "transport"])
+
+
+class Scene:
+    """A file of batches, and a dispatch that answers each Fetch with the next list of `answers`."""
+
+    def __init__(self, disk, path):
+        self.path = path
+        path.write_bytes(CONTENT)
+        self.file = disk.open(str(path))
+        self.memory = FetchMemory(4 << 30)
+        self.answers = []
+        self.clients = []
+
+    def region(self, first=0, stop=None, age_s=0.0):
+        position, size = sum(map(len, BATCHES[:first])), sum(map(len, BATCHES[first:stop]))
+        return FileRegion(self.file, position, size, time.monotonic() - age_s, struct.pack("=4q", first, 99, 0, EPOCH))
+
+    def regions(self):
+        return [self.region() for _ in range(BEYOND_BUFFERS)]
+
+    def dispatch(self, context, request):
+        records = RecordPieces(self.answers.pop(0))
+        reservation = self.memory.reservation(context)
+        reservation.take(len(records))
+        row = FetchPartitionResponse(topic_id=bytes(16), partition=0, records=records)
+        return FetchResponse(partitions=(row,), reserved=reservation.answered())
+
+    @property
+    def used_bytes(self):
+        return self.memory.statistics()[0].used_bytes
+
+    async def ask(self, server, *answers):
+        """Connect, and send one request for each answer."""
+        self.answers += answers
+        reader, writer = await asyncio.open_connection("127.0.0.1", server.port)
+        self.clients.append(writer)
+        request = ClientSession(response_max_bytes=1).encode_request(1, "test", Fetch(partitions=()))
+        writer.write(b"".join([PREFACE, *request * len(answers)]))
+        return reader, writer
+
+
+@pytest.fixture
+async def scene(tmp_path):
+    disk = OsDisk()
+    scene = Scene(disk, tmp_path / "segment")
+    yield scene
+    for writer in scene.clients:
+        writer.transport.abort()
+    await asyncio.sleep(0)
+    scene.file.close()
+    disk.close()
+
+
+async def size_of(reader):
+    return int.from_bytes(await reader.readexactly(4), "big")
+
+
+async def frame_of(reader):
+    return await reader.readexactly(await size_of(reader))
+
+
+def descriptors():
+    return len(os.listdir("/proc/self/fd"))
+
+
+@both_ways
+@pytest.mark.parametrize("seed", range(examples(20)))
+async def test_mixed_responses_arrive_whole_and_in_order(serve, scene, until, sender, seed):
+    chance = random.Random(seed)
+
+    def part():
+        if chance.random() < 0.3:
+            first = chance.randrange(len(BATCHES))
+            return scene.region(first, chance.randint(first + 1, len(BATCHES)), chance.choice([0, TRUSTED_S]))
+        return memoryview(chance.randbytes(chance.choice([0, 1, 100, 60_000, 200_000, 2_500_000])))
+
+    answers = [[chance.randbytes(8), *[part() for _ in range(chance.choice([0, 1, 1, 5]))]] for _ in range(20)]
+    expected = [b"".join(map(bytes, parts)) for parts in answers]
+    reader, _ = await scene.ask(await serve(scene.dispatch, sender=sender), *answers)
+    for records in expected:
+        assert (await frame_of(reader)).endswith(records)
+    await until(lambda: scene.used_bytes == 0)
+
+
+async def test_a_region_waits_for_the_bytes_that_the_transport_still_holds(serve, scene, until):
+    server = await serve(scene.dispatch)
+    reader, writer = await scene.ask(server)
+    request = b"".join(ClientSession(response_max_bytes=1).encode_request(1, "test", Fetch(partitions=())))
+    await until(lambda: server.connections == 1)
+    [connection] = server._socket
+    expected = []
+    while not connection._outlet.unsent_bytes:
+        expected.append(os.urandom(30_000))
+        scene.answers.append([expected[-1]])
+        writer.write(request)
+        await until(lambda: not scene.answers)
+    scene.answers.append([scene.region()])
+    writer.write(request)
+    await until(lambda: not scene.answers)
+    for records in [*expected, CONTENT]:
+        assert (await frame_of(reader)).endswith(records)
+
+
+async def test_many_small_parts_need_several_system_calls(serve, scene):
+    parts = [os.urandom(100) for _ in range(5_000)]
+    reader, _ = await scene.ask(await serve(scene.dispatch), parts)
+    assert (await frame_of(reader)).endswith(b"".join(parts))
+
+
+async def test_clients_that_do_not_read_take_no_thread(serve, scene):
+    server = await serve(scene.dispatch)
+    for _ in range(THREADS_MAX + 1):
+        await size_of((await scene.ask(server, scene.regions()))[0])
+    reader, _ = await scene.ask(server, [scene.region()])
+    assert (await frame_of(reader)).endswith(CONTENT)
+
+
+async def test_a_slow_reader_keeps_its_memory_and_counts_as_moving(serve, scene, until, monkeypatch):
+    moves = []
+    monkeypatch.setattr(Reservation, "moved", lambda self: moves.append(self))
+    reader, _ = await scene.ask(await serve(scene.dispatch), scene.regions())
+    size, received = await size_of(reader), bytearray()
+    moves.clear()
+    await asyncio.sleep(0.3)  # longer than the interval of reports
+    while not moves:
+        received += await reader.readexactly(1 << 16)
+    assert scene.used_bytes == BEYOND_BUFFERS * len(CONTENT)
+    received += await reader.readexactly(size - len(received))
+    assert received.endswith(CONTENT * BEYOND_BUFFERS)
+    await until(lambda: scene.used_bytes == 0)
+
+
+@pytest.mark.parametrize("end", ["reset", "abort", "stop"])
+async def test_an_end_in_the_middle_of_a_region_releases_everything(serve, scene, until, end):
+    server = await serve(scene.dispatch)
+    workers()
+    before = descriptors()
+    reader, writer = await scene.ask(server, scene.regions(), scene.regions())
+    await reader.readexactly(150_000)
+    scene.file.close()
+    if end == "reset":
+        writer.transport.abort()
+    elif end == "abort":
+        next(iter(server._socket)).abort()
+    else:
+        await server.stop()
+    # The file is closed now. So is either the client's socket or the listening one, except after an abort.
+    await until(lambda: descriptors() == before - (end != "abort") and scene.used_bytes == server.connections == 0)
+
+
+@both_ways
+async def test_a_client_that_has_finished_sending_gets_its_responses(serve, scene, sender):
+    reader, writer = await scene.ask(await serve(scene.dispatch, sender=sender), scene.regions(), [b"last"])
+    size = await size_of(reader)
+    writer.write_eof()
+    assert (await reader.readexactly(size)).endswith(CONTENT * BEYOND_BUFFERS)
+    assert (await frame_of(reader)).endswith(b"last")
+    assert await reader.read() == b""
+
+
+async def test_closing_waits_for_the_sender(serve, scene):
+    server = await serve(scene.dispatch)
+    reader, _ = await scene.ask(server, scene.regions())
+    size = await size_of(reader)
+    next(iter(server._socket)).close()
+    await reader.readexactly(size // 2)
+    assert server.connections == 1
+    assert len(await reader.read()) == size - size // 2
+
+
+@both_ways
+async def test_a_waiting_region_outlives_the_deletion_of_its_file(serve, scene, sender):
+    reader, _ = await scene.ask(await serve(scene.dispatch, sender=sender), scene.regions())
+    size = await size_of(reader)
+    scene.file.close()
+    scene.path.unlink()
+    assert (await reader.readexactly(size)).endswith(CONTENT * BEYOND_BUFFERS)
+
+
+@both_ways
+@pytest.mark.parametrize("change", ["truncated", "damaged"])
+async def test_a_response_stays_incomplete_if_a_waiting_region_changes(serve, scene, caplog, sender, change):
+    last = scene.region(age_s=TRUSTED_S if change == "damaged" else 0)
+    reader, _ = await scene.ask(await serve(scene.dispatch, sender=sender), [*[CONTENT] * BEYOND_BUFFERS, last])
+    size = await size_of(reader)
+    if change == "truncated":
+        scene.file.truncate(len(CONTENT) - len(BATCHES[-1]))
+        scene.file.append([BATCHES[-1]])  # even a valid batch may belong to another leader
+    else:
+        with scene.path.open("r+b") as file:
+            file.seek(len(CONTENT) - 5)
+            file.write(bytes([CONTENT[-5] ^ 1]))
+    assert len(await reader.read()) <= size - len(CONTENT)
+    assert f"{scene.path} was {change} before its records were sent" in caplog.text
+
+
+async def test_a_file_that_another_process_has_shortened_ends_the_connection(serve, scene):
+    region = scene.region()
+    os.truncate(scene.path, 1000)
+    reader, _ = await scene.ask(await serve(scene.dispatch), [region])
+    with pytest.raises(asyncio.IncompleteReadError):
+        await frame_of(reader)
+
+
+async def test_the_sender_refuses_what_is_neither_a_buffer_nor_a_region():
+    one, other = socket.socketpair()
+    with one, other:
+        before = descriptors()
+        with pytest.raises(AttributeError):
+            SENDER(one.fileno(), [b"a", "b"], print)
+        assert descriptors() == before
