@@ -14,6 +14,7 @@ suits_compiled = runpy.run_path(str(Path(__file__).with_name("raftkafka") / "mod
 COMPILED = (
     "record._codec",
     "record._sift",
+    "record._packed",
     "storage._runs",
     "client.producer._fast",
     "adapters._syncs",

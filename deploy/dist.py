@@ -51,6 +51,7 @@ FROM_DEPLOY: Final = (
 COMPILED: Final = (
     "raftkafka/record/_codec.",
     "raftkafka/record/_sift.",
+    "raftkafka/record/_packed.",
     "raftkafka/client/producer/_fast.",
     "raftkafka/model/_frozen.",
     "raftkafka/adapters/_syncs.",

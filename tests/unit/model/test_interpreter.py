@@ -42,6 +42,7 @@ def test_the_versions_that_are_supported_have_all(monkeypatch: pytest.MonkeyPatc
     assert built(monkeypatch) == [
         "raftkafka.record._codec",
         "raftkafka.record._sift",
+        "raftkafka.record._packed",
         "raftkafka.client.producer._fast",
         "raftkafka.adapters._syncs",
         "raftkafka.model._frozen",
@@ -50,6 +51,7 @@ def test_the_versions_that_are_supported_have_all(monkeypatch: pytest.MonkeyPatc
     assert built(monkeypatch) == [
         "raftkafka.record._codec",
         "raftkafka.record._sift",
+        "raftkafka.record._packed",
         "raftkafka.client.producer._fast",
         "raftkafka.model._frozen",
     ]

@@ -1,0 +1,57 @@
+"""Recognises, in one compiled call, a compressed batch that a log may store as it is.
+
+Layer 1, pure. Invariant: `produced.check_produced` accepts an ordinary batch and changes nothing. It is the reference,
+the fallback without a compiler, and the only source of error messages.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from raftkafka.model.errors import CorruptionError
+from raftkafka.model.interpreter import require_suitable
+from raftkafka.record.codecs import UnfoldsTooFarError, stream_into
+from raftkafka.record.header import GZIP, HEADER_BYTES, ZSTD
+from raftkafka.record.produced import Rules
+
+try:
+    require_suitable()
+    from raftkafka.record._packed import ordinary_size
+
+    IS_COMPILED: Final = True
+except ImportError:  # not compiled for this interpreter
+    IS_COMPILED: Final = False  # type: ignore[misc]
+
+FULL: Final = -1
+"""The records do not fit into the room."""
+DECLINED: Final = -2
+
+_BY_LIBRARY: Final = {GZIP: "gzip", ZSTD: "zstd"}
+"""The compiled module decompresses lz4 and snappy itself: the library takes ten times as long for a small batch."""
+
+
+def unfolded_size(batch: memoryview, codec: int, rules: Rules, now_ms: int, room: memoryview) -> int:
+    """The size of the decompressed records if `batch` is one ordinary batch with base offset 0; else FULL or DECLINED.
+
+    `codec` is the one in its header, and not 0. `room` is overwritten, and has at most `UNFOLDED_BYTES_MAX`.
+    """
+    if not IS_COMPILED or (rules.repacks_by is not None and rules.repacks_by != codec):
+        return DECLINED
+    unfolded = -1
+    if codec in _BY_LIBRARY:
+        try:
+            unfolded = stream_into(_BY_LIBRARY[codec], batch[HEADER_BYTES:], room)
+        except UnfoldsTooFarError:
+            return FULL
+        except CorruptionError:
+            return DECLINED
+    return ordinary_size(
+        batch,
+        room,
+        unfolded,
+        rules.message_max_bytes,
+        now_ms,
+        rules.timestamp_before_max_ms,
+        rules.timestamp_after_max_ms,
+        rules.compacts,
+    )
