@@ -2,7 +2,7 @@
 
 This module accepts connections itself, because the event loop neither limits handshakes nor reports why one failed.
 Invariant: an address has at most HANDSHAKES_PER_ADDRESS_MAX handshakes in progress, so one host cannot lock out others.
-Further connections wait. The event loop does the cryptography, so only a few handshakes begin in each iteration.
+Further connections wait. The event loop does their cryptography, so only a few handshakes begin in each iteration.
 """
 
 from __future__ import annotations
@@ -14,9 +14,13 @@ import ssl
 from asyncio.tasks import sleep
 from collections import Counter
 from collections.abc import Callable
-from functools import partial
+from contextlib import suppress
 from time import time
 from typing import Final
+
+from raftkafka.adapters.tls_stream import TlsStream
+from raftkafka.adapters.tls_threads import TlsThreads
+from raftkafka.adapters.tls_transport import TlsTransport
 
 _log = logging.getLogger("raftkafka.network")
 
@@ -59,8 +63,7 @@ def why_failed(error: BaseException) -> str:
         return f"its certificate is refused: {error.verify_message}"
     if isinstance(error, ssl.SSLError):
         return _REASONS.get(error.reason or "", f"TLS handshake failed: {error.reason or error}")
-    if isinstance(error, TimeoutError) or "taking longer" in str(error):
-        # The event loop identifies a handshake timeout only by its message.
+    if isinstance(error, TimeoutError):
         return "no TLS handshake in time"
     return "it closed the connection during the handshake"
 
@@ -92,6 +95,7 @@ class TlsServer:
         self._places = asyncio.Semaphore(HANDSHAKES_MAX)
         self._places_of: dict[str, asyncio.Semaphore] = {}
         self._starts = asyncio.Semaphore(STARTS_MAX)
+        self._threads = TlsThreads()
         for each in sockets:
             self._loop.add_reader(each, self._accept, each)
 
@@ -117,7 +121,7 @@ class TlsServer:
             self._addresses[address] += 1
             if address not in self._places_of:
                 self._places_of[address] = asyncio.Semaphore(HANDSHAKES_PER_ADDRESS_MAX)
-            task = self._loop.create_task(self._shake_hands(connection, address))
+            task = self._loop.create_task(self._admit(connection, peer))
             self._handshakes.add(task)
             task.add_done_callback(self._handshakes.discard)
 
@@ -125,7 +129,8 @@ class TlsServer:
         if listening.fileno() >= 0:
             self._loop.add_reader(listening, self._accept, listening)
 
-    async def _shake_hands(self, connection: socket.socket, address: str) -> None:
+    async def _admit(self, connection: socket.socket, peer: tuple[object, ...]) -> None:
+        address = str(peer[0])
         try:
             # On macOS this fails if the client has already reset the connection.
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -137,35 +142,57 @@ class TlsServer:
                 self._places,
             ):
                 limit.reschedule(self._loop.time() + self._timeout_s)
-                await self._readable(connection)
+                # Otherwise the first messages of all begun handshakes could arrive in one iteration.
+                await self._ready(connection)
                 limit.reschedule(None)
                 await self._starts.acquire()
                 self._loop.call_soon(self._starts.release)
-                await self._loop.connect_accepted_socket(
-                    lambda: _Handshake(self._factory, partial(self._refused, address)),
-                    connection,
-                    ssl=self._context(),
-                    ssl_handshake_timeout=self._timeout_s,
-                )
+                limit.reschedule(self._loop.time() + self._timeout_s)
+                stream = TlsStream(connection, self._context(), self._threads.landing)
+                await self._shake_hands(stream)
+                transport = TlsTransport(stream, self._threads, peer)
         except (OSError, TimeoutError) as error:
             connection.close()
             self._refused(address, why_failed(error))
         except asyncio.CancelledError:
             connection.close()
             raise
+        else:
+            self._start(transport, address)
         finally:
             self._addresses[address] -= 1
             if not self._addresses[address]:
                 del self._addresses[address], self._places_of[address]
 
-    async def _readable(self, connection: socket.socket) -> None:
-        """Wait for the first message. Otherwise the messages of all begun handshakes could arrive in one iteration."""
-        readable = asyncio.Event()
-        self._loop.add_reader(connection.fileno(), readable.set)
+    async def _shake_hands(self, stream: TlsStream) -> None:
+        while True:
+            try:
+                is_done = stream.shake_hands()
+            except ssl.SSLError:
+                with suppress(OSError):
+                    stream.flush()  # the alert tells the client why
+                raise
+            while not stream.flush():
+                await self._ready(stream.socket, to_write=True)
+            if is_done:
+                return
+            await self._ready(stream.socket)
+
+    async def _ready(self, connection: socket.socket, *, to_write: bool = False) -> None:
+        loop, ready = self._loop, asyncio.Event()
+        (loop.add_writer if to_write else loop.add_reader)(connection.fileno(), ready.set)
         try:
-            await readable.wait()
+            await ready.wait()
         finally:
-            self._loop.remove_reader(connection.fileno())
+            (loop.remove_writer if to_write else loop.remove_reader)(connection.fileno())
+
+    def _start(self, transport: TlsTransport, address: str) -> None:
+        """The protocol is created only now. Until then, the client has no buffer and is unknown to the listener."""
+        if _resumes_expired_certificate(transport.get_extra_info("ssl_object")):
+            self._refused(address, "its certificate is refused: certificate has expired")
+            transport.close()
+        else:
+            transport.start(self._factory)
 
     def close(self) -> None:
         """Stop listening and abort pending handshakes. Established connections stay open."""
@@ -177,25 +204,6 @@ class TlsServer:
 
     async def wait_closed(self) -> None:
         await asyncio.gather(*self._handshakes, return_exceptions=True)
-
-
-class _Handshake(asyncio.Protocol):
-    """Creates the real protocol after the handshake. Until then, the client has no buffer and is unknown to the
-    listener.
-    """
-
-    def __init__(self, factory: Factory, refused: Callable[[str], None]) -> None:
-        self._factory = factory
-        self._refused = refused
-
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        if _resumes_expired_certificate(transport.get_extra_info("ssl_object")):
-            self._refused("its certificate is refused: certificate has expired")
-            transport.close()
-            return
-        protocol = self._factory()
-        transport.set_protocol(protocol)
-        protocol.connection_made(transport)
 
 
 def _resumes_expired_certificate(connection: ssl.SSLObject) -> bool:

@@ -1,0 +1,261 @@
+"""The transport of an accepted TLS connection, against a blocking client in a thread."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import random
+import socket
+import ssl
+import threading
+from unittest.mock import Mock
+
+import pytest
+
+from raftkafka.adapters import tls_threads, tls_transport
+from raftkafka.adapters.tls import ListenerTls
+from raftkafka.adapters.tls_stream import TlsStream
+from raftkafka.model.settings.tls import TlsSettings
+from tests.certificates import certify
+
+PATIENCE_S = 60
+CONTENT = random.Random(1).randbytes(6 << 20)
+
+
+class Server(asyncio.BufferedProtocol):
+    def __init__(self, buffer_bytes):
+        self.buffer = memoryview(bytearray(buffer_bytes))
+        self.received = bytearray()
+        self.events = []
+        self.changed = asyncio.Event()
+        self.transport = None
+
+    def note(self, event):
+        self.events.append(event)
+        self.changed.set()
+
+    async def until(self, condition):
+        while not condition():
+            self.changed.clear()
+            await self.changed.wait()
+
+    async def told(self, event):
+        await self.until(lambda: event in self.events)
+
+    def connection_made(self, transport):
+        self.transport = transport
+        self.note("made")
+
+    def get_buffer(self, sizehint):
+        return self.buffer
+
+    def buffer_updated(self, nbytes):
+        self.received += self.buffer[:nbytes]
+        self.changed.set()
+
+    def pause_writing(self):
+        self.note("paused")
+
+    def resume_writing(self):
+        self.note("resumed")
+
+    def eof_received(self):
+        self.note("eof")
+
+    def connection_lost(self, exc):
+        self.error = exc
+        self.note("lost")
+
+
+def read(client, count=1 << 40):
+    """Raises SSLEOFError if the connection ends without close_notify."""
+    received = bytearray()
+    while len(received) < count and (more := client.recv(min(count - len(received), 1 << 16))):
+        received += more
+    return received
+
+
+def dial(address, version):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode, context.maximum_version = False, ssl.CERT_NONE, version
+    context.options &= ~getattr(ssl, "OP_IGNORE_UNEXPECTED_EOF", 0)
+    return context.wrap_socket(socket.create_connection(address, PATIENCE_S), suppress_ragged_eofs=False)
+
+
+@contextlib.asynccontextmanager
+async def connected(buffer_bytes=1 << 20, version=ssl.TLSVersion.TLSv1_3, kind=Server):
+    server = kind(buffer_bytes)
+    listening = await ListenerTls("SSL", TlsSettings(keystore=certify("kafka-1").keystore)).serve(
+        lambda: server, "127.0.0.1", 0, backlog=8, timeout_s=PATIENCE_S, refused=lambda _, why: server.note(why)
+    )
+    try:
+        async with asyncio.timeout(PATIENCE_S):
+            with await asyncio.to_thread(dial, listening.sockets[0].getsockname(), version) as client:
+                await server.told("made")
+                try:
+                    yield server, client
+                finally:
+                    server.transport.abort()
+                    await server.told("lost")
+        assert server.events.count("lost") == 1
+    finally:
+        listening.close()
+        await listening.wait_closed()
+
+
+def shrink(server):
+    server.transport.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 32 << 10)
+
+
+@pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
+@pytest.mark.parametrize("seed", range(3))
+async def test_bytes_of_any_size_pass_in_both_directions_at_once(version, seed):
+    chance = random.Random(seed)
+    async with connected(chance.choice([5_000, 16_384, 1 << 20]), version) as (server, client):
+
+        def echo():
+            for at in range(0, len(CONTENT), 300_000):
+                client.sendall(read(client, min(300_000, len(CONTENT) - at)))
+
+        echoing, at = asyncio.ensure_future(asyncio.to_thread(echo)), 0
+        while at < len(CONTENT):
+            parts = []
+            for _ in range(chance.randint(1, 3)):
+                size = chance.choice([0, 1, 100, 20_000, 70_000, 900_000])
+                parts.append(chance.choice([bytes, bytearray, memoryview])(CONTENT[at : (at := at + size)]))
+            server.transport.write(parts[0])
+            server.transport.writelines(parts[1:])
+            if chance.random() < 0.5:
+                server.transport.pause_reading()
+                await asyncio.sleep(0)
+                server.transport.resume_reading()
+        await echoing
+        await server.until(lambda: len(server.received) >= len(CONTENT))
+        assert server.received == CONTENT
+
+
+async def test_only_large_writes_leave_the_event_loop(monkeypatch):
+    threads, send_now = [], TlsStream.send_now
+    monkeypatch.setattr(TlsStream, "send_now", lambda *given: threads.append(threading.get_ident()) or send_now(*given))
+    async with connected() as (server, client):
+        server.transport.write(b"small")
+        server.transport.writelines([b"also", b"small"])
+        assert threads == [threading.get_ident()] * 2
+        server.transport.write(CONTENT[: 1 << 20])
+        assert await asyncio.to_thread(read, client, 14 + (1 << 20)) == b"smallalsosmall" + CONTENT[: 1 << 20]
+        assert threading.get_ident() not in threads[2:]
+
+
+async def test_writing_pauses_until_a_slow_reader_has_everything():
+    async with connected() as (server, client):
+        shrink(server)
+        server.transport.write(CONTENT)
+        assert server.events == ["made", "paused"]
+        client.sendall(b"a request")
+        await server.until(lambda: server.received == b"a request")
+        assert "resumed" not in server.events
+        assert server.transport.get_write_buffer_size() > len(CONTENT) // 2
+        assert await asyncio.to_thread(read, client, len(CONTENT)) == CONTENT
+        await server.told("resumed")
+        assert server.transport.get_write_buffer_size() == 0
+
+
+async def test_a_small_view_that_waits_does_not_keep_its_buffer():
+    async with connected() as (server, _):
+        shrink(server)
+        while not server.transport.get_write_buffer_size():
+            server.transport.write(bytes(1_000))
+        large = bytearray(1 << 20)
+        server.transport.write(memoryview(large)[:100])
+        assert "paused" not in server.events
+        large.clear()  # raises BufferError while a view exists
+
+
+async def test_decrypted_bytes_wait_while_reading_is_paused():
+    class Pausing(Server):
+        def buffer_updated(self, nbytes):
+            super().buffer_updated(nbytes)
+            self.transport.pause_reading()
+
+    async with connected(4, kind=Pausing) as (server, client):
+        client.sendall(b"one two end.")
+        for expected in (b"one ", b"one two ", b"one two end."):
+            await server.until(lambda: len(server.received) >= len(expected))  # noqa: B023
+            for _ in range(5):
+                await asyncio.sleep(0)
+            assert server.received == expected
+            server.transport.resume_reading()
+
+
+async def test_close_sends_what_is_queued_and_then_close_notify():
+    async with connected() as (server, client):
+        server.transport.pause_reading()
+        client.sendall(b"unread bytes must not turn the close into a reset")
+        server.transport.write(CONTENT)
+        server.transport.close()
+        server.transport.write(b"too late")
+        assert await asyncio.to_thread(read, client) == CONTENT
+        client.close()
+        await server.told("lost")
+        assert (server.error, server.received) == (None, b"")
+
+
+async def test_close_times_out_if_the_peer_does_not_read(monkeypatch):
+    monkeypatch.setattr(tls_transport, "CLOSE_TIMEOUT_S", 0.01)
+    async with connected() as (server, _):
+        shrink(server)
+        server.transport.write(CONTENT)
+        server.transport.close()
+        await server.told("lost")
+        assert isinstance(server.error, TimeoutError)
+
+
+@pytest.mark.parametrize("is_polite", [True, False])
+async def test_the_last_bytes_arrive_before_the_end(is_polite):
+    async with connected(3) as (server, client):
+        client.sendall(b"last words")
+        if is_polite:
+            await asyncio.to_thread(client.unwrap)  # waits for the server's close_notify
+        else:
+            client.shutdown(socket.SHUT_WR)
+        await server.told("lost")
+        assert (server.received, server.events) == (b"last words", ["made", "eof", "lost"])
+
+
+async def test_a_damaged_record_ends_the_connection():
+    async with connected() as (server, client):
+        socket.socket.sendall(client, b"\x17\x03\x03\x00\x20" + bytes(32))
+        await server.told("lost")
+        assert isinstance(server.error, ssl.SSLError)
+        assert not server.received
+
+
+async def test_an_abort_leaves_the_socket_open_until_its_thread_is_done(monkeypatch):
+    entered, may_go, send = threading.Event(), threading.Event(), TlsStream.send
+
+    def held(*given):
+        entered.set()
+        may_go.wait(PATIENCE_S)
+        return send(*given)
+
+    monkeypatch.setattr(TlsStream, "send", held)
+    async with connected() as (server, _):
+        server.transport.write(CONTENT)
+        await asyncio.to_thread(entered.wait, PATIENCE_S)
+        server.transport.abort()
+        await asyncio.sleep(0)
+        own = server.transport.get_extra_info("socket")
+        descriptor = own.fileno()
+        may_go.set()
+        await server.told("lost")
+        assert (descriptor >= 0, own.fileno()) == (True, -1)
+
+
+async def test_pieces_shrink_when_many_connections_send():
+    threads, streams = tls_threads.TlsThreads(), [Mock() for _ in range(300)]
+    for each in streams:
+        await threads.send(each)
+    for each in streams:
+        threads.forget(each)
+    sizes = [each.send.call_args.args[0] for each in streams]
+    assert (sizes[0], sizes[-1]) == (tls_threads.PIECE_MAX_BYTES, tls_threads.PIECE_MIN_BYTES)
