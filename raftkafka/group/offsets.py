@@ -105,31 +105,37 @@ class CommittedOffsets:
             if not held:
                 _remove(self._undecided, topic, partition)
             if commits and record is not None:
-                self._apply(record, number)
+                self._apply((record,), number)
 
-    def apply(self, record: OffsetRecord) -> None:
-        """Apply a committed record."""
-        self._apply(record, self._held)
+    def apply(self, *records: OffsetRecord) -> None:
+        """Apply committed records."""
+        self._apply(records, self._held)
 
-    def _apply(self, record: OffsetRecord, number: int) -> None:
-        topic, partition = record.topic, record.partition
-        if self._undecided and (held := self._undecided.get(topic, {}).get(partition)):
-            # The later record wins, even if the transaction of an earlier one ends after it.
+    def _apply(self, records: Iterable[OffsetRecord], number: int) -> None:
+        offsets, undecided, orphans = self._offsets, self._undecided, self._orphans
+        for record in records:
+            topic, partition = record.topic, record.partition
+            if undecided:
+                self._supersede(record, number)
+            if orphans:
+                _remove(orphans, topic, partition)
+            if record.value is None:
+                self._count -= _remove(offsets, topic, partition)
+            else:
+                rows = offsets.setdefault(topic, {})
+                self._count += partition not in rows
+                rows[partition] = record.value
+
+    def _supersede(self, record: OffsetRecord, number: int) -> None:
+        """The later record wins, even if the transaction of an earlier one ends after it."""
+        if held := self._undecided.get(record.topic, {}).get(record.partition):
             for producer_id in [each for each, (since, _) in held.items() if since <= number]:
                 if record.value is None:
                     del held[producer_id]
                 else:
                     held[producer_id] = number, None
             if not held:
-                _remove(self._undecided, topic, partition)
-        if self._orphans:
-            _remove(self._orphans, topic, partition)
-        if record.value is None:
-            self._count -= _remove(self._offsets, topic, partition)
-        else:
-            rows = self._offsets.setdefault(topic, {})
-            self._count += partition not in rows
-            rows[partition] = record.value
+                _remove(self._undecided, record.topic, record.partition)
 
     def topic_deleted(self, topic: str) -> None:
         """Turn the topic's offsets into orphans, including those in open transactions."""

@@ -73,9 +73,9 @@ class GroupTable:
             if record.topic not in known:
                 known.add(record.topic)
                 self._readers.setdefault(record.topic, {})[group.group_id] = None
-            if producer_id < 0:
-                group.offsets.apply(record)
-        if producer_id >= 0:
+        if producer_id < 0:
+            group.offsets.apply(*records)
+        else:
             group.offsets.hold(producer_id, records)
             self._in_transactions.setdefault(producer_id, {})[group.group_id] = None
 

@@ -213,23 +213,23 @@ class OffsetWriter:
 
     def _append(self, group: Group, batches: _Batches, settle: Settle) -> None:
         """`settle` receives NONE once all batches are committed, or else the first error."""
-        committed: list[GroupLogRecord] = []
+        committed: list[OffsetRecord] = []
+        ends_group = False
         errors: list[ErrorCode] = []
         left = len(batches)
 
         def settled(batch: Sequence[GroupLogRecord], code: ErrorCode) -> None:
-            nonlocal left
+            nonlocal left, ends_group
             if code is _NONE:
-                committed.extend(batch)
+                committed.extend(offsets := [each for each in batch if isinstance(each, OffsetRecord)])
+                ends_group = ends_group or len(offsets) < len(batch)
             else:
                 errors.append(code)
             left -= 1
             if not left:
-                for record in committed:
-                    if isinstance(record, OffsetRecord):
-                        group.offsets.apply(record)
-                    else:
-                        self._groups.forget(group)
+                group.offsets.apply(*committed)
+                if ends_group:
+                    self._groups.forget(group)
                 settle(errors[0] if errors else _NONE)
 
         for batch, rows in batches:
