@@ -102,8 +102,8 @@ class OsFile:
         "_nowait_works",
         "_path",
         "_reserved",
-        "_size",
         "_synced",
+        "size",
         "truncated",
     )
 
@@ -112,7 +112,7 @@ class OsFile:
         self._path = path
         self._fd = fd  # -1 while the idle file has no descriptor
         self._inode = (status.st_dev, status.st_ino)
-        self._size = self._reserved = status.st_size
+        self.size = self._reserved = status.st_size
         self._cuts = 0
         self._synced = (status.st_size, 0)  # size and truncation count at the last sync, or at opening
         self._new = new
@@ -127,13 +127,9 @@ class OsFile:
         return self._path
 
     @property
-    def size(self) -> int:
-        return self._size
-
-    @property
     def is_idle(self) -> bool:
         """True when its descriptor may be closed: it is not in use, and everything in the file is synced."""
-        return self._in_use == 0 and self._synced == (self._size, self._cuts)
+        return self._in_use == 0 and self._synced == (self.size, self._cuts)
 
     def rest(self) -> None:
         """Close the descriptor until the file is used again."""
@@ -174,7 +170,7 @@ class OsFile:
             self._cut_partial_write(error)
             kind = DiskFullError if error.errno in _FULL else StorageError
             raise kind(f"cannot write to {self._path}: {error.strerror or error}") from error
-        self._size += wanted
+        self.size += wanted
 
     def _append_rest(self, whole: bytes, written: int) -> None:
         """Complete a short write. If the disk is full, the next write raises the error."""
@@ -184,7 +180,7 @@ class OsFile:
 
     def _cut_partial_write(self, cause: OSError) -> None:
         try:
-            os.ftruncate(self._fd, self._size)
+            os.ftruncate(self._fd, self.size)
         except OSError as error:
             raise StorageError(
                 f"cannot write to {self._path} ({cause.strerror or cause}), and cannot truncate the partial write: {error}"
@@ -207,7 +203,7 @@ class OsFile:
             return b"".join(parts)
 
     def read_cached(self, position: int, count: int) -> bytes | memoryview | None:
-        count = min(count, self._size - position)
+        count = min(count, self.size - position)
         if count <= 0:
             return b""
         if not self._nowait_works:
@@ -236,7 +232,7 @@ class OsFile:
             if before.st_size == size:
                 # Only reserved space was released. Keep the mtime: retention uses it for records without timestamps.
                 os.utime(fd, ns=(before.st_atime_ns, before.st_mtime_ns))
-        self._size = self._reserved = size
+        self.size = self._reserved = size
         self._cuts += 1
 
     def preallocate(self, size: int) -> None:
@@ -257,7 +253,7 @@ class OsFile:
         if self._fd >= 0:
             self._disk.open_files.closed(self)
             fd, self._fd = self._fd, -1
-            self._disk.close_descriptor(fd, self._size)
+            self._disk.close_descriptor(fd, self.size)
 
     def hold(self) -> int:
         """Return the descriptor and keep it open until `let_go`. Call only on the loop's thread."""
@@ -274,7 +270,7 @@ class OsFile:
 
     def state(self) -> tuple[int, int]:
         """Return the state that a sync started now would cover, to pass to `note_synced`."""
-        return self._size, self._cuts
+        return self.size, self._cuts
 
     def note_synced(self, state: tuple[int, int]) -> None:
         self._synced = state

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextvars import ContextVar
+from itertools import chain
 from typing import Final, TypeVar
 
 _T = TypeVar("_T")
@@ -34,6 +35,14 @@ def sliced(items: Iterable[_T]) -> Iterable[_T]:
 def sliced_rows(rows: Sequence[_T]) -> Iterable[_T]:
     """As `sliced`, for rows that take microseconds each. A few of them get no marks, which keeps small requests fast."""
     return rows if len(rows) <= FEW_ROWS else sliced(rows)
+
+
+def sliced_sparsely(rows: Sequence[_T]) -> Iterable[_T]:
+    """As `sliced_rows`, with one mark after every few rows, for loops in which a mark costs as much as a row."""
+    if len(rows) <= FEW_ROWS or (if_due := PAUSE.get()) is None:
+        return rows
+    step = FEW_ROWS or 1
+    return chain.from_iterable(_with_pauses((rows[at : at + step] for at in range(0, len(rows), step)), if_due))
 
 
 def with_own_time(work: Callable[[], _T], now: Callable[[], float]) -> tuple[_T, float]:

@@ -14,7 +14,9 @@
 
 #include "../record/_crc32c.h"
 
+#ifndef RUN_PIECE_BYTES /* fuzzing uses small pieces */
 #define RUN_PIECE_BYTES (128 << 10) /* a piece is still in the processor's cache when its checksum is computed */
+#endif
 #define RUN_DAMAGED (-1)
 
 enum { RUN_LENGTH_AT = 8, RUN_EPOCH_AT = 12, RUN_MAGIC_AT = 16, RUN_CRC_AT = 17, RUN_CRC_START = 21,

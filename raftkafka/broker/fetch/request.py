@@ -24,7 +24,7 @@ from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartition, Fet
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_NODE, NO_OFFSET, Offset
-from raftkafka.model.slices import sliced_rows
+from raftkafka.model.slices import sliced_sparsely
 from raftkafka.model.topics import absent_name
 from raftkafka.storage.planned_read import PlannedRead, ReadResult
 
@@ -60,6 +60,7 @@ class FetchRequest:
         "_is_cut_short",
         "_is_first",
         "_left_bytes",
+        "_listens",
         "_misses",
         "_reader",
         "_replica",
@@ -109,15 +110,17 @@ class FetchRequest:
         session, request, answers = self.session, self._request, self._answers
         limit = min(request.max_bytes, RESPONSE_MAX_BYTES)
         self._left_bytes, self._is_first = (limit, True) if may_read else (0, False)
-        self._throttle = self._reader.throttle()
+        self._throttle = self._reader.throttle() if self._replica else None
+        self._listens = True
         # As in Kafka, the readable bytes up to the limit of each partition count toward `min_bytes`.
         self._found_bytes = self._held_bytes = self._misses = self.offsets = self.size_bytes = 0
         self.lacks_memory = self.leaves_backlog = self._is_cut_short = session.has_news = urgent = False
         if session.is_behind:
             session.catch_up(self._reader.store.image)
         due = session.due
-        for count, row in enumerate(sliced_rows(list(due))):
-            if count >= ROWS_MAX and not self.is_whole and self._has_enough_rows():
+        may_stop = len(due) > ROWS_MAX and not self.is_whole
+        for count, row in enumerate(sliced_sparsely(list(due))):
+            if may_stop and count >= ROWS_MAX and self._has_enough_rows():
                 urgent = True
                 break
             response = self._one(row) if row in due else None
@@ -126,19 +129,26 @@ class FetchRequest:
             if response is None:
                 continue
             answers[row] = response
-            urgent = (
-                urgent
-                or response.error_code is not _NONE
-                or response.diverging_epoch is not None
-                # Send a new log start to a follower at once: DeleteRecords waits for it.
-                or (self._replica and 0 <= row.asked.log_start_offset < response.log_start_offset)
-                or response.preferred_read_replica != NO_NODE
-                or (session.hurries and not self.is_whole and not len(response.records))
-            )
+            if self._listens:
+                urgent = urgent or self._is_urgent(row, response)
+                # A fetch without a session that is certain to be answered needs no news of further partitions.
+                self._listens = session.is_kept or not self.is_whole or self._found_bytes < request.min_bytes
         self.reservation.shrink(self._held_bytes)
         if urgent or self._is_cut_short or (self.leaves_backlog and self._replica):
             return True
         return self._found_bytes >= request.min_bytes or 0 < limit <= self._found_bytes
+
+    def _is_urgent(self, row: FetchRow, response: FetchPartitionResponse) -> bool:
+        if response.error_code is not _NONE:
+            return True
+        if not self._replica:
+            return response.preferred_read_replica != NO_NODE
+        return (
+            response.diverging_epoch is not None
+            # Send a new log start to a follower at once: DeleteRecords waits for it.
+            or 0 <= row.asked.log_start_offset < response.log_start_offset
+            or (self.session.hurries and not self.is_whole and not len(response.records))
+        )
 
     def discard(self) -> None:
         """Forget what the attempt has read."""
@@ -169,7 +179,10 @@ class FetchRequest:
         try:
             partition = self._reader.check(row, replica=self._replica, rack_id=rack_id)
             if row.partition is not partition or not row.hears:
-                row.hear_of(partition)
+                if self._listens or row.hears:
+                    row.hear_of(partition)
+                else:
+                    row.partition = partition
             if self._replica:
                 cut = diverging(partition, wanted)
                 if cut is not None:
@@ -178,19 +191,25 @@ class FetchRequest:
                 nearer = self._reader.select_replica(partition, wanted, rack_id)
                 if nearer != NO_NODE:
                     return respond(partition, wanted, b"", preferred=nearer)
-            end = self._end_of(partition)
-            # An offset between the high watermark and the log end is valid, but has no visible records yet.
-            if end <= wanted.fetch_offset <= partition.log.log_end_offset:
-                return self._nothing_to_read(row, partition)
-            max_bytes = min(wanted.max_bytes, self._left_bytes)
-            if (max_bytes <= 0 and not self._is_first) or (self._throttle is not None and self._is_held_up(partition)):
-                return None
-            return self._read(row, partition, max_bytes, end)
+            response = None
+            if self._listens or self._left_bytes > 0 or self._is_first:
+                response = self._with_news(row, partition)
+            return respond(partition, wanted, b"") if response is None and not self._listens else response
         except ApiError as error:
             return self._reader.refusal(wanted, error.code)
         except (CorruptionError, StorageError) as error:
             partition.take_offline(error)
             return self._reader.refusal(wanted, ErrorCode.KAFKA_STORAGE_ERROR)
+
+    def _with_news(self, row: FetchRow, partition: Partition) -> FetchPartitionResponse | None:
+        wanted, end = row.asked, self._end_of(partition)
+        # An offset between the high watermark and the log end is valid, but has no visible records yet.
+        if end <= wanted.fetch_offset <= partition.log.log_end_offset:
+            return self._nothing_to_read(row, partition) if self._listens else None
+        max_bytes = min(self._left_bytes, wanted.max_bytes)
+        if (max_bytes <= 0 and not self._is_first) or (self._throttle is not None and self._is_held_up(partition)):
+            return None
+        return self._read(row, partition, max_bytes, end)
 
     def _read(self, row: FetchRow, partition: Partition, max_bytes: int, end: Offset) -> FetchPartitionResponse | None:
         wanted, reservation, is_first = row.asked, self.reservation, self._is_first
@@ -301,7 +320,14 @@ class FetchRequest:
         """Build the response, and record in the session what it tells the client."""
         session = self.session
         rows = list(session.rows.values() if self.is_whole else self._answers)
-        entries = [self._settle(row) for row in sliced_rows(rows)]
+        answers = self._answers
+        if session.is_kept or self._replica:
+            entries = [self._settle(row) for row in sliced_sparsely(rows)]
+        else:
+            entries = [answers.get(row) or self._without_records(row) for row in sliced_sparsely(rows)]
+            for row, response in answers.items():
+                if response.records and row.partition is not None:
+                    row.partition.counters.bytes_out += len(response.records)
         self._answers = {}
         if not session.is_kept:
             session.clear()

@@ -29,7 +29,7 @@ from raftkafka.model.ids import (
     TopicId,
     TopicIdPartition,
 )
-from raftkafka.model.slices import sliced, sliced_rows
+from raftkafka.model.slices import sliced, sliced_sparsely
 from raftkafka.model.topics import absent_id, absent_name
 from raftkafka.replica.fetch_session import INITIAL_EPOCH, NO_SESSION, next_epoch
 from raftkafka.replica.rounds import Rounds
@@ -174,7 +174,7 @@ class FetchSession:
         rows, due = self.rows, self.due
         if not self.is_kept or self.topics is Topics.NATIVE_IDS:
             image = None  # the rows need no names
-        for asked in sliced_rows(partitions):
+        for asked in sliced_sparsely(partitions):
             row = rows.get((asked.topic_id, asked.partition))
             if row is None:
                 key = TopicIdPartition(asked.topic_id, asked.partition)
@@ -227,10 +227,11 @@ class FetchSession:
 
     def clear(self) -> None:
         """Drop the rows. They refer to the session, so they would otherwise wait for the garbage collector."""
-        rows = self.rows
-        for _ in sliced_rows(range(len(rows))):
+        rows, due = self.rows, self.due
+        for _ in sliced_sparsely(range(len(rows))):
             if rows:
                 row = rows.popitem()[1]
-                row.hear_no_more()
-                self.due.pop(row, None)
+                due.pop(row, None)
+                if row.hears:
+                    row.hear_no_more()
         self.rounds.clear()

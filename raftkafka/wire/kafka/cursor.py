@@ -5,6 +5,7 @@ Every method raises ProtocolError if the bytes are truncated or malformed.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from struct import Struct, error
 from typing import Final, NoReturn
 
@@ -63,6 +64,30 @@ class Cursor:
             _malformed("it ends within a number")
         self._at += size
         return value
+
+    def fields(self, shape: Struct) -> tuple[int, ...]:
+        """Several numbers in a row."""
+        try:
+            values = shape.unpack_from(self._view, self._at)
+        except error:
+            _malformed("it ends within a number")
+        self._at += shape.size
+        return values
+
+    def structures(self, shape: Struct, count: int) -> Iterable[tuple[int, ...]]:
+        """Structures that have only numbers. In flexible versions, `shape` ends with a pad byte for the tagged fields."""
+        size, at = shape.size, self._at
+        block = self._view[at : at + count * size]
+        if len(block) == count * size and not (self._flexible and any(block[size - 1 :: size])):
+            self._at += count * size
+            return shape.iter_unpack(block)
+        return [self._tagged(shape) for _ in sliced_rows(range(count))]
+
+    def _tagged(self, shape: Struct) -> tuple[int, ...]:
+        values = self.fields(shape)
+        self._at -= self._flexible
+        self.tags()
+        return values
 
     def varint(self) -> int:
         value = shift = 0

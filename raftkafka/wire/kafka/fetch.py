@@ -5,6 +5,8 @@ Layer 2. Records are passed on unchanged, in the buffers that they were read int
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Sequence
+from functools import cache
 from struct import Struct
 from typing import Any, Final
 
@@ -17,10 +19,10 @@ from raftkafka.model.api.fetch import (
     ForgottenPartition,
 )
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.ids import NO_EPOCH, NO_NODE, NO_OFFSET, LeaderEpoch, NodeId, Offset, PartitionIndex, TopicId
+from raftkafka.model.ids import NO_EPOCH, NO_NODE, NO_OFFSET, NodeId, PartitionIndex, TopicId
 from raftkafka.model.kafka_types import unsigned_varint
 from raftkafka.model.record_pieces import buffers_of
-from raftkafka.model.slices import sliced
+from raftkafka.model.slices import pause, sliced, sliced_rows, sliced_sparsely
 from raftkafka.model.topics import absent_name
 from raftkafka.wire.kafka.api import TopicNames
 from raftkafka.wire.kafka.cursor import Cursor
@@ -36,8 +38,18 @@ WITHOUT_REPLICA_FROM: Final = 15
 ENDPOINTS_FROM: Final = 16
 NO_SESSION_EPOCH: Final = -1
 
+STEP_ROWS: Final = 64
+"""Decoding may pause after this many partitions."""
+
+_LIMITS: Final = Struct(">iiib")  # longest wait, least and most bytes, isolation level
+_SESSION_LIMITS: Final = Struct(">iiibii")  # with the session's id and epoch
+_WANTED_4: Final = Struct(">iqi")
+_WANTED_5: Final = Struct(">iqqi")
+_WANTED_9: Final = Struct(">iiqqi")
+_WANTED_FLEXIBLE: Final = Struct(">iiq4xqix")  # skips the last fetched epoch, which only Kafka's followers need
 _HEAD: Final = Struct(">ihi")  # throttle time, error, session id
 _PARTITION: Final = Struct(">ihqqq")  # index, error, high watermark, last stable offset, log start
+_SOUND: Final = Struct(">i2xqqq").pack  # the same without an error
 _ABORTED: Final = Struct(">qq")  # producer id, first offset
 _LEADER: Final = Struct(">BBBiiB")
 _ONE: Final = Struct(">iBihiB")
@@ -45,6 +57,7 @@ _ONE_PARTITION: Final = Struct(">BihqqqBi")
 _ONE_BEFORE: Final = Struct(">iiihii")
 _ONE_PARTITION_BEFORE: Final = Struct(">iihqqqiii")
 _ONE_BEFORE_BYTES: Final = _ONE_BEFORE.size - 4 + _ONE_PARTITION_BEFORE.size
+_MINUS_ONE: Final = b"\xff" * 4
 _REPLICA_STATE_TAG: Final = 1
 _PREFERRED_FROM: Final = 11
 """The last non-flexible version, which many clients still use."""
@@ -56,35 +69,34 @@ _ELSEWHERE: Final = frozenset({ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCE
 
 def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], Fetch]:
     replica_id = given.int32() if version < WITHOUT_REPLICA_FROM else -1
-    max_wait_ms, min_bytes, max_bytes = given.int32(), given.int32(), given.int32()
-    isolation_level = given.int8()
-    session_id, session_epoch = (given.int32(), given.int32()) if version >= SESSIONS_FROM else (0, NO_SESSION_EPOCH)
+    if version >= SESSIONS_FROM:
+        max_wait_ms, min_bytes, max_bytes, isolation_level, session_id, session_epoch = given.fields(_SESSION_LIMITS)
+    else:
+        max_wait_ms, min_bytes, max_bytes, isolation_level = given.fields(_LIMITS)
+        session_id, session_epoch = 0, NO_SESSION_EPOCH
     topics: list[Asked] = []
     partitions: list[FetchPartition] = []
-    for _ in sliced(range(given.count())):
+    for _ in sliced_rows(range(given.count())):
         # A topic that does not exist stays in the session, and may appear.
         key, topic_id, _ = given.topic(names, by_id=version >= BY_ID)
-        indexes = []
-        for _ in sliced(range(given.count())):
-            index = given.int32()
-            epoch = given.int32() if version >= 9 else NO_EPOCH
-            offset = given.int64()
-            if version >= FLEXIBLE:
-                given.int32()  # last fetched epoch, which Kafka's followers use for truncation
-            log_start = given.int64() if version >= 5 else NO_OFFSET
-            partition_max_bytes = given.int32()
-            given.tags()
-            indexes.append(index)
-            partitions.append(
-                FetchPartition(
-                    topic_id=topic_id,
-                    partition=PartitionIndex(index),
-                    current_leader_epoch=LeaderEpoch(epoch),
-                    fetch_offset=Offset(offset),
-                    log_start_offset=Offset(log_start),
-                    max_bytes=max(0, partition_max_bytes),
+        indexes: list[int] = []
+        left = given.count()
+        while left:
+            count = min(STEP_ROWS, left)
+            for index, epoch, offset, log_start, limit in _wanted(given, version, count):
+                indexes.append(index)
+                partitions.append(
+                    FetchPartition(
+                        topic_id=topic_id,
+                        partition=index,
+                        current_leader_epoch=epoch,
+                        fetch_offset=offset,
+                        log_start_offset=log_start,
+                        max_bytes=max(0, limit),
+                    )
                 )
-            )
+            if left := left - count:
+                pause()
         given.tags()
         topics.append(Asked(key, topic_id, indexes))
     forgotten = _forgotten(given, version, names) if version >= 7 else ()
@@ -107,10 +119,20 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], F
     )
 
 
+def _wanted(given: Cursor, version: int, count: int) -> Iterable[tuple[Any, ...]]:
+    """The index, leader epoch, fetch offset, log start and limit of each partition."""
+    if version >= 9:
+        return given.structures(_WANTED_FLEXIBLE if version >= FLEXIBLE else _WANTED_9, count)
+    if version >= 5:
+        rows = given.structures(_WANTED_5, count)
+        return [(index, NO_EPOCH, offset, log_start, limit) for index, offset, log_start, limit in rows]
+    return [(index, NO_EPOCH, offset, NO_OFFSET, limit) for index, offset, limit in given.structures(_WANTED_4, count)]
+
+
 def _tagged_replica_id(given: Cursor) -> int:
     """Read the tagged fields of the request. A follower names itself in one of them (KIP-903)."""
     replica_id = -1
-    for _ in sliced(range(given.varint())):
+    for _ in sliced_rows(range(given.varint())):
         tag, value = given.varint(), given.take(given.varint())
         if tag == _REPLICA_STATE_TAG:
             replica_id = Cursor(value, 0, flexible=True, elements_max=0).int32()
@@ -119,7 +141,7 @@ def _tagged_replica_id(given: Cursor) -> int:
 
 def _forgotten(given: Cursor, version: int, names: TopicNames) -> tuple[ForgottenPartition, ...]:
     forgotten: list[ForgottenPartition] = []
-    for _ in sliced(range(given.count())):
+    for _ in sliced_rows(range(given.count())):
         _, topic_id, _ = given.topic(names, by_id=version >= BY_ID)
         indexes = (PartitionIndex(given.int32()) for _ in sliced(range(given.count())))
         forgotten += [ForgottenPartition(topic_id=topic_id, partition=each) for each in indexes]
@@ -149,17 +171,32 @@ def write(
         # Older versions have no field for the error of the whole request, so each partition reports it.
         refused = topics if version < SESSIONS_FROM else []
         groups = [
-            (response.error_code, each.key, [(index, None) for index in each.partitions]) for each in sliced(refused)
+            (response.error_code, each.key, each.partitions, [None] * len(each.partitions)) for each in sliced(refused)
         ]
     pieces.append(_count(len(groups), flexible))
-    for missing, key, partitions in sliced(groups):
-        pieces += (key, _count(len(partitions), flexible))
-        for index, one in sliced(partitions):
-            pieces.append(_partition(index, one, missing, version, committed=committed))
+    # What most entries have after their offsets: no aborted transactions, and no preferred replica.
+    usual = _usual(version, committed)
+    without_records = usual + (b"\1\0" if flexible else bytes(4))
+    for missing, key, indexes, entries in sliced_rows(groups):
+        pieces += (key, _count(len(indexes), flexible))
+        for index, one in zip(sliced_sparsely(indexes), entries, strict=True):
             size = 0 if one is None else len(one.records)
-            pieces.append(unsigned_varint(size + 1) if flexible else size.to_bytes(4, "big"))
+            if (
+                one is None
+                or one.error_code is not _NONE
+                or one.aborted_transactions
+                or one.preferred_read_replica != NO_NODE
+                or version < 5
+            ):
+                pieces.append(_partition(index, one, missing, version, committed=committed))
+            else:
+                told = _SOUND(index, one.high_watermark, one.last_stable_offset, one.log_start_offset)
+                pieces += (told, usual if size else without_records)
+                if not size:
+                    continue
+            pieces.append(_count(size, flexible))
             if one is not None and size:
-                out += (b"".join(pieces), *buffers_of(one.records))
+                out += (b"".join(pieces), one.records)
                 pieces = []
             if flexible:
                 elsewhere = one is not None and one.error_code in _ELSEWHERE and one.current_leader != -1
@@ -172,6 +209,12 @@ def write(
     if pieces:
         out.append(b"".join(pieces))
     return out
+
+
+@cache
+def _usual(version: int, committed: bool) -> bytes:
+    aborted = (b"\1" if committed else b"\0") if version >= FLEXIBLE else bytes(4) if committed else _MINUS_ONE
+    return aborted + _MINUS_ONE if version >= _PREFERRED_FROM else aborted
 
 
 def write_one(
@@ -229,21 +272,25 @@ def write_one(
     return [b"".join((whole.to_bytes(4, "big"), head, told, length)), *buffers_of(records), b"\0\0\0"]
 
 
-_Group = tuple[ErrorCode, bytes, list[tuple[int, FetchPartitionResponse | None]]]
+_Group = tuple[ErrorCode, bytes, Sequence[int], Sequence[FetchPartitionResponse | None]]
+"""The error of missing partitions, the topic's raw name or id, the partitions, and their entries."""
 
 
 def _whole(topics: list[Asked], response: FetchResponse, version: int, names: TopicNames) -> list[_Group]:
-    found: dict[tuple[TopicId | None, int], FetchPartitionResponse] = {
-        (each.topic_id, each.partition): each for each in sliced(response.partitions)
-    }
-    return [
-        (
-            _missing(topic.topic_id, version, names),
-            topic.key,
-            [(index, found.get((topic.topic_id, index))) for index in sliced(topic.partitions)],
-        )
-        for topic in sliced(topics)
-    ]
+    groups: list[_Group] = []
+    found: dict[tuple[TopicId, int], FetchPartitionResponse] | None = None
+    at = 0
+    for key, topic_id, indexes, _, _ in sliced_rows(topics):
+        in_order = response.partitions[at : at + len(indexes)]
+        at += len(indexes)
+        entries: Sequence[FetchPartitionResponse | None] = in_order
+        if [each.partition for each in in_order if each.topic_id == topic_id] != indexes:
+            # The request lists a partition twice, or the response lacks one.
+            if found is None:
+                found = {(each.topic_id, each.partition): each for each in sliced(response.partitions)}
+            entries = [found.get((topic_id, index)) for index in sliced(indexes)]
+        groups.append((_missing(topic_id, version, names), key, indexes, entries))
+    return groups
 
 
 def _missing(topic_id: TopicId, version: int, names: TopicNames) -> ErrorCode:
@@ -254,18 +301,18 @@ def _missing(topic_id: TopicId, version: int, names: TopicNames) -> ErrorCode:
 
 def _news(topics: list[Asked], response: FetchResponse, version: int, names: TopicNames) -> list[_Group]:
     """Group an incremental response by topic, including partitions of the session that the request omits."""
-    groups: dict[TopicId, list[tuple[int, FetchPartitionResponse | None]]] = {}
-    for each in sliced(response.partitions):
-        groups.setdefault(each.topic_id, []).append((each.partition, each))
+    groups: dict[TopicId, list[FetchPartitionResponse]] = {}
+    for each in sliced_sparsely(response.partitions):
+        groups.setdefault(each.topic_id, []).append(each)
     keys = {topic.topic_id: topic.key for topic in topics}
     named: list[_Group] = []
-    for topic_id, partitions in sliced(groups.items()):
+    for topic_id, entries in sliced(groups.items()):
         key = keys.get(topic_id)
         if key is None:
             name = names.topic_name(topic_id) or absent_name(topic_id)
             key = bytes(topic_id) if version >= BY_ID else None if name is None else _string(name, version)
         if key is not None:
-            named.append((_missing(topic_id, version, names), key, partitions))
+            named.append((_missing(topic_id, version, names), key, [each.partition for each in entries], entries))
     return named
 
 
