@@ -265,7 +265,19 @@ class ServerSession:
         return _frame([incoming.correlation_id, body], records)
 
 
+def _unpacked(header: memoryview, rows_max: int) -> Incoming | None:
+    """Decode a request in the fixed width of its API, whose key is then the second byte; otherwise None."""
+    api = by_key().get(header[1]) if len(header) > 1 else None
+    if api is None or api.unpack_request is None or (unpacked := api.unpack_request(header)) is None:
+        return None
+    correlation_id, client_id, request = unpacked
+    incoming = Incoming(correlation_id, header[1], api.max_version, client_id, request, None, api)
+    return incoming if incoming.parts <= rows_max else None
+
+
 def _request(header: memoryview, records: memoryview, rows_max: int) -> Incoming:
+    if not len(records) and (incoming := _unpacked(header, rows_max)) is not None:
+        return incoming
     fields = decode_in_slices(header, size_max=REQUEST_HEADER_MAX_BYTES)
     if type(fields) is not list or len(fields) != 5:
         malformed("expected a request header of five fields")

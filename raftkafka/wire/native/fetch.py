@@ -5,7 +5,6 @@ Layer 2. The records of all partitions follow the response's header in the order
 
 from __future__ import annotations
 
-import struct
 from typing import Final
 
 from raftkafka.model.api.fetch import (
@@ -16,7 +15,6 @@ from raftkafka.model.api.fetch import (
     FetchResponse,
     ForgottenPartition,
 )
-from raftkafka.model.errors import ErrorCode
 from raftkafka.model.fields import INT32_MAX, INT64_MAX, Int8
 from raftkafka.model.ids import BrokerEpoch, LeaderEpoch, NodeId, Offset, PartitionIndex, TopicId
 from raftkafka.model.record_pieces import buffers_of
@@ -37,27 +35,11 @@ from raftkafka.model.shape import (
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.record.committed import without_aborted
 from raftkafka.wire.native.codec import Api, Buffer, split_records
+from raftkafka.wire.native.fixed_fetch import pack_fetch, pack_fetch_response, unpack_fetch, unpack_fetch_response
 
 _ISOLATION: Final = field_of(Int8)
 _FORGOTTEN_ALL: Final = array(Shape(ForgottenPartition).field)
 _DIVERGING: Final = nullable(Shape(EpochEndOffset).field)
-
-# The frame header of a successful response for one partition. The records follow in a separate buffer.
-_HEADER: Final = struct.Struct(">2sI4s16sBIsBQBQBQ4sBI3sI")
-_ONE: Final = struct.Struct(">II" + _HEADER.format[1:])
-_HEADER_BYTES: Final = _HEADER.size
-_FIXED: Final = (
-    b"\x82\x1a",
-    b"\x84\x81\x8b\x50",
-    0x1A,
-    b"\x00",
-    0x1B,
-    0x1B,
-    0x1B,
-    b"\xf6\x20\x20\x20",
-    0x1A,
-    b"\x00\x00\x1a",
-)
 
 
 def encode_fetch(request: Fetch) -> tuple[object, list[Buffer]]:
@@ -226,96 +208,13 @@ def _decode_partition(item: list[object], records: memoryview) -> FetchPartition
     )
 
 
-def pack_fetch_response(correlation_id: int, response: FetchResponse) -> list[Buffer] | None:
-    if len(response.partitions) != 1 or response.throttle_time_ms or response.error_code is not ErrorCode.NONE:
-        return None
-    one = response.partitions[0]
-    count = len(one.records)
-    if (
-        one.error_code is not ErrorCode.NONE
-        or one.diverging_epoch is not None
-        or one.current_leader != -1
-        or one.current_leader_epoch != -1
-        or one.preferred_read_replica != -1
-        or one.aborted_transactions
-        or not 0 <= one.high_watermark <= INT64_MAX
-        or not 0 <= one.last_stable_offset <= INT64_MAX
-        or not 0 <= one.log_start_offset <= INT64_MAX
-        or count > INT32_MAX
-    ):
-        return None
-    header = _ONE.pack(
-        _ONE.size - 4 + count,
-        _HEADER_BYTES,
-        b"\x82\x1a",
-        correlation_id,
-        b"\x84\x81\x8b\x50",
-        one.topic_id,
-        0x1A,
-        one.partition,
-        b"\x00",
-        0x1B,
-        one.high_watermark,
-        0x1B,
-        one.last_stable_offset,
-        0x1B,
-        one.log_start_offset,
-        b"\xf6\x20\x20\x20",
-        0x1A,
-        count,
-        b"\x00\x00\x1a",
-        response.session_id,
-    )
-    return [header, *buffers_of(one.records)] if count else [header]
-
-
-def unpack_fetch_response(header: memoryview, records: memoryview, correlation_id: int) -> FetchResponse | None:
-    if len(header) != _HEADER.size:
-        return None
-    (
-        a,
-        correlation,
-        b,
-        topic_id,
-        c,
-        partition,
-        d,
-        e,
-        high_watermark,
-        f,
-        stable,
-        g,
-        log_start,
-        h,
-        i,
-        count,
-        j,
-        session,
-    ) = _HEADER.unpack(header)
-    if (
-        (a, b, c, d, e, f, g, h, i, j) != _FIXED
-        or correlation != correlation_id
-        or count != len(records)
-        or max(partition, session) > INT32_MAX
-        or max(high_watermark, stable, log_start) > INT64_MAX
-    ):
-        return None
-    one = FetchPartitionResponse(
-        topic_id=topic_id,
-        partition=partition,
-        high_watermark=high_watermark,
-        last_stable_offset=stable,
-        log_start_offset=log_start,
-        records=records,
-    )
-    return FetchResponse(partitions=(one,), session_id=session)
-
-
 API: Final = Api(
     decode_request=decode_fetch,
     encode_response=encode_fetch_response,
     encode_request=encode_fetch,
     decode_response=decode_fetch_response,
+    pack_request=pack_fetch,
+    unpack_request=unpack_fetch,
     pack_response=pack_fetch_response,
     unpack_response=unpack_fetch_response,
 )
