@@ -155,7 +155,8 @@ class LeaderState:
     def on_local(self, *, log_end_offset: Offset, counted_offset: Offset) -> bool:
         """The leader's own log has grown or was synced. True when the high watermark moved."""
         self.log_end_offset = log_end_offset
-        self._counted = max(self._counted, counted_offset)
+        if counted_offset > self._counted:  # noqa: PLR1730 - max() takes five times as long
+            self._counted = counted_offset
         return self.high_watermark < self._counted and self._advance()
 
     def on_fetch(
@@ -187,8 +188,8 @@ class LeaderState:
         follower.last_fetch_leader_end = end
         follower.fetch_offset = fetch_offset
         before = follower.counted_offset
-        follower.counted_offset = min(counted_offset, fetch_offset)
-        return before <= self.high_watermark < follower.counted_offset and self._advance()
+        counted = follower.counted_offset = min(fetch_offset, counted_offset)
+        return before <= self.high_watermark < counted and self._advance()
 
     def on_same_fetch(self, node_id: NodeId, *, broker_epoch: BrokerEpoch, now: float) -> None:
         """Record a fetch that a follower repeats implicitly through its fetch session (KIP-227)."""
@@ -289,7 +290,10 @@ class LeaderState:
             return False
         lowest = self._counted
         for follower in self._in_sync:
-            lowest = min(lowest, follower.counted_offset)
+            if follower.counted_offset < lowest:
+                lowest = follower.counted_offset
+                if lowest <= self.high_watermark:
+                    return False
         if lowest <= self.high_watermark:
             return False
         self.high_watermark = lowest

@@ -26,6 +26,7 @@ from raftkafka.broker.partitions.commits import PendingProduce
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.purgatory import FetchWaiters
 from raftkafka.broker.replication.fetcher import LeaderFetcher
+from raftkafka.broker.replication.followed import Followed
 from raftkafka.client.producer.batch import PartitionQueue
 from raftkafka.client.producer.sender import Sender
 from raftkafka.group.classic import ClassicMembership
@@ -239,14 +240,14 @@ def forget_what_was_fetched() -> contextlib.AbstractContextManager[None]:
     @contextlib.contextmanager
     def both() -> Iterator[None]:
         def make(original: Any) -> Any:
-            def position(self: LeaderFetcher, partition: Partition) -> Any:
+            def position(self: Followed, partition: Partition) -> Any:
                 asked = original(self, partition)
                 return replace(asked, flushed_offset=asked.fetch_offset)
 
             return position
 
         with (
-            _replaced(LeaderFetcher, "_position", make),
+            _replaced(Followed, "_position", make),
             _replaced(LeaderFetcher, "_synced", lambda _: _do_not_wait),
         ):
             yield

@@ -9,7 +9,7 @@ from itertools import pairwise
 
 import pytest
 
-from raftkafka.broker.replication import fetcher
+from raftkafka.broker.replication import answers, followed, link
 from raftkafka.model.api.fetch import EpochEndOffset, Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import CorruptionError, DiskFullError, ErrorCode, StorageError, SyncFailedError
 from raftkafka.model.ids import NodeId
@@ -40,6 +40,7 @@ class Leader:
     async def answer(self, node: int, request: Fetch) -> FetchResponse:
         assert node == 2
         self.asked.append(request)
+        number = len(self.asked)
         self.purposes.append(self.world.peers.asked[-1][2])
         await asyncio.sleep(0.001)
         if isinstance(self.whole, Exception):
@@ -49,21 +50,20 @@ class Leader:
         if self.once:
             return self.once.pop()
         if self.session is not None:
-            return await self.answer_in_session(request)
+            return await self.answer_in_session(request, number)
         rows = [self.row(each) for each in request.partitions]
         if all(row.error_code is ErrorCode.NONE and not row.records and not row.diverging_epoch for row in rows):
             await asyncio.sleep(request.max_wait_ms / 1000)
             rows = [self.row(each) for each in request.partitions]
         return FetchResponse(partitions=tuple(rows))
 
-    async def answer_in_session(self, request: Fetch) -> FetchResponse:
+    async def answer_in_session(self, request: Fetch, number: int) -> FetchResponse:
         if request.session_epoch == 0:
             self.session.clear()
         for gone in request.forgotten:
             del self.session[gone.topic_id]
         self.session.update({each.topic_id: each for each in request.partitions})
         deadline = asyncio.get_running_loop().time() + request.max_wait_ms / 1000
-        number = len(self.asked)
         while True:
             rows = [row for each in self.session.values() if (row := self.row(each)).records or row.error_code]
             called_back = len(self.asked) > number and not self.deaf
@@ -504,15 +504,15 @@ async def test_a_leader_that_calls_nothing_back_is_asked_on_another_connection(w
     await world.until(lambda: len(world.peers.asked) > asked, timeout_s=1)
     purpose = world.peers.asked[-1][2]
     other = await following(world, "other")
-    await asyncio.sleep(fetcher.CALL_BACK_S / 2)
+    await asyncio.sleep(link.CALL_BACK_S / 2)
     world.peers.answer = leader.answer
     leader.append(other, epoch=0)
-    await world.until(lambda: other.log.log_end_offset == 1, timeout_s=2 * fetcher.CALL_BACK_S)
+    await world.until(lambda: other.log.log_end_offset == 1, timeout_s=2 * link.CALL_BACK_S)
     assert leader.purposes[-1] != purpose
 
 
 async def test_a_session_grows_step_by_step(world, leader, monkeypatch):
-    monkeypatch.setattr(fetcher, "ROWS_MAX", 2)
+    monkeypatch.setattr(followed, "ROWS_MAX", 2)
     world.start_brokers(1, 2)
     leader.session = {}
     keys = [world.create(f"topic-{number}", 2, 1) for number in range(5)]
@@ -526,7 +526,7 @@ async def test_a_session_grows_step_by_step(world, leader, monkeypatch):
 
 
 async def test_without_a_session_every_question_names_all(world, leader, monkeypatch):
-    monkeypatch.setattr(fetcher, "ROWS_MAX", 2)
+    monkeypatch.setattr(followed, "ROWS_MAX", 2)
     world.start_brokers(1, 2)
     keys = [world.create(f"topic-{number}", 2, 1) for number in range(5)]
     world.run()
@@ -558,7 +558,8 @@ async def test_a_session_ends_with_its_connection(world, leader, orders):
 
 
 async def test_many_batches_are_appended_in_pieces(world, leader, orders, monkeypatch):
-    monkeypatch.setattr(fetcher, "APPEND_BATCHES", 4)
+    monkeypatch.setattr(answers, "APPEND_BATCHES", 4)
+    monkeypatch.setattr(answers, "WHOLE_BYTES", 0)
     append, counts = orders.log.append_as_follower, []
 
     def counted(records, **named):

@@ -1,0 +1,179 @@
+"""Applies a leader's fetch response to the logs of a follower: appends, truncates, or starts again at another offset.
+
+Layer 3. `replica.follower` decides where. Invariants: truncation uses only leader epochs, never the high watermark
+(KIP-101). An entry is applied only if the leader epoch and the log end are still those of the request.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Iterator
+from typing import Any, Final
+
+from raftkafka.broker.logs.flusher import Flusher
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.replication.followed import Followed
+from raftkafka.broker.replication.truncations import Truncations
+from raftkafka.model.api.fetch import EpochEndOffset, FetchPartition, FetchPartitionResponse, FetchResponse
+from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, ErrorCode, StorageError
+from raftkafka.model.ids import Offset, TimestampMs, TopicIdPartition
+from raftkafka.model.slices import FEW_ROWS, pause
+from raftkafka.record.header import HEADER_BYTES
+from raftkafka.replica import follower
+from raftkafka.storage.batches import walk
+
+_log = logging.getLogger("raftkafka.fetcher")
+
+APPEND_BYTES: Final = 1 << 20
+APPEND_BATCHES: Final = 1_000
+"""Large records of a partition are appended in pieces that end at one of these limits."""
+WHOLE_BYTES: Final = APPEND_BATCHES * HEADER_BYTES
+"""Records up to this size are appended without counting their batches."""
+
+MARK_BYTES: Final = 16 << 10
+"""The work may pause after this many bytes, or after FEW_ROWS partitions."""
+
+
+class Answers:
+    """Applies the responses of one leader."""
+
+    def __init__(
+        self, followed: Followed, *, flusher_of: Callable[[Partition], Flusher], now_ms: Callable[[], TimestampMs]
+    ) -> None:
+        self._followed = followed
+        self._flusher_of = flusher_of
+        self._now_ms = now_ms
+        self._truncations = Truncations()
+
+    def stop(self) -> None:
+        self._truncations.stop()
+
+    def take(self, rows: dict[TopicIdPartition, FetchPartition], answer: FetchResponse) -> int:
+        """Apply a response and return the bytes appended. `rows` has all requested partitions."""
+        followed, now_ms = self._followed, self._now_ms()
+        partitions, touched = followed.partitions, followed.touched
+        appended = marked = 0
+        for count, response in enumerate(answer.partitions, 1):
+            if appended - marked >= MARK_BYTES or not count % FEW_ROWS:
+                pause()
+                marked = appended
+            key: Any = response.topic_id, response.partition  # equal to a TopicIdPartition, and faster to make
+            partition, wanted = partitions.get(key), rows.get(key)
+            if partition is None or wanted is None or partition.leader is not None or partition.offline is not None:
+                continue
+            touched[partition.topic_partition] = None
+            log = partition.log
+            if wanted.fetch_offset != log.log_end_offset or wanted.current_leader_epoch != partition.leader_epoch:
+                continue
+            try:
+                if response.error_code or response.diverging_epoch is not None:
+                    self._correct(partition, response)
+                else:
+                    appended += self._append(partition, response, now_ms)
+            except (CorruptionError, StorageError) as error:
+                self._failed(partition, error)
+        return appended
+
+    def _append(self, partition: Partition, response: FetchPartitionResponse, now_ms: TimestampMs) -> int:
+        followed, log, records = self._followed, partition.log, response.records
+        appended, size = 0, len(records)
+        if size:
+            for piece in (records,) if size <= WHOLE_BYTES else _pieces(records):
+                if appended and not self._is_same_after_pause(partition):
+                    return appended
+                try:
+                    if log.log_start_offset == log.log_end_offset:
+                        _begin_with_batch(partition, piece)
+                    count = log.append_as_follower(piece, now_ms=now_ms).bytes
+                except ApiError as error:
+                    # The records do not continue this log: fetch again from the log end.
+                    _log.warning("%s: the leader's response does not continue the log: %s", partition, error)
+                    followed.back_off(partition, error.code)
+                    return appended
+                appended += count
+                if followed.throttle is not None:
+                    followed.throttle.record(partition, count)
+                if followed.reports_syncs or log.wants_sync:
+                    self._flusher_of(partition).request(partition)
+            if followed.session.refused:
+                # A full fetch is served in request order, so move served partitions to the end.
+                followed.partitions[partition.topic_partition] = followed.partitions.pop(partition.topic_partition)
+        if followed.refusals:
+            followed.refusals.pop(partition.topic_partition, None)
+        partition.set_follower_watermark(response.high_watermark)
+        if response.log_start_offset > log.log_start_offset:
+            log.advance_log_start(response.log_start_offset)
+        return appended
+
+    def _is_same_after_pause(self, partition: Partition) -> bool:
+        log = partition.log
+        before = partition.leader_epoch, log.log_end_offset
+        pause()
+        is_same = partition.log is log and (partition.leader_epoch, log.log_end_offset) == before
+        return is_same and self._followed.follows(partition)
+
+    def _failed(self, partition: Partition, error: CorruptionError | StorageError) -> None:
+        if isinstance(error, CorruptionError):
+            partition.take_offline(error)
+        elif not isinstance(error, DiskFullError) or partition.log.offline is not None:
+            partition.device_failed(error)
+        else:
+            # The refused append changed nothing: the follower falls behind until there is space again.
+            partition.disk_is_full(error)
+            self._followed.back_off(partition, ErrorCode.KAFKA_STORAGE_ERROR)
+
+    def _correct(self, partition: Partition, response: FetchPartitionResponse) -> None:
+        if response.error_code is ErrorCode.OFFSET_OUT_OF_RANGE:
+            self._start_again(partition, response)
+        elif response.error_code is not ErrorCode.NONE:
+            self._followed.back_off(partition, response.error_code)
+        elif response.diverging_epoch is not None:
+            self._truncate(partition, response.diverging_epoch)
+
+    def _truncate(self, partition: Partition, diverging: EpochEndOffset) -> None:
+        log = partition.log
+        cut = follower.truncation_offset(epochs=log.epochs, log_end_offset=log.log_end_offset, diverging=diverging)
+        if not self._truncations.is_ready(partition, cut):
+            self._followed.back_off(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER)  # asks again soon, then less often
+            return
+        _log.info("%s: diverges from the leader, truncating from offset %d to %d", partition, log.log_end_offset, cut)
+        if cut < log.log_start_offset:
+            log.truncate_fully_and_start_at(cut)
+        else:
+            log.truncate_to(cut)
+        partition.truncated()
+
+    def _start_again(self, partition: Partition, response: FetchPartitionResponse) -> None:
+        log = partition.log
+        start = follower.restart_offset(
+            log_start_offset=log.log_start_offset,
+            log_end_offset=log.log_end_offset,
+            leader_log_start_offset=response.log_start_offset,
+        )
+        if start is None:
+            self._followed.back_off(partition, ErrorCode.OFFSET_OUT_OF_RANGE)
+            return
+        _log.warning(
+            "%s: the leader no longer has offset %d, starting again at %d", partition, log.log_end_offset, start
+        )
+        log.truncate_fully_and_start_at(start)
+        partition.truncated()
+
+
+def _pieces(records: bytes | memoryview) -> Iterator[bytes | memoryview]:
+    """Split the records between batches. Bytes that are not a batch stay in the last piece, whose append rejects them."""
+    view, start, batches = memoryview(records), 0, 0
+    for batch in walk(view):
+        if batches >= APPEND_BATCHES or batch.position - start >= APPEND_BYTES:
+            yield view[start : batch.position]
+            start, batches = batch.position, 0
+        batches += 1
+    yield view[start:]
+
+
+def _begin_with_batch(partition: Partition, records: bytes | memoryview) -> None:
+    """Let an empty log begin where the first batch does: the leader's log start may lie within it (DeleteRecords, KAFKA-6975)."""
+    log, first = partition.log, next(walk(records), None)
+    if first is not None and first.base_offset < log.log_end_offset <= first.last_offset:
+        log.truncate_fully_and_start_at(Offset(first.base_offset))
+        partition.truncated()

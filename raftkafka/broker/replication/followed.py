@@ -1,0 +1,165 @@
+"""The partitions that this node follows from one leader, and which of them the next fetch must list.
+
+Layer 3. Fetches are incremental (KIP-227). Each examines only the partitions touched since the last one. Idle partitions
+are checked in slow rounds: their log start may have moved, or they may be offline. A session grows by up to `ROWS_MAX`
+partitions per request. Invariant: a partition with unsynced records stays touched, because the leader must learn when
+they are synced.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections import OrderedDict
+from typing import Final
+
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.replication.throttle import ReplicaThrottle
+from raftkafka.model.api.fetch import FetchPartition
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.ids import NodeId, TopicIdPartition
+from raftkafka.model.settings.values import ReplicaSettings
+from raftkafka.model.slices import FEW_ROWS, pause, sliced
+from raftkafka.replica.fetch_session import AskingSession
+from raftkafka.replica.pauses import Pauses
+from raftkafka.replica.rounds import Rounds
+
+_log = logging.getLogger("raftkafka.fetcher")
+
+ROWS_MAX: Final = 500
+"""Maximum partitions listed in one request of a session: a few milliseconds of work on each side."""
+
+NEW_LEADER_PAUSE_S: Final = 0.02
+
+RETRIES_PER_S: Final = 5_000
+"""Partitions that the leader keeps refusing back off until they are asked for at about this rate in total."""
+
+
+class Followed:
+    """`reports_syncs` is True if the leader counts only synced records (`log.flush.policy=group`)."""
+
+    def __init__(self, *, node_id: NodeId, settings: ReplicaSettings, reports_syncs: bool) -> None:
+        self._node_id = node_id
+        self._settings = settings
+        self.reports_syncs = reports_syncs
+        self.throttle: ReplicaThrottle | None = None
+        self.partitions: dict[TopicIdPartition, Partition] = {}
+        self.session = AskingSession()
+        self.touched: OrderedDict[TopicIdPartition, None] = OrderedDict()
+        """Partitions to examine for the next requests, oldest first."""
+        self.refusals: dict[TopicIdPartition, int] = {}
+        """Consecutive errors per partition."""
+        self.pausing = Pauses()
+        self._rounds: Rounds[TopicIdPartition] = Rounds(now=0.0, longest_s=settings.lag_time_max_ms / 4000)
+        self.rows: list[FetchPartition] = []
+        """What the next request lists. This and the next two attributes are the result of `look`."""
+        self.has_more = False
+        """Whether more partitions changed than fit in one request."""
+        self.has_unsynced = False
+
+    def add(self, partition: Partition) -> None:
+        self.partitions[partition.topic_partition] = partition
+        self._start_afresh(partition.topic_partition)
+
+    def remove(self, key: TopicIdPartition) -> None:
+        self.partitions.pop(key, None)
+        self._start_afresh(key)
+
+    def _start_afresh(self, key: TopicIdPartition) -> None:
+        self.pausing.end(key)
+        self.refusals.pop(key, None)
+        self.touched[key] = None
+
+    def follows(self, partition: Partition) -> bool:
+        """False if the partition was removed, or has moved to another leader, since the request."""
+        is_listed = self.partitions.get(partition.topic_partition) is partition
+        return is_listed and partition.leader is None and partition.offline is None
+
+    def look(self) -> None:
+        """Update the session from the partitions. It may pause between two of them."""
+        session, touched, now = self.session, self.touched, asyncio.get_running_loop().time()
+        if self.pausing:
+            for key in sliced(self.pausing.take_ended(now)):
+                touched[key] = None
+        if due := list(self.partitions) if session.is_whole else self._rounds.due(self.partitions, now):
+            for key in sliced(due):
+                touched[key] = None
+        rows = self.rows = []
+        unsynced: list[TopicIdPartition] = []
+        # A partition that is touched again during a pause goes behind these, into the next request.
+        for count in range(1, len(touched) + 1):
+            if len(rows) >= ROWS_MAX and not session.refused:
+                break
+            key = touched.popitem(False)[0]
+            if self._examine(key, now):
+                unsynced.append(key)
+            if not count % FEW_ROWS:
+                pause()
+        self.has_more, self.has_unsynced = bool(touched), bool(unsynced)
+        for key in unsynced:
+            touched[key] = None
+
+    def _examine(self, key: TopicIdPartition, now: float) -> bool:
+        """List the partition in the next request if it has changed. Returns True if it has unsynced records."""
+        session, partition = self.session, self.partitions.get(key)
+        if partition is None or partition.offline is not None or partition.lacks_space or key in self.pausing:
+            session.forget(key)
+            return False
+        if self.throttle is not None and (pause_s := self._held_up_s(partition)) > 0:
+            self.pausing.begin(key, until=now + pause_s)
+            session.forget(key)
+            return False
+        log, row = partition.log, session.rows.get(key)
+        if (
+            row is None
+            or row.fetch_offset != log.log_end_offset
+            or row.flushed_offset != log.flushed_offset
+            or row.log_start_offset != log.log_start_offset
+            or row.current_leader_epoch != partition.leader_epoch
+            or row.last_fetched_epoch != log.epochs.latest
+        ):
+            changed = self._position(partition)
+            session.ask(key, changed)
+            self.rows.append(changed)
+        return self.reports_syncs and log.flushed_offset < log.log_end_offset
+
+    def _position(self, partition: Partition) -> FetchPartition:
+        log, (topic_id, index) = partition.log, partition.topic_partition
+        return FetchPartition(
+            topic_id=topic_id,
+            partition=index,
+            current_leader_epoch=partition.leader_epoch,
+            fetch_offset=log.log_end_offset,
+            last_fetched_epoch=log.epochs.latest,
+            log_start_offset=log.log_start_offset,
+            flushed_offset=log.flushed_offset,
+            max_bytes=self._settings.fetch_max_bytes,
+        )
+
+    def _held_up_s(self, partition: Partition) -> float:
+        """Seconds for which this replica is throttled. ISR members are never throttled (KIP-73)."""
+        assert self.throttle is not None
+        state = partition.state
+        if state is None or self._node_id in state.isr:
+            return 0.0
+        return self.throttle.pause_s(partition)
+
+    def until_due(self, longest_s: float) -> float:
+        """Seconds until the first paused partition may be fetched again."""
+        return max(0.0, min(longest_s, self.pausing.next_end() - asyncio.get_running_loop().time()))
+
+    def back_off(self, partition: Partition, code: ErrorCode) -> None:
+        """Leave the partition out of the fetches for a while."""
+        _log.debug("%s: fetch answered %s", partition, code.name)
+        key = partition.topic_partition
+        # List the partition again after the pause; otherwise the leader would assume that the rejected request still
+        # applies.
+        self.session.forget(key)
+        refusals = self.refusals[key] = self.refusals.get(key, 0) + 1
+        pause_s = self._settings.fetch_backoff_ms / 1000
+        if code in (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.UNKNOWN_LEADER_EPOCH, ErrorCode.UNKNOWN_TOPIC_ID):
+            # A new leader learns of its partition within one Raft round, so retry soon: writes wait for this. Then back
+            # off: frequent retries slow down a leader that is opening many logs.
+            pause_s = max(pause_s, len(self.refusals) / RETRIES_PER_S)
+            pause_s = min(pause_s, NEW_LEADER_PAUSE_S * 2 ** min(refusals - 1, 10))
+        self.pausing.begin(key, until=asyncio.get_running_loop().time() + pause_s)
