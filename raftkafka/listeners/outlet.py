@@ -25,8 +25,6 @@ from raftkafka.wire.session import Incoming
 _LOG: Final = logging.getLogger("raftkafka.network")
 
 WRITE_MAX_BYTES: Final = 1 << 20
-TLS_WRITE_MAX_BYTES: Final = 64 << 10
-"""The size of one write. TLS encrypts all of it at once, and its buffer never shrinks."""
 TRANSPORT_MAX_BYTES: Final = 64 << 10
 """While the transport holds more, responses stay in the queue: what the transport sends later is outside the budget."""
 SENDER_MIN_BYTES: Final = LIGHT_BYTES
@@ -38,7 +36,7 @@ class Outlet:
 
     __slots__ = (
         "_has_regions", "_is_tls", "_responses", "_sender", "_sending", "_transport", "_transport_max_bytes", "_wake",
-        "_write_max_bytes", "backlog_bytes", "is_closed",
+        "backlog_bytes", "is_closed",
     )  # fmt: skip
 
     def __init__(
@@ -57,7 +55,6 @@ class Outlet:
         self._sending: Sending | None = None
         self._transport: asyncio.Transport | None = None
         self._has_regions = False  # the queue may hold some
-        self._write_max_bytes = TLS_WRITE_MAX_BYTES if is_tls else WRITE_MAX_BYTES
         self._transport_max_bytes = max(1, min(TRANSPORT_MAX_BYTES, unsent_max_bytes))
         self.backlog_bytes = 0
         """What the transport or the sender counts against the limit on unsent bytes: 0 unless responses must wait."""
@@ -104,7 +101,7 @@ class Outlet:
                 return
             if (self._has_regions or responses.sendable_bytes >= SENDER_MIN_BYTES) and self._hand_over(transport):
                 return
-            out: list[Any] = responses.take(self._write_max_bytes)
+            out: list[Any] = responses.take(WRITE_MAX_BYTES)
             if self._has_regions:
                 self._write_regions(transport, out)
             elif len(out) == 1:

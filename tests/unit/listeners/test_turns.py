@@ -8,7 +8,7 @@ import pytest
 from raftkafka.broker.requests.pending import Pending
 from raftkafka.broker.turns import OF_LOOPS, TURN_S, Turns
 from raftkafka.listeners.connection import ServerConnection
-from raftkafka.listeners.outlet import TLS_WRITE_MAX_BYTES, WRITE_MAX_BYTES
+from raftkafka.listeners.outlet import WRITE_MAX_BYTES
 from raftkafka.listeners.read_budget import READ_MAX_BYTES, READ_MIN_BYTES, TURN_BYTES
 from raftkafka.listeners.server import BrokerServer
 from raftkafka.model.api.cluster import Metadata
@@ -211,7 +211,7 @@ async def test_completing_a_response_does_not_pause_the_caller(clock):
     assert await longest_turn(clock, lambda: client.writes) <= TURN_S * 1.1
 
 
-@pytest.mark.parametrize(("tls", "max_bytes"), [(None, WRITE_MAX_BYTES), (AnyCertificate(), TLS_WRITE_MAX_BYTES)])
+@pytest.mark.parametrize(("tls", "max_bytes"), [(None, WRITE_MAX_BYTES), (AnyCertificate(), WRITE_MAX_BYTES)])
 async def test_a_large_response_leaves_in_pieces_even_if_the_connection_is_closing(clock, tls, max_bytes):
     records = bytes(range(256)) * 10_000
     response = FetchResponse(partitions=(FetchPartitionResponse(topic_id=TOPIC, partition=0, records=records),))
