@@ -7,18 +7,24 @@ import os
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Mapping, Sequence
-from functools import partial
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
 from pathlib import Path
 from statistics import median
 from types import MappingProxyType
 from typing import Final, NamedTuple
 
 from benchmarks.figures import Figure, rounded
+from benchmarks.load.brokers import Brokers, apache_kafka, raftkafka
+from benchmarks.load.generator import preheat
+from benchmarks.load.workloads import SHAPES, Variant
+from benchmarks.processes import compiler_s, cpu_s
 from benchmarks.warming import WarmUp, warm
 
 ROOT: Final = Path(__file__).parents[1]
 BROKERS: Final = ("ours", "apache_kafka")
+_JOINS_AT_ONCE: Final = {"group.initial.rebalance.delay.ms": "0"}
 
 
 class Broker(NamedTuple):
@@ -29,11 +35,14 @@ class Broker(NamedTuple):
     client: Mapping[str, str] = MappingProxyType({})
 
 
-class Run(NamedTuple):
-    """The number that the program printed, and the processor time that the broker used meanwhile."""
+@dataclass(slots=True)
+class Run:
+    """The numbers that a program printed, and what the broker used meanwhile."""
 
-    result: float
-    cpu_s: float
+    result: float = 0.0
+    p99_ms: float = 0.0
+    cpu_s: float = 0.0
+    compiler_cores: float = 0.0
 
 
 class Side(NamedTuple):
@@ -41,17 +50,25 @@ class Side(NamedTuple):
     runs: list[Run]
 
 
-def compare(sides: Sequence[Callable[[], Run]], *, runs: int, lower_is_better: bool = False) -> list[Side]:
-    """A side is warm when both its result and its processor time have settled.
-
-    The processor time also shows a compiler that is still at work while the client limits the result.
+@contextmanager
+def both_brokers(directory: Path, *, tls: bool = False) -> Iterator[tuple[Broker, Broker]]:
+    """One node of each, which does not sync. Apache Kafka has compiled its request path, even for a client that sends
+    too few requests to cause that.
     """
+    variant = Variant(tls=tls)
+    with apache_kafka(1, directory, _JOINS_AT_ONCE) as kafka, raftkafka(variant, directory, _JOINS_AT_ONCE) as ours:
+        theirs = kafka.for_variant(variant)
+        preheat(theirs, SHAPES["single"])
+        yield _broker(ours), _broker(theirs)
 
-    def costs(side: Callable[[], Run]) -> tuple[float, float]:
-        run = side()
-        return run.result if lower_is_better else 1 / run.result, run.cpu_s
 
-    warm_ups = [warm(partial(costs, side), now=time.monotonic) for side in sides]
+def _broker(brokers: Brokers) -> Broker:
+    client = {"security.protocol": "SSL", "ssl.ca.location": str(brokers.authority)} if brokers.authority else {}
+    return Broker(f"127.0.0.1:{brokers.ports[0]}", brokers.pids[0], client)
+
+
+def compare(sides: Sequence[Callable[[], Run]], *, runs: int) -> list[Side]:
+    warm_ups = [warm(lambda side=side: side().compiler_cores, now=time.monotonic) for side in sides]
     turns = [[side() for side in sides] for _ in range(runs)]
     return [Side(warm_up, [turn[at] for turn in turns]) for at, warm_up in enumerate(warm_ups)]
 
@@ -61,7 +78,7 @@ def quotient(
     unit: str,
     found: Sequence[Sequence[float]],
     *,
-    target: float,
+    target: float | None,
     lower_is_better: bool = False,
     sides: Sequence[Side] = (),
     names: tuple[str, str] = BROKERS,
@@ -90,12 +107,17 @@ def program(broker: Broker, action: str, topic: str, *numbers: int) -> Run:
     """One run of an action of `benchmarks.librdkafka`, in a process of its own."""
     command = [sys.executable, "-m", "benchmarks.librdkafka", action, broker.bootstrap, topic, *map(str, numbers)]
     environment = {**os.environ, "BENCH_CLIENT": json.dumps(dict(broker.client))}
-    before_s = _cpu_s(broker.pid)
-    done = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True, env=environment)
+    with observed(broker) as run:
+        done = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True, env=environment)
     said = done.stdout.split()[-1]
-    return Run(0.0 if said == "None" else float(said), _cpu_s(broker.pid) - before_s)
+    run.result = 0.0 if said == "None" else float(said)
+    return run
 
 
-def _cpu_s(pid: int) -> float:
-    """The clock that Linux's `clock_getcpuclockid` names. /proc counts in steps of 10 ms, too coarse for a short run."""
-    return time.clock_gettime(~pid << 3 | 2)
+@contextmanager
+def observed(broker: Broker) -> Iterator[Run]:
+    """A run that gets the broker's processor time when the block ends."""
+    run, began_s, used_s, compiled_s = Run(), time.monotonic(), cpu_s(broker.pid), compiler_s(broker.pid)
+    yield run
+    run.cpu_s = cpu_s(broker.pid) - used_s
+    run.compiler_cores = (compiler_s(broker.pid) - compiled_s) / (time.monotonic() - began_s)

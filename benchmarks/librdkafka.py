@@ -31,13 +31,13 @@ def delete(servers: str, topic: str) -> None:
 
 
 def producer(servers: str, **settings: object) -> Producer:
-    common = {"bootstrap.servers": servers, "acks": "all", "queue.buffering.max.messages": 1_000_000, **QUIET}
+    common = {"bootstrap.servers": servers, **QUIET}
     return Producer(common | {key.replace("_", "."): value for key, value in settings.items()})
 
 
 def produce(servers: str, topic: str, count: int, size: int) -> float:
     """Records per second in bulk."""
-    client, value = producer(servers, linger_ms=5), bytes(size)
+    client, value = producer(servers), bytes(size)
     client.list_topics(topic)
     began = time.perf_counter()
     for number in range(count):
@@ -61,7 +61,8 @@ def documents(servers: str, topic: str, count: int, batch_bytes: int) -> float:
         f'"state":"{random.choice(states)}","amount":{random.random():.12f},"unit":"EUR"}}'.encode()
         for _ in range(20_000)
     ]
-    client, before = producer(servers, linger_ms=100, batch_size=batch_bytes), _end_offset(servers, topic)
+    client = producer(servers, linger_ms=100, batch_size=batch_bytes, queue_buffering_max_messages=count)
+    before = _end_offset(servers, topic)
     client.list_topics(topic)
     began = time.perf_counter()
     for value in islice(cycle(values), count):
@@ -190,7 +191,7 @@ def consume_all(servers: str, topic: str, count: int, committed: int) -> float:
 
 def spread(servers: str, topic: str, rounds: int, partitions: int) -> float:
     """Records per second, one in each partition per request."""
-    client, value = producer(servers, linger_ms=5), bytes(100)
+    client, value = producer(servers), bytes(100)
     for partition in range(partitions):
         client.produce(topic, value, partition=partition)
     client.flush()

@@ -8,12 +8,14 @@ from __future__ import annotations
 
 import asyncio
 import os
+import select
 import socket
 import subprocess
 import sys
+import tempfile
 import time
-from collections.abc import Callable
-from contextlib import contextmanager
+from collections.abc import Callable, Sequence
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from statistics import median
 from typing import Final
@@ -31,6 +33,9 @@ ANSWER_BYTES: Final = 63
 """Frame sizes of a produce request with one 100 B record and of its response."""
 BURST_BYTES: Final = 256 << 20
 """Bytes written to pre-faulted memory, see `pages`."""
+PARALLEL_CONNECTIONS: Final = 64
+SMALL_FILES: Final = 200
+SMALL_BYTES: Final = 600
 _CHUNK: Final = 128 << 10
 
 
@@ -48,6 +53,8 @@ def measure(directory: Path, *, runs: int, scale: float) -> dict[str, float]:
     limits["ping_pong_round_trips_per_s"] = _median(runs, lambda: _ping_pong(int(20_000 * scale) + 100))
     round_trips = int(10_000 * scale) + 100
     limits["loop_round_trips_per_s"] = _median(runs, lambda: _loop_round_trips(round_trips))
+    limits["parallel_round_trips_per_s"] = _median(runs, lambda: _parallel_round_trips(3 * round_trips))
+    limits["small_appends_per_s"] = _median(runs, lambda: _small_appends(directory, int(300 * scale) + 1))
     sync_ms = sorted(_syncs(directory, int(1000 * scale) + 100))
     limits["fdatasync_4k_p50_ms"] = percentile(sync_ms, 0.5)
     limits["fdatasync_4k_p99_ms"] = percentile(sync_ms, 0.99)
@@ -109,6 +116,16 @@ def _syncs(directory: Path, count: int) -> list[float]:
     return times
 
 
+def _small_appends(directory: Path, rounds: int) -> float:
+    block = os.urandom(SMALL_BYTES)
+    with ExitStack() as stack:
+        files = [stack.enter_context(tempfile.TemporaryFile(dir=directory, buffering=0)) for _ in range(SMALL_FILES)]
+        began = time.perf_counter()
+        for file in files * rounds:
+            file.write(block)
+        return rounds * SMALL_FILES / (time.perf_counter() - began)
+
+
 def _loopback(frame_bytes: int, volume: int) -> float:
     """Send frames one way at full speed; the peer replies with one byte when all have arrived."""
     frame = os.urandom(frame_bytes)
@@ -131,6 +148,30 @@ def _ping_pong(count: int) -> float:
             while received < PING_BYTES:
                 received += len(connection.recv(PING_BYTES - received))
         return count / (time.perf_counter() - began)
+
+
+def _parallel_round_trips(count: int) -> float:
+    """Keep one small request in flight on each of many connections."""
+    with _listening("parallel", REQUEST_BYTES, count) as server, ExitStack() as stack:
+        connections = [stack.enter_context(server.accept()[0]) for _ in range(PARALLEL_CONNECTIONS)]
+        began = time.perf_counter()
+        for connection in connections:
+            connection.sendall(bytes(REQUEST_BYTES))
+        _answer_each(connections, bytes(REQUEST_BYTES), count)
+        return count / (time.perf_counter() - began)
+
+
+def _answer_each(connections: Sequence[socket.socket], frame: bytes, count: int) -> None:
+    """Send `frame` for each of the next `count` frames that arrive. On loopback, small frames arrive in one piece."""
+    with select.epoll() as poller:
+        for connection in connections:
+            poller.register(connection, select.EPOLLIN)
+        while count > 0:
+            for descriptor, _ in poller.poll():
+                if not os.read(descriptor, REQUEST_BYTES):
+                    return
+                os.write(descriptor, frame)
+                count -= 1
 
 
 def _loop_round_trips(count: int) -> float:
@@ -214,6 +255,11 @@ def _listening(duty: str, frame_bytes: int, count: int):
 
 
 def _serve(duty: str, port: int, frame_bytes: int, count: int) -> None:
+    if duty == "parallel":
+        connections = [socket.create_connection(("127.0.0.1", port)) for _ in range(PARALLEL_CONNECTIONS)]
+        with suppress(ConnectionError):  # the other end closes while requests are in flight
+            _answer_each(connections, bytes(ANSWER_BYTES), sys.maxsize)
+        return
     buffer = memoryview(bytearray(max(frame_bytes, 1 << 20)))
     with socket.create_connection(("127.0.0.1", port)) as connection:
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import secrets
 import signal
 import socket
@@ -15,6 +14,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
+from benchmarks.processes import cpu_s, resident_mb
 from raftkafka.cli.up.processes import RK, launch, readiness_at, stop
 
 START_TIMEOUT_S: Final = 30
@@ -66,13 +66,10 @@ class NodeProcess:
             stop([self._process], timeout_s)
 
     def resident_mb(self) -> float:
-        """Resident memory, private and shared (VmRSS), in megabytes of 10^6 bytes."""
-        return _status_kb(self.pid, "VmRSS") * 1024 / 1e6
+        return resident_mb(self.pid)
 
     def cpu_s(self) -> float:
-        """CPU time used so far, in seconds."""
-        fields = Path(f"/proc/{self.pid}/stat").read_text().rpartition(")")[2].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+        return cpu_s(self.pid)
 
 
 @contextmanager
@@ -128,10 +125,3 @@ def free_ports(count: int) -> list[int]:
     for each in held:
         each.close()
     return ports
-
-
-def _status_kb(pid: int, name: str) -> int:
-    for line in Path(f"/proc/{pid}/status").read_text().splitlines():
-        if line.startswith(name + ":"):
-            return int(line.split()[1])
-    raise RuntimeError(f"no {name} in the status of process {pid}")

@@ -1,7 +1,8 @@
-"""What Linux knows about another process: its processor time and its memory."""
+"""What Linux knows about the processor time and the memory of other processes."""
 
 from __future__ import annotations
 
+import os
 import time
 from contextlib import suppress
 from pathlib import Path
@@ -20,6 +21,11 @@ def compiler_s(pid: int) -> float:
             if "CompilerThre" in (thread / "comm").read_text():
                 total_ns += int((thread / "schedstat").read_text().split()[0])
     return total_ns / 1e9
+
+
+def stolen_s() -> float:
+    """The time for which the host of a virtual machine has kept its cores waiting."""
+    return int(Path("/proc/stat").read_text().split()[8]) / os.sysconf("SC_CLK_TCK")
 
 
 def resident_mb(pid: int) -> float:

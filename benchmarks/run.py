@@ -16,8 +16,9 @@ from typing import Final
 
 import uvloop
 
-from benchmarks import limits
+from benchmarks import limits, table
 from benchmarks.figures import Figure, rounded
+from benchmarks.load.workloads import SHAPES, VARIANTS
 from benchmarks.scenarios.plan import Plan
 from raftkafka import __version__
 
@@ -38,12 +39,14 @@ SCENARIOS: Final = (
     "scrape",
     "stalls",
     "starved",
+    "ceiling",
     "kafka",
+    "compression",
     "tls",
     "transactions",
     "fixture",
 )
-ON_DEMAND: Final = ("large_cluster", "starved", "kafka", "tls", "transactions", "fixture")
+ON_DEMAND: Final = ("large_cluster", "starved", "ceiling", "kafka", "compression", "tls", "transactions", "fixture")
 """The first two take many minutes. The others need Java and the jars from `make conformance`."""
 
 
@@ -55,7 +58,15 @@ def main() -> int:
         if not arguments.no_limits:
             _say("limits")
             measured = limits.measure(Path(directory), runs=arguments.runs, scale=min(1.0, arguments.scale))
-        plan = Plan(runs=arguments.runs, scale=arguments.scale, directory=Path(directory), limits=measured)
+        plan = Plan(
+            runs=arguments.runs,
+            scale=arguments.scale,
+            directory=Path(directory),
+            limits=measured,
+            seconds=arguments.seconds,
+            variants=arguments.variants,
+            shapes=arguments.shapes,
+        )
         figures = []
         for name in arguments.only or [each for each in SCENARIOS if each not in ON_DEMAND]:
             _say(name)
@@ -63,6 +74,7 @@ def main() -> int:
             for figure in uvloop.run(scenario(plan)):
                 figures.append(figure)
                 _say(_line(figure))
+    _say(table.comparisons(figures))
     document = {
         "raftkafka": __version__,
         "machine": _machine(),
@@ -84,6 +96,14 @@ def _arguments() -> argparse.Namespace:
         "--directory", help="where the nodes keep their files; default: the system's temporary directory"
     )
     parser.add_argument("--no-limits", action="store_true", help="do not measure the machine itself")
+    ceiling = parser.add_argument_group("the scenario `ceiling`")
+    ceiling.add_argument(
+        "--variants", nargs="+", choices=VARIANTS, default=(), metavar="NAME", help=", ".join(VARIANTS)
+    )
+    ceiling.add_argument(
+        "--shapes", nargs="+", default=(), metavar="SHAPE", help=f"{', '.join(SHAPES)}, or six numbers"
+    )
+    ceiling.add_argument("--seconds", type=float, default=1.5, help="of each produce run; a fetch run takes half")
     return parser.parse_args()
 
 

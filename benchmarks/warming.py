@@ -1,15 +1,16 @@
-"""Repeats a workload until a broker no longer gets better at it. A JVM needs several runs to compile its hot code."""
+"""Repeats a workload until a JVM has compiled the code that the workload uses.
+
+The rate alone does not show this. While the compilers are short of processor time, it can stay for many runs at a third
+of its final value. The processor time of the compiler threads shows it directly.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import Final, NamedTuple
 
-GAIN_MAX: Final = 0.05
-LOOK_BACK: Final = 2
-"""A figure has settled when the last two runs beat the best earlier run by at most 5%."""
-RUNS_MAX: Final = 15
-TIME_MAX_S: Final = 20.0
+COMPILER_CORES_MAX: Final = 0.1
+TIME_MAX_S: Final = 60.0
 
 
 class WarmUp(NamedTuple):
@@ -17,19 +18,14 @@ class WarmUp(NamedTuple):
     settled: bool
 
 
-def warm(costs: Callable[[], Sequence[float]], *, now: Callable[[], float]) -> WarmUp:
-    """Call `costs`, which does one run and returns figures for which lower is better, until all of them have settled.
+def warm(run: Callable[[], float], *, now: Callable[[], float], time_max_s: float = TIME_MAX_S) -> WarmUp:
+    """Call `run`, which returns the cores that the compilers used meanwhile, until they are nearly idle.
 
-    It gives up after `RUNS_MAX` runs, or after `TIME_MAX_S` once there are enough runs to judge.
+    A broker without compilers gets one run.
     """
-    until = now() + TIME_MAX_S
-    runs = [costs() for _ in range(LOOK_BACK + 1)]
-    while not all(map(_has_settled, zip(*runs, strict=True))):
-        if len(runs) >= RUNS_MAX or now() >= until:
-            return WarmUp(len(runs), settled=False)
-        runs.append(costs())
-    return WarmUp(len(runs), settled=True)
-
-
-def _has_settled(costs: Sequence[float]) -> bool:
-    return min(costs[-LOOK_BACK:]) >= (1 - GAIN_MAX) * min(costs[:-LOOK_BACK])
+    until, runs = now() + time_max_s, 1
+    while run() > COMPILER_CORES_MAX:
+        if now() >= until:
+            return WarmUp(runs, settled=False)
+        runs += 1
+    return WarmUp(runs, settled=True)

@@ -17,12 +17,12 @@ def main() -> None:
     arguments = _arguments()
     variant = _combined([VARIANTS[name] for name in arguments.variant or ["plain"]])
     fetch_s = 0 if arguments.no_fetch else arguments.seconds / 2
+    settings = dict(each.split("=", 1) for each in arguments.set)
     with ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="raftkafka-load-")))
         if arguments.kafka:
-            brokers = stack.enter_context(apache_kafka(variant.replicas, directory)).for_variant(variant)
+            brokers = stack.enter_context(apache_kafka(variant.replicas, directory, settings)).for_variant(variant)
         else:
-            settings = dict(each.split("=", 1) for each in arguments.set)
             brokers = stack.enter_context(raftkafka(variant, directory, settings))
         control = stack.enter_context(Control(brokers.ports, brokers.authority))
         print("broker processes:", *brokers.pids, flush=True)
@@ -42,7 +42,9 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument("-v", "--variant", action="append", choices=VARIANTS, help="repeat it to combine variants")
     parser.add_argument("-s", "--seconds", type=float, default=2, help="of producing; fetching takes half as long")
     parser.add_argument("-r", "--runs", type=int, default=1)
-    parser.add_argument("-o", "--set", action="append", default=[], metavar="KEY=VALUE", help="a setting of raftkafka")
+    parser.add_argument(
+        "-o", "--set", action="append", default=[], metavar="KEY=VALUE", help="a setting of the brokers"
+    )
     parser.add_argument("-p", "--no-fetch", action="store_true", help="only produce")
     parser.add_argument("--kafka", action="store_true", help="run Apache Kafka instead of raftkafka")
     return parser.parse_args()

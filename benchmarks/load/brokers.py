@@ -14,9 +14,9 @@ from benchmarks.load.workloads import Variant
 from benchmarks.nodes import all_ready, cluster, free_ports
 from benchmarks.processes import cpu_s, resident_mb
 from raftkafka.cli.certs import issue_into
-from tests.conformance.apache_kafka import ApacheKafka
+from tests.conformance.apache_kafka import MISSING, ApacheKafka
 
-DELETES_AT_ONCE: Final = {"log.segment.delete.delay.ms": "0"}
+_DELETES_AT_ONCE: Final = {"log.segment.delete.delay.ms": "0"}
 """Kafka would keep the files of a finished workload for a minute, and write them to disk during the next one."""
 _IDLE_CORES: Final = 0.25
 _IDLE_STEP_S: Final = 0.1
@@ -69,14 +69,16 @@ def raftkafka(variant: Variant, directory: Path, settings: Mapping[str, str]) ->
 
 
 @contextmanager
-def apache_kafka(count: int, directory: Path) -> Iterator[KafkaCluster]:
+def apache_kafka(count: int, directory: Path, settings: Mapping[str, str]) -> Iterator[KafkaCluster]:
     """Every node is a broker and a controller, like a node of raftkafka."""
+    if MISSING is not None:
+        raise SystemExit(f"a comparison with Apache Kafka {MISSING}")
     ports = free_ports(3 * count)
     plain, tls, controllers = ports[::3], ports[1::3], ports[2::3]
     authority, stores = _stores(directory)
     shared = {
         **stores,
-        **DELETES_AT_ONCE,
+        **_DELETES_AT_ONCE,
         "ssl.keystore.type": "PEM",
         "ssl.truststore.type": "PEM",
         "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
@@ -87,7 +89,7 @@ def apache_kafka(count: int, directory: Path) -> Iterator[KafkaCluster]:
         for at in range(count):
             named = {"PLAINTEXT": plain[at], "SSL": tls[at], "CONTROLLER": controllers[at]}
             listeners = ",".join(f"{name}://127.0.0.1:{port}" for name, port in named.items())
-            own = {**shared, "node.id": str(at + 1), "listeners": listeners}
+            own = {**shared, "node.id": str(at + 1), "listeners": listeners, **settings}
             nodes.append(ApacheKafka(Path(home, str(at + 1)), more=own))
         for node in nodes:
             process = node.start()

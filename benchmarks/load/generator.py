@@ -5,9 +5,11 @@ from __future__ import annotations
 import os
 import subprocess
 import time
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import cache
 from hashlib import sha256
+from operator import sub
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -15,10 +17,12 @@ from benchmarks.load import script
 from benchmarks.load.brokers import Brokers
 from benchmarks.load.control import Control
 from benchmarks.load.workloads import Shape
-from benchmarks.processes import compiler_s, cpu_s
+from benchmarks.processes import compiler_s, cpu_s, stolen_s
+from benchmarks.warming import warm
 
 _SOURCES: Final = Path(__file__).parent
 _PROGRAMS: Final = _SOURCES.parents[1] / "build" / "load"
+_PREHEAT_ROUND_S: Final = 0.8, 0.2
 KEPT_BYTES_MAX: Final = 128 << 20
 """A larger topic is deleted after each round, before the kernel writes it to disk during another broker's turn."""
 
@@ -36,6 +40,7 @@ class Sample(NamedTuple):
     broker_cores: float
     client_cores: float
     compiler_cores: float
+    stolen_cores: float
 
     @property
     def requests_per_s(self) -> float:
@@ -66,6 +71,11 @@ class Load:
         if self._batches * len(script.batch_of(self._shape, self._codec)) > KEPT_BYTES_MAX:
             self.delete_topic()
         return samples
+
+    def compiler_cores(self, produce_s: float, fetch_s: float) -> float:
+        """Run a round, and return the cores that the brokers' compilers used in it."""
+        samples = self.round(produce_s, fetch_s).values()
+        return sum(each.compiler_cores * each.seconds for each in samples) / sum(each.seconds for each in samples)
 
     def produce(self, seconds: float) -> Sample:
         if not self._topic:
@@ -105,15 +115,28 @@ class Load:
             with suppress(BrokenPipeError), process.stdin:  # the program's output says why it has ended
                 process.stdin.write(steps)
             said = process.stdout.readline()
-            used_s, compiled_s = sum(map(cpu_s, pids)), sum(map(compiler_s, pids))
+            before = _times_s(pids)
             said += process.stdout.read()
-            used_s, compiled_s = sum(map(cpu_s, pids)) - used_s, sum(map(compiler_s, pids)) - compiled_s
+            used_s, compiled_s, lost_s = map(sub, _times_s(pids), before)
         if process.returncode:
             raise LoadError(f"{api}: {said.decode().removeprefix('connected').strip()}")
         requests, batches, _, seconds, client_s = map(float, said.split()[1:])
         megabytes = batches * len(script.batch_of(self._shape, "none")) / 1e6
-        cores = (used_s / seconds, client_s / seconds, compiled_s / seconds)
+        cores = (used_s / seconds, client_s / seconds, compiled_s / seconds, lost_s / seconds)
         return Sample(seconds, int(requests), megabytes, *cores), int(batches)
+
+
+def preheat(brokers: Brokers, shape: Shape, codec: str = "none") -> None:
+    """Warm a JVM with one connection to each broker. A full load would leave its compilers too little processor time."""
+    light = shape._replace(connections=1, in_flight=1, partitions=max(shape.per_request, 2) * len(brokers.ports))
+    with Control(brokers.ports, brokers.authority) as control:
+        load = Load(brokers, control, light, codec)
+        warm(lambda: load.compiler_cores(*_PREHEAT_ROUND_S), now=time.monotonic)
+        load.delete_topic()
+
+
+def _times_s(pids: Sequence[int]) -> tuple[float, float, float]:
+    return sum(map(cpu_s, pids)), sum(map(compiler_s, pids)), stolen_s()
 
 
 @cache

@@ -19,7 +19,7 @@ from raftkafka.record.build import encode_values
 from raftkafka.record.compression import codec_of
 from raftkafka.record.header import CRC_START
 
-FETCH_CONNECTIONS: Final = 4
+FETCH_CONNECTIONS_MAX: Final = 4
 PARTITION_FETCH_BYTES: Final = 1 << 20
 FETCH_BYTES: Final = 16 << 20
 PRODUCED_BYTES_MAX: Final = 1 << 30
@@ -68,7 +68,7 @@ def to_produce(
 
 def to_fetch(topic: str, leaders: Leaders, shape: Shape, *, seconds: float) -> bytes:
     connections = []
-    for port in _ports(leaders, FETCH_CONNECTIONS):
+    for port in _ports(leaders, min(shape.connections, FETCH_CONNECTIONS_MAX)):
         slots = [pack(">iiqqi", index, -1, 0, -1, PARTITION_FETCH_BYTES) for index in leaders[port]]
         head = pack(">iiiibiii", -1, 100, 1, FETCH_BYTES, 0, 0, -1, 1) + text(topic) + pack(">i", len(slots))
         tail = pack(">i", 0) + text("")

@@ -1,29 +1,24 @@
-"""Runs the same librdkafka program alternately against raftkafka and Apache Kafka, both using only the page cache.
+"""Runs librdkafka and Kafka's two performance tools alternately against raftkafka and Apache Kafka.
 
-Each figure is the ratio of raftkafka to Apache Kafka; its remarks hold both medians and describe the warm-up.
+Both brokers use only the page cache. Each figure is the ratio of raftkafka to Apache Kafka; its remarks hold both
+medians and describe the warm-up.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
-from pathlib import Path
 from typing import NamedTuple
 
-from benchmarks.comparison import Broker, compare, program, quotient, results
+from benchmarks import perf_tools
+from benchmarks.comparison import Broker, both_brokers, compare, program, quotient, results
 from benchmarks.figures import Figure
-from benchmarks.nodes import all_ready, bootstrap, cluster
+from benchmarks.processes import resident_mb
 from benchmarks.scenarios.plan import Plan
-from tests.conformance.apache_kafka import MISSING, ApacheKafka
 
 PARTITIONS = 1_000
 MILLION = 1_000_000
-CODECS = ("gzip", "snappy", "lz4", "zstd")
-BATCH_BYTES = {"16 KiB": 16 << 10, "1 MB": MILLION}
-"""The default `batch.size` of the Java client and of librdkafka."""
-DELETES_AT_ONCE = {"log.segment.delete.delay.ms": "0"}
-"""Kafka would keep the files of a finished workload for a minute, and write them to disk during the next one."""
 
 
 class Measure(NamedTuple):
@@ -36,18 +31,17 @@ class Measure(NamedTuple):
 
 
 async def run(plan: Plan) -> list[Figure]:
-    if MISSING is not None:
-        raise SystemExit(f"the scenario `kafka` {MISSING}")
-    kafka = ApacheKafka(plan.directory / "apache-kafka", more=DELETES_AT_ONCE)
-    with kafka.running() as process, cluster(1, parent=plan.directory, log_flush_policy="os") as nodes:
-        await all_ready(nodes)
-        brokers = (Broker(bootstrap(nodes), nodes[0].pid), Broker(kafka.bootstrap, process.pid))
-        figures = await asyncio.to_thread(measure, plan, brokers, _measures(plan), "kafka")
-        memory = [[_resident_mb(each.pid)] for each in brokers]
-        figures.append(
-            quotient("kafka: resident memory after the load", "MB", memory, target=0.15, lower_is_better=True)
-        )
-        return figures + await asyncio.to_thread(_compressed, plan, brokers)
+    return await asyncio.to_thread(_all_clients, plan)
+
+
+def _all_clients(plan: Plan) -> list[Figure]:
+    with both_brokers(plan.directory) as brokers:
+        figures = [*measure(plan, brokers, _measures(plan), "kafka"), *_perf_tools(plan, brokers)]
+        memory = [[resident_mb(each.pid)] for each in brokers]
+    return [
+        *figures,
+        quotient("kafka: resident memory after the load", "MB", memory, target=0.15, lower_is_better=True),
+    ]
 
 
 def _measures(plan: Plan) -> tuple[Measure, ...]:
@@ -64,7 +58,7 @@ def _measures(plan: Plan) -> tuple[Measure, ...]:
         Measure("one record per request, 64 producers", "requests/s", "requests", (4 * few, 64), 1.0),
         Measure("end to end at 1,000 records/s, p99", "ms", "latency", (max(1, few // 2),), 0.5, True),
         Measure(
-            "1,000 partitions, a record each per request", "records/s", "spread", (max(2, few // 100), PARTITIONS), 0.5
+            "1,000 partitions, a record each per request", "records/s", "spread", (max(2, few // 100), PARTITIONS), 1.0
         ),
     )
 
@@ -77,7 +71,7 @@ def measure(plan: Plan, brokers: tuple[Broker, Broker], measures: Sequence[Measu
         if each.action != "consume":  # a consumer reads what the last producer wrote
             topic = _next_topic(brokers, topic, f"t{at}", PARTITIONS if each.action == "spread" else 1)
         runs = [partial(program, broker, each.action, topic, *each.numbers) for broker in brokers]
-        sides = compare(runs, runs=plan.runs, lower_is_better=each.lower_is_better)
+        sides = compare(runs, runs=plan.runs)
         compared.append(sides)
         name = f"{scenario}: {each.name}"
         figures.append(
@@ -97,19 +91,22 @@ def measure(plan: Plan, brokers: tuple[Broker, Broker], measures: Sequence[Measu
     return [*figures, quotient(name, "s", spent, target=0.5, lower_is_better=True)]
 
 
-def _compressed(plan: Plan, brokers: tuple[Broker, Broker]) -> list[Figure]:
-    """The processor time of the brokers, which decompress and check every record."""
-    figures, count = [], plan.number(200_000)
-    topic = _next_topic(brokers, "", "compressed", 1)
-    for codec in CODECS:
-        for size, batch_bytes in BATCH_BYTES.items():
-            clients = [each._replace(client={**each.client, "compression.type": codec}) for each in brokers]
-            runs = [partial(program, each, "documents", topic, count, batch_bytes) for each in clients]
-            sides = compare(runs, runs=plan.runs)
-            spent = [[run.cpu_s * MILLION / count for run in side.runs] for side in sides]
-            name = f"kafka: processor time per million records, {codec}, batches of {size}"
-            figures.append(quotient(name, "s", spent, target=1.0, lower_is_better=True, sides=sides))
-    return figures
+def _perf_tools(plan: Plan, brokers: tuple[Broker, Broker]) -> Iterator[Figure]:
+    topic = ""
+    for size, count in ((100, plan.number(500_000)), (1_024, plan.number(100_000))):
+        topic = _next_topic(brokers, topic, f"tools-{size}", 1)
+        sides = compare([partial(perf_tools.produce, each, topic, count, size) for each in brokers], runs=plan.runs)
+        name = f"kafka: kafka-producer-perf-test, {size:,} B"
+        yield quotient(name, "records/s", results(sides), target=1.0, sides=sides)
+        # The tool prints whole milliseconds.
+        p99_ms = [[max(1.0, run.p99_ms) for run in side.runs] for side in sides]
+        yield quotient(f"{name}, p99", "ms", p99_ms, target=0.5, lower_is_better=True, sides=sides)
+        stored = count * min(side.warm_up.runs + len(side.runs) for side in sides)
+        sides = compare([partial(perf_tools.consume, each, topic, stored) for each in brokers], runs=plan.runs)
+        yield quotient(
+            f"kafka: kafka-consumer-perf-test, {size:,} B", "records/s", results(sides), target=1.0, sides=sides
+        )
+    _next_topic(brokers, topic, "", 0)
 
 
 def _next_topic(brokers: Sequence[Broker], old: str, new: str, partitions: int) -> str:
@@ -120,10 +117,3 @@ def _next_topic(brokers: Sequence[Broker], old: str, new: str, partitions: int) 
         if new:
             program(broker, "create", new, partitions)
     return new
-
-
-def _resident_mb(pid: int) -> float:
-    for line in Path(f"/proc/{pid}/status").read_text().splitlines():
-        if line.startswith("VmRSS:"):
-            return int(line.split()[1]) * 1024 / 1e6
-    raise RuntimeError(f"no VmRSS in the status of process {pid}")

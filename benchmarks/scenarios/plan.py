@@ -2,18 +2,25 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Plan:
-    """`scale` 1.0 is the published size; `directory` holds the nodes' files."""
+    """`scale` 1.0 is the published size; `directory` holds the nodes' files.
+
+    `seconds`, `variants` and `shapes` apply to the scenario `ceiling`. Without a choice, it runs all.
+    """
 
     runs: int
     scale: float
     directory: Path
     limits: dict[str, float] = field(default_factory=dict)
+    seconds: float = 1.5
+    variants: Sequence[str] = ()
+    shapes: Sequence[str] = ()
 
     def number(self, full: int) -> int:
         """`full`, scaled; at least one."""

@@ -10,24 +10,21 @@ import asyncio
 from functools import partial
 from typing import Final
 
-from benchmarks.comparison import Broker, compare, program, quotient, results
+from benchmarks.comparison import Broker, both_brokers, compare, program, quotient, results
 from benchmarks.figures import Figure
-from benchmarks.nodes import all_ready, bootstrap, cluster
 from benchmarks.scenarios.plan import Plan
-from tests.conformance.apache_kafka import MISSING, ApacheKafka
 
 RECORDS: Final = 1_000
 """Records in a large transaction."""
 
 
 async def run(plan: Plan) -> list[Figure]:
-    if MISSING is not None:
-        raise SystemExit(f"the scenario `transactions` {MISSING}")
-    kafka = ApacheKafka(plan.directory / "apache-kafka-transactions")
-    with kafka.running() as process, cluster(1, parent=plan.directory, log_flush_policy="os") as nodes:
-        await all_ready(nodes)
-        brokers = (Broker(bootstrap(nodes), nodes[0].pid), Broker(kafka.bootstrap, process.pid))
-        return await asyncio.to_thread(_measure, plan, brokers)
+    return await asyncio.to_thread(_on_both_brokers, plan)
+
+
+def _on_both_brokers(plan: Plan) -> list[Figure]:
+    with both_brokers(plan.directory) as brokers:
+        return _measure(plan, brokers)
 
 
 def _measure(plan: Plan, brokers: tuple[Broker, Broker]) -> list[Figure]:

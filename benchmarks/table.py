@@ -1,0 +1,53 @@
+"""Prints the comparisons with Apache Kafka as a Markdown table, in the form that the documentation uses."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from benchmarks.figures import Figure
+
+_COLUMNS: Final = (
+    "workload",
+    "unit",
+    "raftkafka",
+    "Apache Kafka",
+    "ratio (range)",
+    "target",
+    "brokers' cores",
+    "client's cores",
+    "share of limit",
+)
+
+
+def comparisons(figures: Sequence[Figure]) -> str:
+    """The table; empty if no figure is a comparison. A pair of cores is raftkafka's run and then Apache Kafka's."""
+    rows = [_row(figure) for figure in figures if "apache_kafka" in figure.remarks]
+    lines = [f"| {' | '.join(row)} |" for row in (_COLUMNS, *rows)]
+    return "\n".join([lines[0], "|---" * len(_COLUMNS) + "|", *lines[1:]]) if rows else ""
+
+
+def _row(figure: Figure) -> tuple[str, ...]:
+    remarks = figure.remarks
+    spread = f" ({min(figure.runs):.2f} to {max(figure.runs):.2f})" if len(figure.runs) > 1 else ""
+    target = "" if figure.target is None else f"{figure.target:g}" + ("" if figure.met else " MISSED")
+    return (
+        figure.name + ("" if remarks.get("settled", True) else " (NOT SETTLED)"),
+        str(remarks["measured_in"]),
+        _number(remarks["ours"]),
+        _number(remarks["apache_kafka"]),
+        f"{figure.median:.2f}{spread}",
+        target,
+        _pair(remarks.get("broker_cores")),
+        _pair(remarks.get("client_cores")),
+        f"{remarks['share_of_limit']:.0%}" if "share_of_limit" in remarks else "",
+    )
+
+
+def _number(value: object) -> str:
+    """Three significant digits, without an exponent."""
+    return f"{float(f'{value:.3g}'):,.10g}"
+
+
+def _pair(cores: object) -> str:
+    return ", ".join(f"{each:.2f}" for each in cores.values()) if isinstance(cores, Mapping) else ""
