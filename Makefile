@@ -24,7 +24,7 @@ PIP := $(BIN)/python -m pip --disable-pip-version-check $(shell test -t 2 || ech
 CHROMIUM := $(shell command -v chromium || command -v chromium-browser)
 COMMA := ,
 
-.PHONY: help demo test test-all test-console lint conformance conformance-jars conformance-clients conformance-programs conformance-kazoo histories bench sim sim-bugs sim-bugs-broker sim-bugs-others sim-raft fuzz chaos test-alerts test-runbooks test-systemd test-upgrade test-pythons wheels dist clean distclean install
+.PHONY: help demo test test-all test-console lint conformance conformance-jars conformance-clients conformance-programs conformance-kazoo histories bench sim sim-bugs sim-bugs-broker sim-bugs-others sim-raft fuzz fuzz-compiled chaos test-alerts test-runbooks test-systemd test-upgrade test-pythons wheels dist clean distclean install
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):[^#]*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 26
@@ -133,6 +133,9 @@ fuzz: $(VENV)/.installed-dev ## mutated frames of Kafka's and ZooKeeper's protoc
 	@$(BIN)/python -m tests.fuzz.records --sections 200000 --seed $(or $(SEED),1)
 	@$(BIN)/python -m tests.fuzz.sifting --logs 50000 --seed $(or $(SEED),1)
 	@$(BIN)/python -m tests.fuzz.zookeeper --frames $(or $(FRAMES),1000000) --seed $(or $(SEED),1)
+
+fuzz-compiled: $(VENV)/.installed-dev ## the C code under libFuzzer and sanitizers; SECONDS=n of processor time, SEED=n; needs clang
+	@$(BIN)/python -m tests.fuzz.compiled --seconds $(or $(SECONDS),120) --seed $(or $(SEED),1)
 
 chaos: $(VENV)/.installed-dev ## real processes under faults; SECONDS_OF_FAULTS=n each, ROUNDS=n per kind; some kinds need root
 	@$(BIN)/python -m tests.chaos.run --rounds $(or $(ROUNDS),3) --seconds $(or $(SECONDS_OF_FAULTS),30) --first $(or $(FIRST),1) \
