@@ -7,50 +7,44 @@
  *
  * Invariant: the class's `__init__` or `__new__` only stores its arguments. The caller of `quicken` must ensure that.
  *
- * Objects are filled field by field, which depends on CPython's object layout. A new version may add fields, as 3.14
- * added a cached hash to tuples, so check the layout before raising the version limit here and in interpreter.py.
+ * Slots are set by name and tuples are made by `tuple.__new__`, so the layout of objects is not used.
  */
 
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
-#include <stddef.h>
-#include <structmember.h>
 
-#if PY_VERSION_HEX < 0x030B0000 || PY_VERSION_HEX >= 0x03100000 || defined(PYPY_VERSION) || defined(Py_GIL_DISABLED)
-#error "this optional module needs CPython 3.11 to 3.15 with the GIL"
-#endif
+/* Classes with more fields take the generic path. */
+#define FIELDS_MAX 32
 
-/* ---- The field layout of a class ---- */
+/* ---- The fields of a class ---- */
 
 typedef struct {
     Py_ssize_t count;      /* fields */
     Py_ssize_t positional; /* how many may be passed by position */
-    Py_ssize_t items;      /* the item count for tp_alloc: the length of a tuple, 0 for slots */
     PyObject *names;       /* a tuple of interned str */
     PyObject *defaults;    /* a tuple; `missing` marks a field without a default */
     PyObject *missing;
-    Py_ssize_t offsets[]; /* of each field, in bytes from the start of the object */
+    int is_tuple;
 } Layout;
 
 static const char LAYOUT[] = "raftkafka.layout";
 static PyObject *layout_key;
 
-static void layout_free(PyObject *capsule)
+static void layout_free(Layout *layout)
 {
-    Layout *layout = PyCapsule_GetPointer(capsule, LAYOUT);
-    if (layout == NULL) {
-        PyErr_Clear();
-        return;
-    }
     Py_XDECREF(layout->names);
     Py_XDECREF(layout->defaults);
     Py_XDECREF(layout->missing);
     PyMem_Free(layout);
 }
 
-static PyObject **field_of(PyObject *self, const Layout *layout, Py_ssize_t at)
+static void capsule_free(PyObject *capsule)
 {
-    return (PyObject **)((char *)self + layout->offsets[at]);
+    Layout *layout = PyCapsule_GetPointer(capsule, LAYOUT);
+    if (layout == NULL)
+        PyErr_Clear();
+    else
+        layout_free(layout);
 }
 
 /* ---- Creating an instance ---- */
@@ -88,43 +82,51 @@ static Py_ssize_t find_field(const Layout *layout, PyObject *name, Py_ssize_t fr
     return -1;
 }
 
-static int fill(PyObject *self, const Layout *layout, PyObject *const *arguments, Py_ssize_t given, PyObject *names)
+/* Puts a borrowed value for each field into `values`. Returns 0 for an unusual call. */
+static int gather(PyObject **values, const Layout *layout, PyObject *const *arguments, Py_ssize_t given, PyObject *names)
 {
     Py_ssize_t named = names == NULL ? 0 : PyTuple_GET_SIZE(names), next = given;
-    for (Py_ssize_t at = 0; at < given; at++)
-        *field_of(self, layout, at) = Py_NewRef(arguments[at]);
+    for (Py_ssize_t at = 0; at < layout->count; at++)
+        values[at] = at < given ? arguments[at] : NULL;
     for (Py_ssize_t at = 0; at < named; at++) {
         Py_ssize_t field = find_field(layout, PyTuple_GET_ITEM(names, at), next);
-        if (field < 0 || *field_of(self, layout, field) != NULL)
+        if (field < 0 || values[field] != NULL)
             return 0;
-        *field_of(self, layout, field) = Py_NewRef(arguments[given + at]);
+        values[field] = arguments[given + at];
         next = field + 1;
     }
-    if (given + named == layout->count)
-        return 1;
-    for (Py_ssize_t at = given; at < layout->count; at++) {
-        PyObject **field = field_of(self, layout, at), *standard = PyTuple_GET_ITEM(layout->defaults, at);
-        if (*field != NULL)
-            continue;
-        if (standard == layout->missing)
+    for (Py_ssize_t at = given; at < layout->count; at++)
+        if (values[at] == NULL && (values[at] = PyTuple_GET_ITEM(layout->defaults, at)) == layout->missing)
             return 0;
-        *field = Py_NewRef(standard);
-    }
     return 1;
+}
+
+static PyObject *make_tuple(PyTypeObject *type, PyObject **values, Py_ssize_t count)
+{
+    PyObject *items = PyTuple_New(count);
+    if (items == NULL)
+        return NULL;
+    for (Py_ssize_t at = 0; at < count; at++)
+        PyTuple_SET_ITEM(items, at, Py_NewRef(values[at]));
+    PyObject *arguments = PyTuple_Pack(1, items);
+    PyObject *self = arguments == NULL ? NULL : PyTuple_Type.tp_new(type, arguments, NULL);
+    Py_XDECREF(arguments);
+    Py_DECREF(items);
+    return self;
 }
 
 /* Returns NULL without an exception to fall back to the generic path. */
 static PyObject *make_plainly(PyTypeObject *type, const Layout *layout, PyObject *const *arguments, Py_ssize_t given, PyObject *names)
 {
-    if (given > layout->positional)
+    PyObject *values[FIELDS_MAX];
+    if (layout->count > FIELDS_MAX || given > layout->positional || !gather(values, layout, arguments, given, names))
         return NULL;
-    PyObject *self = type->tp_alloc(type, layout->items);
-#if PY_VERSION_HEX >= 0x030E0000
-    if (self != NULL && layout->items > 0)
-        ((PyTupleObject *)self)->ob_hash = -1; /* not computed yet; tp_alloc leaves 0, which is a valid hash */
-#endif
-    if (self != NULL && !fill(self, layout, arguments, given, names))
-        Py_CLEAR(self);
+    if (layout->is_tuple)
+        return make_tuple(type, values, layout->count);
+    PyObject *self = type->tp_alloc(type, 0);
+    for (Py_ssize_t at = 0; self != NULL && at < layout->count; at++)
+        if (PyObject_GenericSetAttr(self, PyTuple_GET_ITEM(layout->names, at), values[at]) < 0)
+            Py_CLEAR(self);
     return self;
 }
 
@@ -147,30 +149,20 @@ static PyObject *make(PyObject *called, PyObject *const *arguments, size_t flags
 
 /* ---- Registering a class ---- */
 
-static int find_offsets(PyTypeObject *type, Layout *layout)
+static int are_slots(PyTypeObject *type, PyObject *names)
 {
-    for (Py_ssize_t at = 0; at < layout->count; at++) {
-        PyObject *name = PyTuple_GET_ITEM(layout->names, at);
-        if (layout->items > 0) {
-            layout->offsets[at] = (Py_ssize_t)(offsetof(PyTupleObject, ob_item) + at * sizeof(PyObject *));
-            continue;
-        }
-        PyObject *member = PyObject_GetAttr((PyObject *)type, name);
+    for (Py_ssize_t at = 0; at < PyTuple_GET_SIZE(names); at++) {
+        PyObject *name = PyTuple_GET_ITEM(names, at), *member = PyObject_GetAttr((PyObject *)type, name);
         if (member == NULL)
-            return -1;
-        int fits = Py_IS_TYPE(member, &PyMemberDescr_Type);
-        if (fits) {
-            const PyMemberDef *slot = ((PyMemberDescrObject *)member)->d_member;
-            fits = slot->type == T_OBJECT_EX;
-            layout->offsets[at] = slot->offset;
-        }
+            return 0;
+        int is_slot = Py_IS_TYPE(member, &PyMemberDescr_Type);
         Py_DECREF(member);
-        if (!fits) {
+        if (!is_slot) {
             PyErr_Format(PyExc_TypeError, "%s.%U is not a slot", type->tp_name, name);
-            return -1;
+            return 0;
         }
     }
-    return 0;
+    return 1;
 }
 
 static PyObject *quicken(PyObject *Py_UNUSED(module), PyObject *arguments)
@@ -194,24 +186,23 @@ static PyObject *quicken(PyObject *Py_UNUSED(module), PyObject *arguments)
             PyErr_SetString(PyExc_TypeError, "names are interned strings");
             return NULL;
         }
-    Layout *layout = PyMem_Calloc(1, sizeof(Layout) + (size_t)count * sizeof(Py_ssize_t));
+    Layout *layout = PyMem_Calloc(1, sizeof(Layout));
     if (layout == NULL)
         return PyErr_NoMemory();
+    layout->is_tuple = is_tuple;
     layout->count = count;
     layout->positional = positional;
-    layout->items = is_tuple ? count : 0;
     layout->names = Py_NewRef(names);
     layout->defaults = Py_NewRef(defaults);
     layout->missing = Py_NewRef(missing);
-    PyObject *capsule = PyCapsule_New(layout, LAYOUT, layout_free);
+    PyObject *capsule = NULL;
+    if (is_tuple || are_slots(type, names))
+        capsule = PyCapsule_New(layout, LAYOUT, capsule_free);
     if (capsule == NULL) {
-        Py_DECREF(names);
-        Py_DECREF(defaults);
-        Py_DECREF(missing);
-        PyMem_Free(layout);
+        layout_free(layout);
         return NULL;
     }
-    if (find_offsets(type, layout) < 0 || PyObject_SetAttr((PyObject *)type, layout_key, capsule) < 0) {
+    if (PyObject_SetAttr((PyObject *)type, layout_key, capsule) < 0) {
         Py_DECREF(capsule);
         return NULL;
     }
