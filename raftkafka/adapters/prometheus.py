@@ -42,7 +42,7 @@ class PrometheusProbe:
         self._opened: Counter[str] = Counter()
         self._closed: Counter[str] = Counter()
         self._kafka_connections: Counter[str] = Counter()
-        self._kafka_requests: Counter[str] = Counter()
+        self._kafka_requests: defaultdict[str, int] = defaultdict(int)  # a Counter is slower to update
         self._malformed: Counter[str] = Counter()
         self._login_failures: Counter[str] = Counter()
         self._log_sync = _latency()

@@ -13,7 +13,7 @@ from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.context import RequestContext
-from raftkafka.model.ids import NodeId, TopicId
+from raftkafka.model.ids import NO_NODE, NodeId, TopicId
 from raftkafka.model.rights import CLUSTER_NAME, OPERATIONS_OF, USER_PREFIX, AclOperation, AclResourceType
 from raftkafka.model.settings.values import AuthorizerSettings
 from raftkafka.model.shared import Memo, Shared, map_once
@@ -63,7 +63,7 @@ class Authorizer:
 
     def allows(self, context: RequestContext, operation: int, resource_type: int, name: str) -> bool:
         """Nodes of the cluster may do everything."""
-        if context.is_node:
+        if context.node_id != NO_NODE:
             return True
         key = (spellings_of(context.principal), context.client_host, operation, resource_type, name)
         decision = self._decisions.get(key)

@@ -20,6 +20,7 @@ from raftkafka.model.api import Request, Response, name_of
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode, InvariantViolationError
+from raftkafka.model.ids import NO_NODE
 from raftkafka.model.settings.values import Settings
 
 NOT_READY: Final = "this broker has not read the metadata yet"
@@ -33,7 +34,7 @@ class AuthorizedDispatch:
     """Raises InvariantViolationError for an API that has no rule.
 
     `is_current`: whether the node has read all metadata that was there when it started. Earlier it would refuse clients that have rights, or
-    admit some whose rights were removed.
+    admit some whose rights were removed. It must stay true once it is.
     """
 
     def __init__(
@@ -54,17 +55,20 @@ class AuthorizedDispatch:
         self._store = store
         self._settings = settings
         self._is_current = is_current
+        self._was_current = False
         self._rules = {request: (name_of(request), rule) for request, rule in RULES.items()}
 
     def __call__(self, context: RequestContext, request: Request) -> Outcome:
-        if context.is_node:
+        if context.node_id != NO_NODE:
             return self._dispatch(context, request)
-        row = self._rules.get(type(request))
-        if row is None:
-            raise ApiError(ErrorCode.UNSUPPORTED_VERSION, f"{type(request).__name__} is not served here")
-        api, rule = row
-        if not self._is_current() and rule is not unrestricted and not self._authorizer.is_super_user(context):
-            return self._later(context, request)
+        try:
+            api, rule = self._rules[type(request)]
+        except KeyError:
+            raise ApiError(ErrorCode.UNSUPPORTED_VERSION, f"{type(request).__name__} is not served here") from None
+        if not self._was_current:
+            self._was_current = self._is_current()
+            if not self._was_current and rule is not unrestricted and not self._authorizer.is_super_user(context):
+                return self._later(context, request)
         access = Access(
             authorizer=self._authorizer, image=self._store.image, settings=self._settings, context=context, api=api
         )

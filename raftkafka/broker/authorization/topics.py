@@ -47,10 +47,13 @@ def check_produce(access: Access, request: Produce, proceed: Proceed) -> Outcome
         if name is not None:
             # Without the id, the handler refuses the transactional rows of a merged request.
             request = replace(request, transactional_id=None, adds_partitions=False)
+    allowed = None  # the rows of a topic follow each other
     for row in sliced_rows(request.partitions):
-        topic = access.image.topics.get(row.topic_id)
-        if topic is None or not access.authorizer.allows(access.context, _WRITE, _TOPIC, topic.name):
-            return _produce_partly(access, request, proceed)
+        if row.topic_id != allowed:
+            topic = access.image.topics.get(row.topic_id)
+            if topic is None or not access.authorizer.allows(access.context, _WRITE, _TOPIC, topic.name):
+                return _produce_partly(access, request, proceed)
+            allowed = row.topic_id
     return proceed(request)
 
 

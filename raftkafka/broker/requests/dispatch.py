@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
+from operator import attrgetter
 from typing import Any, Final
 
 from raftkafka.broker.requests.client_quotas import ClientQuotas, with_throttle
-from raftkafka.broker.requests.pending import Outcome, Pending, adapted, mapped
+from raftkafka.broker.requests.pending import Outcome, Pending, adapted, mapped, outcome_of
 from raftkafka.broker.requests.services import Routes
-from raftkafka.model.api import Request, name_of
-from raftkafka.model.api.fetch import Fetch
+from raftkafka.model.api import Request, name_of, response_of
+from raftkafka.model.api.fetch import Fetch, FetchResponse
 from raftkafka.model.api.produce import Produce, ProduceResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -19,6 +20,7 @@ from raftkafka.ports.probe import Probe
 
 _NONE: Final = ErrorCode.NONE
 """Looking up an enum member costs ten times as much as reading a global."""
+_CODE_OF: Final = attrgetter("error_code")
 
 READS: Final = frozenset(
     {"Fetch", "ListOffsets", "OffsetFetch", "ListGroups", "DescribeGroups", "ListTransactions", "DescribeTransactions"}
@@ -38,7 +40,10 @@ class Dispatch:
         self._probe = probe
         self._now = now
         self._quotas = client_quotas
-        self._handlers = {request: (name_of(request), handler) for request, handler in routing_table(routes).items()}
+        self._handlers = {
+            kind: (name_of(kind), handler, response_of(kind), kind.__name__ in READS)
+            for kind, handler in routes.items()
+        }
 
     def __call__(self, context: RequestContext, request: Request) -> Outcome:
         """The response, a pending response, or None for acks=0.
@@ -46,26 +51,27 @@ class Dispatch:
         Raises:
             ApiError: UNSUPPORTED_VERSION if the API has no handler.
         """
-        row = self._handlers.get(type(request))
-        if row is None:
-            raise ApiError(ErrorCode.UNSUPPORTED_VERSION, f"{type(request).__name__} is not served here")
-        api, handler = row
+        try:
+            api, handler, response_type, is_pure = self._handlers[type(request)]
+        except KeyError:
+            raise ApiError(ErrorCode.UNSUPPORTED_VERSION, f"{type(request).__name__} is not served here") from None
         # Other requests may be dispatched late, when the context already describes a newer one.
-        requests = context.requests if type(request) is Produce else 1
+        requests = context.requests if response_type is ProduceResponse else 1
         if context.kafka_version >= 0:
             self._probe.kafka_request(api, requests)
         began = self._now()
         if self._quotas.active and not context.is_node:
-            outcome: Outcome = self._quotas.timed(context, partial(self._metered, context, request, handler))
+            metered = partial(self._metered, context, request, adapted(handler, is_pure=is_pure))
+            outcome: Any = self._quotas.timed(context, metered)
         else:
             outcome = handler(context, request)
-        if type(outcome) is Pending:
-            return outcome.map(partial(self._counted, api, began, requests))
-        if requests == 1:
+        if type(outcome) is response_type and requests == 1:
             self._probe.request(api, error_of(outcome), self._now() - began)
+        elif type(outcome) is Pending or type(outcome := outcome_of(outcome, is_pure)) is Pending:
+            outcome.map(partial(self._counted, api, began, requests))
         else:
             self._counted(api, began, requests, outcome)
-        return outcome
+        return outcome  # type: ignore[no-any-return]
 
     def _counted(self, api: str, began: float, requests: int, response: Any) -> Any:
         """Each row of a merged Produce counts as the request that it was."""
@@ -73,7 +79,7 @@ class Dispatch:
         if requests == 1:
             self._probe.request(api, error_of(response), seconds)
         else:
-            for code in [_NONE] * requests if response is None else [row.error_code for row in response.partitions]:
+            for code in [_NONE] * requests if response is None else map(_CODE_OF, response.partitions):
                 self._probe.request(api, code, seconds)
         return response
 
@@ -102,11 +108,14 @@ def _parts(response: object) -> tuple[Any, ...]:
 def error_of(response: object) -> ErrorCode:
     """The error that the metrics count for a response: its own, or else the first error of its rows."""
     none = _NONE
-    if type(response) is ProduceResponse and len(rows := response.partitions) == 1:
-        return rows[0].error_code
+    if type(response) is ProduceResponse:
+        rows = response.partitions
+        return rows[0].error_code if len(rows) == 1 else next(filter(None, map(_CODE_OF, rows)), none)
     own = getattr(response, "error_code", none)
     if own is not none:
         return ErrorCode(own)
+    if type(response) is FetchResponse:
+        return next(filter(None, map(_CODE_OF, response.partitions)), none)
     for part in sliced_rows(_parts(response)):
         try:
             code = part.error_code

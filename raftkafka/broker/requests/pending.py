@@ -115,16 +115,16 @@ def mapped(outcome: Outcome, change: Callable[[Any], Any]) -> Outcome:
     return None if outcome is None else change(outcome)
 
 
+def outcome_of(returned: Any, is_pure: bool) -> Any:
+    """What a handler has returned, which may be a coroutine or a future, as an `Outcome`."""
+    # isinstance(returned, Awaitable) would take ten times as long.
+    if type(returned) is Pending or not hasattr(returned, "__await__"):
+        return returned
+    if isinstance(returned, asyncio.Future) and returned.done() and not returned.cancelled():
+        return returned.result()
+    return Pending.of(returned, is_pure=is_pure)
+
+
 def adapted(handler: Callable[[Any, Any], Any], *, is_pure: bool = False) -> Callable[[Any, Any], Outcome]:
     """A handler that may return a coroutine or a future, as one that returns an `Outcome`."""
-
-    def call(context: Any, request: Any) -> Any:
-        outcome = handler(context, request)
-        # isinstance(outcome, Awaitable) would take ten times as long.
-        if type(outcome) is Pending or not hasattr(outcome, "__await__"):
-            return outcome
-        if isinstance(outcome, asyncio.Future) and outcome.done() and not outcome.cancelled():
-            return outcome.result()
-        return Pending.of(outcome, is_pure=is_pure)
-
-    return call
+    return lambda context, request: outcome_of(handler(context, request), is_pure)

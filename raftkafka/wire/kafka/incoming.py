@@ -12,6 +12,7 @@ class KafkaIncoming(Incoming):
     """`asked` is the request in Kafka's form, which is needed to encode the response."""
 
     __slots__ = ("asked", "kafka_version", "names_unknown")
+    api = error = None
 
     def __init__(  # noqa: PLR0917 - positional, because it is made for every request
         self, correlation_id: int, api_key: int, version: int, client_id: str, request: Request, asked: Any
@@ -21,12 +22,13 @@ class KafkaIncoming(Incoming):
         self.version = self.kafka_version = version
         self.client_id = client_id
         self.request = request
-        self.error = None
-        self.api = None
         self.asked = asked
         self.names_unknown = False
-        parts = getattr(request, "partitions", None) or getattr(request, "topics", None)
-        self.parts = len(parts) if parts else 1
+
+    @property
+    def parts(self) -> int:  # type: ignore[override]
+        """Computed on demand, because only a response that waits needs it."""
+        return len(getattr(self.request, "partitions", None) or getattr(self.request, "topics", None) or (1,))
 
 
 class MergedProduce(KafkaIncoming):
