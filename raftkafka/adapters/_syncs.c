@@ -14,6 +14,7 @@
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <pthread.h>
 #include <signal.h>
@@ -66,8 +67,26 @@ static Job *take(Queue *queue)
 
 /* ---- In the threads: no Python here ---- */
 
+/*
+ * Start to write all files before waiting for the first. The device then gets their pages together, and a journal
+ * commits them together. Only fdatasync makes them durable, so a file system may lack this call.
+ */
+static void start_writing(Job *job)
+{
+    for (job->at = 0; job->at < job->count; job->at++)
+        if (sync_file_range(job->descriptors[job->at], 0, 0, SYNC_FILE_RANGE_WRITE) != 0 &&
+            (errno == EIO || errno == ENOSPC || errno == EDQUOT)) {
+            job->error = errno;
+            return;
+        }
+}
+
 static void sync_all(Job *job)
 {
+    if (job->count > 1)
+        start_writing(job);
+    if (job->error)
+        return;
     for (job->at = 0; job->at < job->count; job->at++) {
         struct stat file;
         int failed;
