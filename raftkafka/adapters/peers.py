@@ -13,6 +13,7 @@ from ssl import SSLContext
 from typing import Final
 
 from raftkafka.adapters.patient_timeout import EXTENSION_MAX_S, PatientTimeout
+from raftkafka.adapters.peer_connection import PeerConnection
 from raftkafka.client.connection.connection import (
     Connection,
     ConnectionClosedError,
@@ -186,7 +187,7 @@ class NodePeers:
     async def _log_in(self, node_id: NodeId, host: str, port: int) -> Connection:
         try:
             async with self._timeout(node_id, self._connect_timeout_s):
-                return await Connection.open(
+                return await PeerConnection.open(
                     host,
                     port,
                     client_id=self._client_id,

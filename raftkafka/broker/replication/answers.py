@@ -17,7 +17,7 @@ from raftkafka.broker.replication.truncations import Truncations
 from raftkafka.model.api.fetch import EpochEndOffset, FetchPartition, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, ErrorCode, StorageError
 from raftkafka.model.ids import Offset, TimestampMs, TopicIdPartition
-from raftkafka.model.slices import FEW_ROWS, pause
+from raftkafka.model.slices import pause, sliced
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.replica import follower
 from raftkafka.storage.batches import walk
@@ -29,9 +29,6 @@ APPEND_BATCHES: Final = 1_000
 """Large records of a partition are appended in pieces that end at one of these limits."""
 WHOLE_BYTES: Final = APPEND_BATCHES * HEADER_BYTES
 """Records up to this size are appended without counting their batches."""
-
-MARK_BYTES: Final = 16 << 10
-"""The work may pause after this many bytes, or after FEW_ROWS partitions."""
 
 
 class Answers:
@@ -52,11 +49,8 @@ class Answers:
         """Apply a response and return the bytes appended. `rows` has all requested partitions."""
         followed, now_ms = self._followed, self._now_ms()
         partitions, touched = followed.partitions, followed.touched
-        appended = marked = 0
-        for count, response in enumerate(answer.partitions, 1):
-            if appended - marked >= MARK_BYTES or not count % FEW_ROWS:
-                pause()
-                marked = appended
+        appended = 0
+        for response in sliced(answer.partitions):
             key: Any = response.topic_id, response.partition  # equal to a TopicIdPartition, and faster to make
             partition, wanted = partitions.get(key), rows.get(key)
             if partition is None or wanted is None or partition.leader is not None or partition.offline is not None:

@@ -113,6 +113,7 @@ class LeaderFetcher:
                 await self._sleep(backoff_s)
             elif not (has_looked := await in_reserved_slices(self._take, answers)):
                 await self._synced()
+            answers = []  # they hold views of the connection's buffer
 
     async def _sleep(self, seconds: float) -> None:
         """Sleep, but wake up if a partition is added."""

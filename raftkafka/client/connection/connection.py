@@ -412,12 +412,15 @@ class Connection(asyncio.BufferedProtocol):
         rest = self._end - consumed
         if needed > SCRATCH_BYTES:
             # The length was checked against the limit; the frame gets a buffer that its records may keep as views.
-            own = memoryview(bytearray(needed))
+            own = self._frame_buffer(needed)
             own[:rest] = self._scratch[consumed : self._end]
             self._own = own
         elif consumed and rest:
             self._scratch[:rest] = self._scratch[consumed : self._end]
         self._end = rest
+
+    def _frame_buffer(self, size: int) -> memoryview:
+        return memoryview(bytearray(size))
 
     def _resolve(self, view: memoryview, *, stable: bool) -> tuple[int, int]:
         answers, consumed, needed = self._session.receive(view, stable=stable)

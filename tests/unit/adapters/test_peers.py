@@ -10,6 +10,7 @@ from raftkafka.adapters.peers import NodePeers
 from raftkafka.broker.requests.pending import adapted
 from raftkafka.listeners.server import BrokerServer
 from raftkafka.model.api.cluster import DescribeCluster, DescribeClusterResponse, DescribeQuorum, DescribeQuorumResponse
+from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import Listener, NetworkSettings
@@ -41,6 +42,9 @@ class Node:
     def dispatch(self, context, request):
         if isinstance(request, DescribeQuorum):
             return self.quorum()
+        if isinstance(request, Fetch):
+            records = bytes([request.min_bytes]) * request.max_bytes
+            return FetchResponse(partitions=(FetchPartitionResponse(topic_id=bytes(16), partition=0, records=records),))
         if not context.is_node:
             raise ApiError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, "nodes only")
         return DescribeClusterResponse(cluster_id="c", controller_id=context.node_id, brokers=())
@@ -197,3 +201,22 @@ async def test_closing_ends_those_who_wait(frozen_port, connect):
         await waiting
     with pytest.raises(PeerUnavailableError, match="stopping"):
         await peers.request(OTHER, DescribeCluster(), timeout_s=PATIENCE_S)
+
+
+async def test_the_buffer_of_a_large_response_is_reused_only_after_its_records_are_dropped(node, connect, monkeypatch):
+    monkeypatch.setattr("raftkafka.adapters.peer_connection.KEEP_S", PATIENCE_S)
+    peers = connect(node.port)
+
+    async def records_of(byte: int) -> memoryview:
+        request = Fetch(min_bytes=byte, max_bytes=100_000, partitions=())
+        records = (await peers.request(OTHER, request, timeout_s=PATIENCE_S)).partitions[0].records
+        await asyncio.sleep(0)  # the loop lets go of the response
+        return records
+
+    kept, dropped = await records_of(1), await records_of(2)
+    assert (kept, dropped) == (b"\x01" * 100_000, b"\x02" * 100_000)
+    buffer = dropped.obj
+    del dropped
+    again = await records_of(3)
+    assert (kept, again) == (b"\x01" * 100_000, b"\x03" * 100_000)
+    assert again.obj is buffer
