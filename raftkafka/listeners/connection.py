@@ -42,14 +42,16 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._reads = surroundings.reads
         self._read_ahead_bytes = min(LIGHT_BYTES, settings.receive_ring_bytes // 2)
         self._context = RequestContext(listener=surroundings.listener, client_address="", cut=self.cut)
-        self._ring = ReceiveRing(settings.receive_ring_bytes)
+        self._ring = ReceiveRing(settings.receive_ring_bytes, surroundings.spare)
         self._responses = ResponseQueue()
         self._outlet = Outlet(
             self._responses,
             is_tls=surroundings.principal_of is not None,
             unsent_max_bytes=settings.unsent_max_bytes,
             wake=self.wake,
+            sender=surroundings.sender,
         )
+        self._context.takes_regions = surroundings.sender is not None
         self._exchange = Exchange(
             self, surroundings, self._context, ring=self._ring, responses=self._responses, outlet=self._outlet
         )

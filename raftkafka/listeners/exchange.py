@@ -330,8 +330,13 @@ class Exchange:
             frame = self._session.encode_response(incoming, response)
         except Exception as error:  # noqa: BLE001 - a response that cannot be written is a handler's bug like any other
             self._on_bug(incoming, error)
+            return
+        if type(response) is FetchResponse:
+            self._outlet.add_fetched(incoming, frame, response.reserved, slot)
+        elif slot is None:
+            self._responses.add(incoming, frame)
         else:
-            self._outlet.add(incoming, frame, response.reserved if type(response) is FetchResponse else None, slot)
+            self._responses.fill(slot, frame)
 
     def _on_bug(self, incoming: Incoming, error: BaseException) -> None:
         _LOG.error(

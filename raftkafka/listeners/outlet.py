@@ -46,7 +46,7 @@ class Outlet:
         is_tls: bool,
         unsent_max_bytes: int,
         wake: Callable[[], None],
-        sender: Sender | None = None,
+        sender: Sender | None,
     ) -> None:
         self._responses = responses
         self._is_tls = is_tls
@@ -79,9 +79,9 @@ class Outlet:
             return 0
         return self._transport.get_write_buffer_size() if self._sending is None else self.backlog_bytes
 
-    def add(self, incoming: Incoming, frame: list[Any], reserved: Reserved | None, slot: Slot | None) -> None:
-        """Put a response into its slot, or else at the end of the queue. A frame never begins with a region."""
-        if len(frame) > 1 and FileRegion in map(type, frame):
+    def add_fetched(self, incoming: Incoming, frame: list[Any], reserved: Reserved | None, slot: Slot | None) -> None:
+        """Put the response to a fetch into its slot, or else at the end of the queue. No other frame has regions."""
+        if FileRegion in map(type, frame):
             self._has_regions = True
         elif reserved is not None and self._sender is None and not self._is_tls and reserved.size_bytes > LIGHT_BYTES:
             # The memory of a fetch is released when the transport holds no more than the tail of its frame.
@@ -93,11 +93,30 @@ class Outlet:
 
     def send(self) -> None:
         """Responses that are ready together leave together, and large ones in pieces. It may pause."""
+        responses, transport = self._responses, self._transport
+        if (
+            self.backlog_bytes
+            or self.is_closed
+            or self._has_regions
+            or responses.reserved
+            or responses.sendable_bytes > TRANSPORT_MAX_BYTES
+            or transport is None
+            or transport.is_closing()
+        ):
+            self._send_in_steps()
+            return
+        out: list[Any] = responses.take_all()
+        if len(out) == 1:
+            transport.write(out[0])
+        elif out:
+            transport.writelines(out)
+
+    def _send_in_steps(self) -> None:
         responses = self._responses
         while responses.sendable_bytes and (self.is_closed or not self.backlog_bytes):
             transport = self._transport
             if transport is None or self.is_closed or transport.is_closing():
-                responses.take(responses.sendable_bytes)
+                responses.take_all()
                 return
             if (self._has_regions or responses.sendable_bytes >= SENDER_MIN_BYTES) and self._hand_over(transport):
                 return
@@ -126,7 +145,7 @@ class Outlet:
         except OSError:
             return False  # out of descriptors or threads; the transport needs neither
         self.backlog_bytes = responses.sendable_bytes
-        responses.take(responses.sendable_bytes)
+        responses.take_all()
         self._has_regions &= responses.bytes > 0
         return True
 

@@ -8,6 +8,38 @@ contiguous.
 from __future__ import annotations
 
 import mmap
+from typing import Final
+
+SPARE_MAX_BYTES: Final = 16 << 20
+
+
+class SpareBuffers:
+    """The buffers of frames that were larger than a ring, for the next such frames of a listener's connections.
+
+    Fresh pages cost several times as much as receiving into them.
+    """
+
+    __slots__ = ("_max_bytes", "_spare")
+
+    def __init__(self, max_bytes: int = SPARE_MAX_BYTES) -> None:
+        self._max_bytes = max_bytes
+        self._spare: list[mmap.mmap] = []
+
+    def take(self, size: int) -> mmap.mmap:
+        while self._spare:
+            buffer = self._spare.pop()
+            try:
+                buffer.resize(max(size, len(buffer)))
+            except (BufferError, SystemError, OSError):
+                # Either a view of the old frame still exists, which must never show another client's bytes, or the
+                # system cannot resize mappings.
+                continue
+            return buffer
+        return _mapping(size)
+
+    def give(self, buffer: mmap.mmap) -> None:
+        if len(buffer) + sum(map(len, self._spare)) <= self._max_bytes:
+            self._spare.append(buffer)
 
 
 class ReceiveRing:
@@ -16,38 +48,45 @@ class ReceiveRing:
     `unread_bytes` is read-only. It is a plain attribute because every request reads it several times.
     """
 
-    __slots__ = ("_end", "_ring", "_start", "_view", "unread_bytes")
+    __slots__ = ("_borrowed", "_ring", "_spare", "_start", "_view", "unread_bytes")
 
-    def __init__(self, ring_bytes: int) -> None:
-        self._ring = memoryview(mmap.mmap(-1, ring_bytes))
-        self._view = self._ring
+    def __init__(self, ring_bytes: int, spare: SpareBuffers | None = None) -> None:
+        self._view = self._ring = memoryview(_mapping(ring_bytes))
+        self._spare = spare or SpareBuffers(0)
+        self._borrowed: mmap.mmap | None = None  # behind `_view`, unless that is the ring
         self._start = 0
-        self._end = 0
         self.unread_bytes = 0
 
     def unread(self) -> memoryview:
-        return self._view[self._start : self._end]
+        start = self._start
+        return self._view[start : start + self.unread_bytes]
 
     def writable(self, max_bytes: int = 1 << 62, is_pinned: bool = False) -> memoryview:
         """The free space to receive into. It is empty only when the ring is full of unconsumed bytes."""
-        if self._start and len(self._view) - self._end < len(self._view) >> 2:
+        if not self.unread_bytes:
+            return self._view[:max_bytes]
+        size = len(self._view)
+        free = size - self._start - self.unread_bytes
+        if self._start and free < size >> 2:
             if not is_pinned:
                 self._to_front()
-            elif self._end == len(self._view):
-                self._move_to_new(len(self._view))
-        return self._view[self._end : self._end + max_bytes]
+            elif not free:
+                self._move_to_new(size)
+        end = self._start + self.unread_bytes
+        return self._view[end : end + max_bytes]
 
     def written(self, count: int) -> None:
-        self._end += count
         self.unread_bytes += count
 
     def consume(self, count: int) -> None:
-        self._start += count
-        self.unread_bytes -= count
-        if not self.unread_bytes:
-            # Rewind, so that small requests stay in the first page, and drop the buffer of a large frame.
-            self._start = self._end = 0
-            self._view = self._ring
+        if count < self.unread_bytes:
+            self._start += count
+            self.unread_bytes -= count
+            return
+        self._start = self.unread_bytes = 0  # so small requests stay in the first page
+        if self._borrowed is not None:
+            self._spare.give(self._borrowed)
+            self._view, self._borrowed = self._ring, None
 
     def reserve(self, frame_bytes: int) -> None:
         """Make room for a frame that begins with the unread bytes; its length has been checked against the limit."""
@@ -57,12 +96,16 @@ class ReceiveRing:
             self._to_front()
 
     def _move_to_new(self, size: int) -> None:
-        own = memoryview(mmap.mmap(-1, size))
-        count = self.unread_bytes
-        own[:count] = self._view[self._start : self._end]
-        self._view, self._start, self._end = own, 0, count
+        self._borrowed = self._spare.take(size)
+        view = memoryview(self._borrowed)[:size]
+        view[: self.unread_bytes] = self.unread()
+        self._view, self._start = view, 0
 
     def _to_front(self) -> None:
-        count = self.unread_bytes
-        self._view[:count] = self._view[self._start : self._end]
-        self._start, self._end = 0, count
+        self._view[: self.unread_bytes] = self.unread()
+        self._start = 0
+
+
+def _mapping(size: int) -> mmap.mmap:
+    # The default, a shared mapping, is a file in memory: its page faults are slower, and a forked child shares it.
+    return mmap.mmap(-1, size, flags=mmap.MAP_PRIVATE)

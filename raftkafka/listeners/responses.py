@@ -6,6 +6,7 @@ Invariant: a frame becomes sendable only after the frames of all earlier request
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Sequence
 from typing import Any
 
 from raftkafka.broker.requests.pending import Pending
@@ -26,7 +27,7 @@ class Slot:
         self.parts = incoming.parts
         self.pending = pending
         self.reserved: Reserved | None = None
-        self.frame: list[FramePart] | None = None
+        self.frame: Sequence[FramePart] | None = None
         self.bytes = 0
 
 
@@ -50,12 +51,12 @@ class ResponseQueue:
         self.sendable: list[FramePart] = []
         self._taken_bytes = 0
 
-    def add(self, incoming: Incoming, frame: list[FramePart], reserved: Reserved | None = None) -> None:
+    def add(self, incoming: Incoming, frame: Sequence[FramePart], reserved: Reserved | None = None) -> None:
         """Queue a response that is ready."""
         if self.slots:
             self.fill(self.reserve(incoming, None), frame, reserved)
         else:
-            size = _size(frame)
+            size = len(frame[0]) if len(frame) == 1 else _size(frame)
             self.bytes += size
             self.sendable_bytes += size
             self.sendable += frame
@@ -70,7 +71,7 @@ class ResponseQueue:
         self.requests += incoming.requests
         return slot
 
-    def fill(self, slot: Slot, frame: list[FramePart], reserved: Reserved | None = None) -> None:
+    def fill(self, slot: Slot, frame: Sequence[FramePart], reserved: Reserved | None = None) -> None:
         if not self.slots:
             return  # dropped while the response was encoded
         slot.pending, slot.frame, slot.bytes, slot.reserved = None, frame, _size(frame), reserved
@@ -85,33 +86,36 @@ class ResponseQueue:
             if first.reserved is not None:
                 self.reserved.append((self._taken_bytes + self.sendable_bytes, first.reserved))
 
+    def take_all(self) -> list[FramePart]:
+        taken, size = self.sendable, self.sendable_bytes
+        self.sendable, self.sendable_bytes = [], 0
+        self.bytes -= size
+        if self.reserved:  # only they refer to positions in the stream
+            self._taken_bytes += size
+        return taken
+
     def take(self, max_bytes: int) -> list[FramePart]:
         """Remove and return the next sendable bytes, at most `max_bytes` of them. A region is never split, so a first
         one may be larger.
         """
-        taken, size = self.sendable, self.sendable_bytes
-        if size <= max_bytes:
-            if taken:
-                self.sendable = []
-        else:
-            count, size, left = 0, max_bytes, max_bytes
-            while len(taken[count]) <= left:
-                left -= len(taken[count])
-                count += 1
-            part = taken[count]
-            if not isinstance(part, FileRegion):
-                split = memoryview(part)
-                self.sendable = [split[left:], *taken[count + 1 :]]
-                taken = [*taken[:count], split[:left]] if left else taken[:count]
-            else:
-                size -= left
-                if not size:
-                    count, size = count + 1, len(part)
-                self.sendable, taken = taken[count:], taken[:count]
+        if self.sendable_bytes <= max_bytes:
+            return self.take_all()
+        parts, count, size = self.sendable, 0, 0
+        while size + len(parts[count]) <= max_bytes:
+            size += len(parts[count])
+            count += 1
+        part = parts[count]
+        if not isinstance(part, FileRegion) and size < max_bytes:
+            view = memoryview(part)
+            parts[count : count + 1] = view[: max_bytes - size], view[max_bytes - size :]
+            count, size = count + 1, max_bytes
+        elif not size:
+            count, size = count + 1, len(part)
+        self.sendable = parts[count:]
         self.sendable_bytes -= size
         self.bytes -= size
         self._taken_bytes += size
-        return taken if size else []
+        return parts[:count]
 
     def confirm_sent(self) -> None:
         """The transport has passed on what was taken."""
@@ -148,5 +152,5 @@ def copy_tail(frame: list[Buffer], tail_bytes: int) -> None:
     frame.append(b"".join(reversed(tail)))
 
 
-def _size(frame: list[FramePart]) -> int:
-    return len(frame[0]) if len(frame) == 1 else sum(map(len, frame))
+def _size(frame: Sequence[FramePart]) -> int:
+    return sum(map(len, frame))

@@ -17,6 +17,7 @@ from raftkafka.listeners.hold import Gate
 from raftkafka.listeners.listening_socket import ListeningSocket
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.listeners.read_budget import ReadBudget
+from raftkafka.listeners.receive_ring import SpareBuffers
 from raftkafka.listeners.surroundings import ConnectionSurroundings, Dispatch
 from raftkafka.model.context import RequestContext
 from raftkafka.model.ids import NodeId
@@ -77,6 +78,7 @@ class BrokerServer:
             names=names,
             held=HeldBytes(held_max_bytes),
             reads=ReadBudget(),
+            spare=SpareBuffers(),
             complaints=LimitedLog(_LOG),
             busy_poll=busy_poll,
             principal_of=None if tls is None else tls.principal_of,

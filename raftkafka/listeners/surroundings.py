@@ -13,6 +13,7 @@ from raftkafka.listeners.held_bytes import HeldBytes
 from raftkafka.listeners.hold import Gate
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.listeners.read_budget import ReadBudget
+from raftkafka.listeners.receive_ring import SpareBuffers
 from raftkafka.model.api import Request
 from raftkafka.model.context import RequestContext
 from raftkafka.model.frozen import frozen
@@ -52,6 +53,7 @@ class ConnectionSurroundings:
     """For Kafka's protocol, which names topics; None where only the native protocol is spoken."""
     held: HeldBytes
     reads: ReadBudget
+    spare: SpareBuffers
     complaints: LimitedLog
     busy_poll: BusyPoll | None
     principal_of: Callable[[asyncio.Transport], str | None] | None

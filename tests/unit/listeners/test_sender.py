@@ -31,8 +31,8 @@ BATCHES = [
 ]
 CONTENT = b"".join(BATCHES)
 EPOCH = int.from_bytes(CONTENT[12:16], "big", signed=True)
-BEYOND_BUFFERS = 48
-"""So many copies of CONTENT do not fit into the buffers of two sockets."""
+BEYOND_BUFFERS = 8
+"""So many copies of CONTENT do not fit into the buffers of two sockets, which `Scene.ask` limits."""
 
 
 def refuse(*_):
@@ -52,6 +52,7 @@ class Scene:
         self.memory = FetchMemory(4 << 30)
         self.answers = []
         self.clients = []
+        self.connections = []
 
     def region(self, first=0, stop=None, age_s=0.0):
         position, size = sum(map(len, BATCHES[:first])), sum(map(len, BATCHES[first:stop]))
@@ -76,6 +77,11 @@ class Scene:
         self.answers += answers
         reader, writer = await asyncio.open_connection("127.0.0.1", server.port)
         self.clients.append(writer)
+        while not (found := [each for each in server._socket if each not in self.connections]):
+            await asyncio.sleep(0)
+        self.connections += found
+        found[0]._transport.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 200_000)
+        writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 200_000)
         request = ClientSession(response_max_bytes=1).encode_request(1, "test", Fetch(partitions=()))
         writer.write(b"".join([PREFACE, *request * len(answers)]))
         return reader, writer
@@ -114,9 +120,10 @@ async def test_mixed_responses_arrive_whole_and_in_order(serve, scene, until, se
         if chance.random() < 0.3:
             first = chance.randrange(len(BATCHES))
             return scene.region(first, chance.randint(first + 1, len(BATCHES)), chance.choice([0, TRUSTED_S]))
-        return memoryview(chance.randbytes(chance.choice([0, 1, 100, 60_000, 200_000, 2_500_000])))
+        start = chance.randrange(len(CONTENT))
+        return memoryview(CONTENT * 4)[start : start + chance.choice([0, 1, 100, 60_000, 200_000, 2_500_000])]
 
-    answers = [[chance.randbytes(8), *[part() for _ in range(chance.choice([0, 1, 1, 5]))]] for _ in range(20)]
+    answers = [[chance.randbytes(8), *[part() for _ in range(chance.choice([0, 1, 1, 5]))]] for _ in range(10)]
     expected = [b"".join(map(bytes, parts)) for parts in answers]
     reader, _ = await scene.ask(await serve(scene.dispatch, sender=sender), *answers)
     for records in expected:
@@ -128,8 +135,7 @@ async def test_a_region_waits_for_the_bytes_that_the_transport_still_holds(serve
     server = await serve(scene.dispatch)
     reader, writer = await scene.ask(server)
     request = b"".join(ClientSession(response_max_bytes=1).encode_request(1, "test", Fetch(partitions=())))
-    await until(lambda: server.connections == 1)
-    [connection] = server._socket
+    [connection] = scene.connections
     expected = []
     while not connection._outlet.unsent_bytes:
         expected.append(os.urandom(30_000))
@@ -183,7 +189,7 @@ async def test_an_end_in_the_middle_of_a_region_releases_everything(serve, scene
     if end == "reset":
         writer.transport.abort()
     elif end == "abort":
-        next(iter(server._socket)).abort()
+        scene.connections[0].abort()
     else:
         await server.stop()
     # The file is closed now. So is either the client's socket or the listening one, except after an abort.
@@ -204,7 +210,7 @@ async def test_closing_waits_for_the_sender(serve, scene):
     server = await serve(scene.dispatch)
     reader, _ = await scene.ask(server, scene.regions())
     size = await size_of(reader)
-    next(iter(server._socket)).close()
+    scene.connections[0].close()
     await reader.readexactly(size // 2)
     assert server.connections == 1
     assert len(await reader.read()) == size - size // 2
