@@ -19,10 +19,11 @@ COMPILED = (
     "client.producer._fast",
     "adapters._syncs",
     "adapters._workers",
+    "adapters._sender",
     "model._frozen",
 )
 HEADERS = sorted(str(path) for path in Path("raftkafka").rglob("_*.h"))
-LINUX_ONLY = ("adapters._syncs", "adapters._workers")  # they need eventfd, epoll or fdatasync
+LINUX_ONLY = ("adapters._syncs", "adapters._workers", "adapters._sender")  # they need eventfd, epoll or fdatasync
 
 setup(
     ext_modules=[

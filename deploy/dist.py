@@ -52,9 +52,12 @@ COMPILED: Final = (
     "raftkafka/record/_codec.",
     "raftkafka/record/_sift.",
     "raftkafka/record/_packed.",
+    "raftkafka/storage/_runs.",
     "raftkafka/client/producer/_fast.",
     "raftkafka/model/_frozen.",
     "raftkafka/adapters/_syncs.",
+    "raftkafka/adapters/_workers.",
+    "raftkafka/adapters/_sender.",
 )
 EPOCH: Final = 1577836800
 """The timestamp of all files: the start of 2020, which every zip tool accepts."""

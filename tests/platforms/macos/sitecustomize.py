@@ -78,4 +78,5 @@ resource.getrlimit, resource.setrlimit = getrlimit, setrlimit
 setrlimit(resource.RLIMIT_NOFILE, (FILES_SOFT, None))
 sys.modules["raftkafka.adapters._syncs"] = None  # built on Linux only
 sys.modules["raftkafka.adapters._workers"] = None
+sys.modules["raftkafka.adapters._sender"] = None
 sys.addaudithook(hide_proc)

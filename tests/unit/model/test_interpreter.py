@@ -43,8 +43,11 @@ def test_the_versions_that_are_supported_have_all(monkeypatch: pytest.MonkeyPatc
         "raftkafka.record._codec",
         "raftkafka.record._sift",
         "raftkafka.record._packed",
+        "raftkafka.storage._runs",
         "raftkafka.client.producer._fast",
         "raftkafka.adapters._syncs",
+        "raftkafka.adapters._workers",
+        "raftkafka.adapters._sender",
         "raftkafka.model._frozen",
     ]
     monkeypatch.setattr(sys, "platform", "darwin")
@@ -52,6 +55,7 @@ def test_the_versions_that_are_supported_have_all(monkeypatch: pytest.MonkeyPatc
         "raftkafka.record._codec",
         "raftkafka.record._sift",
         "raftkafka.record._packed",
+        "raftkafka.storage._runs",
         "raftkafka.client.producer._fast",
         "raftkafka.model._frozen",
     ]
