@@ -17,6 +17,8 @@ Buffer = bytes | bytearray | memoryview
 
 RECEIVE_BYTES: Final = 64 << 10
 """The size of one read from the socket. OpenSSL's buffer for it never shrinks."""
+JOINED_BYTES: Final = 64 << 10
+"""Smaller buffers are joined before they are encrypted: the copy costs less than another release of the GIL."""
 _NOTHING: Final = memoryview(b"")
 
 
@@ -129,27 +131,35 @@ class TlsStream:
     def send(self, piece_bytes: int, pieces_max: int) -> bool:
         """Encrypt and send queued bytes, in pieces. Return False if the socket is full.
 
-        The GIL is released once to encrypt a piece and once to send it. OpenSSL's buffer keeps the size of the largest.
+        The GIL is released to encrypt a piece and to send it. OpenSSL's buffer keeps the size of the largest.
         """
         has_room = self.flush()
         while has_room and pieces_max and self._plain:
-            has_room = self.send_now(self._next_piece(piece_bytes))
+            self._encrypt(piece_bytes)
+            has_room = self.flush()
             pieces_max -= 1
         return has_room
 
-    def _next_piece(self, left: int) -> Buffer:
-        plain, parts = self._plain, []
+    def _encrypt(self, left: int) -> None:
+        plain = self._plain
+        small: list[Buffer] = []
         while plain and left:
             part = plain.popleft()
             if len(part) > left:
                 view = memoryview(part)
                 plain.appendleft(view[left:])
                 part = view[:left]
-            parts.append(part)
             left -= len(part)
-        piece = parts[0] if len(parts) == 1 else b"".join(parts)
-        self._taken_bytes += len(piece)
-        return piece
+            self._taken_bytes += len(part)
+            if len(part) < JOINED_BYTES:
+                small.append(part)
+                continue
+            if small:
+                self.tls.write(b"".join(small))
+                small.clear()
+            self.tls.write(part)
+        if small:
+            self.tls.write(b"".join(small))
 
     def flush(self) -> bool:
         """Send what is encrypted. Return False if the socket is full."""

@@ -14,7 +14,7 @@ THREADS_MAX: Final = 4
 JOB_BYTES: Final = 2 << 20
 """A connection then gives up its thread, so that it cannot starve others."""
 PIECE_MIN_BYTES: Final = 64 << 10
-PIECE_MAX_BYTES: Final = 512 << 10
+PIECE_MAX_BYTES: Final = 256 << 10
 PIECES_BYTES: Final = 16 << 20
 """A connection keeps a buffer as large as its largest piece, so pieces shrink when many connections send in bulk."""
 
