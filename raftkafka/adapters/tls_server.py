@@ -190,7 +190,7 @@ class TlsServer:
         """The protocol is created only now. Until then, the client has no buffer and is unknown to the listener."""
         if _resumes_expired_certificate(transport.get_extra_info("ssl_object")):
             self._refused(address, "its certificate is refused: certificate has expired")
-            transport.close()
+            transport.abort()
         else:
             transport.start(self._factory)
 

@@ -25,9 +25,9 @@ class TlsTransport(asyncio.Transport):
     """It takes over `stream` after the handshake. Writing resumes only when everything is sent."""
 
     __slots__ = (
-        "_closing", "_error", "_fd", "_has_said_goodbye", "_high_bytes", "_is_buffered", "_is_ended", "_is_lent",
-        "_is_paused", "_is_waiting", "_is_watching", "_is_writing_paused", "_loop", "_protocol",
-        "_stream", "_threads",
+        "_closing", "_error", "_fd", "_has_said_goodbye", "_high_bytes", "_is_buffered", "_is_due", "_is_ended",
+        "_is_lent", "_is_paused", "_is_waiting", "_is_watching", "_is_writing_paused", "_loop", "_protocol", "_stream",
+        "_threads",
     )  # fmt: skip
 
     def __init__(self, stream: TlsStream, threads: TlsThreads, peer: object) -> None:
@@ -41,6 +41,7 @@ class TlsTransport(asyncio.Transport):
         self._is_lent = False  # a thread has the stream
         self._is_watching = self._is_waiting = False  # the loop watches whether the socket is readable, or writable
         self._is_paused = self._is_writing_paused = self._has_said_goodbye = self._is_ended = False
+        self._is_due = False  # `_on_leftover` is scheduled
         self._closing: asyncio.TimerHandle | None = None
         self._error: Exception | None = None
 
@@ -79,10 +80,12 @@ class TlsTransport(asyncio.Transport):
         if not self._is_watching:
             self._is_watching = True
             self._loop.add_reader(self._fd, self._on_readable)
-        if self._stream.has_more:
+        if self._stream.has_more and not self._is_due:
+            self._is_due = True
             self._loop.call_soon(self._on_leftover)
 
     def _on_leftover(self) -> None:
+        self._is_due = False
         if self._stream.has_more and self._is_watching:
             self._on_readable()
 
@@ -168,7 +171,7 @@ class TlsTransport(asyncio.Transport):
         if unsent > self._high_bytes:
             self._is_writing_paused = True
             self._protocol.pause_writing()
-        elif not self._is_lent:
+        elif unsent <= PIECE_MIN_BYTES and not self._is_lent:
             self._stream.copy_queue()
 
     def _send(self) -> None:
