@@ -19,7 +19,6 @@ from raftkafka.model.kafka_types import FlexibleWriter, unsigned_varint
 from raftkafka.model.slices import sliced_rows
 from raftkafka.wire.kafka.api import TopicNames
 from raftkafka.wire.kafka.cursor import Cursor
-from raftkafka.wire.native.codec import Buffer
 
 LOW: Final = 0
 SERVED_FROM: Final = 3
@@ -35,20 +34,12 @@ ZSTD_FROM: Final = 7
 
 _ANSWER: Final = Struct(">ihqqq")  # index, error, base offset, append time, log start
 _LEADER: Final = Struct(">BBBiiB")
-_ONE: Final = Struct(">iiBB")
-_ONE_PARTITION: Final = Struct(">BihqqqB3xiB")
-_ONE_BEFORE: Final = Struct(">iii")
-_ONE_PARTITION_BEFORE: Final = Struct(">iihqqqi")
-_ONE_PARTITION_8: Final = Struct(">iihqqqihi")
-_START_FROM: Final = 5
-_MESSAGES_FROM: Final = 8
-_ONE_BYTES: Final = _ONE.size - 4 + _ONE_PARTITION.size
 _NONE: Final = ErrorCode.NONE
 _UNKNOWN: Final = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 _ATTRIBUTES_AT: Final = 22
 _ZSTD: Final = 4
 _NO_RIGHT: Final = frozenset({ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED})
-_NOTHING: Final[Mapping[int, ErrorCode]] = MappingProxyType({})
+NOTHING_REFUSED: Final[Mapping[int, ErrorCode]] = MappingProxyType({})
 
 
 Addresses = Callable[[NodeId], tuple[str, int, str | None] | None]
@@ -63,7 +54,7 @@ class Asked(NamedTuple):
     key: bytes
     topic_id: TopicId
     partitions: list[int]
-    refused: Mapping[int, ErrorCode] = _NOTHING
+    refused: Mapping[int, ErrorCode] = NOTHING_REFUSED
     missing: ErrorCode = ErrorCode.NONE
 
 
@@ -104,7 +95,7 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], P
             )
         given.tags()
         missing = _NONE if exists else ErrorCode.UNKNOWN_TOPIC_ID if version >= BY_ID else _UNKNOWN
-        topics.append(Asked(key, topic_id, indexes, refused or _NOTHING, missing))
+        topics.append(Asked(key, topic_id, indexes, refused or NOTHING_REFUSED, missing))
     given.tags()
     return topics, Produce(
         acks=acks if why_not is _NONE else 1,
@@ -117,12 +108,16 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], P
 
 def write(topics: list[Asked], response: ProduceResponse, version: int, addresses: Addresses) -> bytes:
     flexible = version >= FLEXIBLE
-    found = {(each.topic_id, each.partition): each for each in sliced_rows(response.partitions)}
+    # A request may name a partition twice. Its rows are then answered in their order.
+    found: dict[tuple[TopicId, int], list[ProducePartitionResponse]] = {}
+    for each in sliced_rows(response.partitions[::-1]):
+        found.setdefault((each.topic_id, each.partition), []).append(each)
     out = [_count(len(topics), flexible)]
     for topic in sliced_rows(topics):
         out += (topic.key, _count(len(topic.partitions), flexible))
         for index in sliced_rows(topic.partitions):
-            one = found.get((topic.topic_id, PartitionIndex(index)))
+            rows = found.get((topic.topic_id, index))
+            one = None if rows is None else rows.pop() if len(rows) > 1 else rows[0]
             is_stub = topic.missing or index in topic.refused
             if one is not None and is_stub and one.error_code and one.error_code not in _NO_RIGHT:
                 one = None
@@ -135,40 +130,6 @@ def write(topics: list[Asked], response: ProduceResponse, version: int, addresse
         leaders = {each.current_leader for each in response.partitions} if version >= LEADERS_FROM else set()
         out.append(endpoints(leaders, addresses))
     return b"".join(out)
-
-
-def write_one(
-    correlation_id: int, topics: list[Asked], response: Any, version: int, request: Any
-) -> list[Buffer] | None:
-    """The fast path for the usual response: one partition without an error. Returns None for any other response."""
-    found = response.partitions
-    if version < _START_FROM or len(found) != 1 or len(topics) != 1 or len(topics[0].partitions) != 1:
-        return None
-    one = found[0]
-    if one.error_code is not _NONE:
-        return None
-    key = topics[0].key
-    if version < FLEXIBLE:
-        answer = (1, one.partition, 0, one.base_offset, one.log_append_time_ms, one.log_start_offset)
-        told = (
-            _ONE_PARTITION_BEFORE.pack(*answer, response.throttle_time_ms)
-            if version < _MESSAGES_FROM
-            else _ONE_PARTITION_8.pack(*answer, 0, -1, response.throttle_time_ms)
-        )
-        return [_ONE_BEFORE.pack(8 + len(key) + len(told), correlation_id, 1) + key + told]
-    head = _ONE.pack(_ONE_BYTES + len(key), correlation_id, 0, 2)
-    told = _ONE_PARTITION.pack(
-        2,
-        one.partition,
-        0,
-        one.base_offset,
-        one.log_append_time_ms,
-        one.log_start_offset,
-        1,  # no record errors; then no error message, and no tagged fields for the partition or the topic
-        response.throttle_time_ms,
-        0,
-    )
-    return [head + key + told]
 
 
 def endpoints(leaders: Iterable[NodeId], addresses: Addresses) -> bytes:

@@ -14,7 +14,7 @@ from typing import Final
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import ApiVersions
 from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchResponse
-from raftkafka.model.api.produce import Produce, ProduceResponse
+from raftkafka.model.api.produce import ProduceResponse
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslAuthenticateResponse
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.features import (
@@ -27,14 +27,13 @@ from raftkafka.model.features import (
 from raftkafka.model.ids import NodeId
 from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer, copied
 from raftkafka.model.slices import sliced_rows
-from raftkafka.wire.kafka import fetch, produce
+from raftkafka.wire.kafka import fetch, produce, produce_frames
 from raftkafka.wire.kafka.api import TopicNames, request_reader, response_writer
 from raftkafka.wire.kafka.apis import API_VERSIONS, API_VERSIONS_HIGH, APIS, FETCH, PRODUCE, VERSIONS
 from raftkafka.wire.kafka.cursor import Cursor
 from raftkafka.wire.kafka.incoming import KafkaIncoming, MergedProduce
 from raftkafka.wire.kafka.noted_names import NotedNames
 from raftkafka.wire.kafka.repeated_fetch import RepeatedFetch
-from raftkafka.wire.kafka.repeated_produce import RepeatedProduce
 from raftkafka.wire.native.codec import Buffer
 from raftkafka.wire.session import Incoming, Received
 
@@ -65,27 +64,33 @@ class KafkaSession:
         self.bare_tokens = False
         """True while SASL messages are exchanged without request and response headers."""
         self.merge_max = 1
-        """How many Produce requests the next `receive` may merge; see `repeated_produce`."""
+        """How many Produce requests the next `receive` may merge; see `produce_frames`."""
         self._names = names
         self._listener = listener
-        self._produces = RepeatedProduce(names)
+        self._read_produce, self._write_produce = produce_frames.chosen()
         self._fetches = RepeatedFetch(names)
 
     def receive(self, view: memoryview, *, limit: int = 1_000_000) -> Received:
         """As `wire.session.ServerSession.receive`."""
+        if limit == 1 and not self.bare_tokens:
+            found = self._read_produce(view, self._names, self.rows_max, self.request_max_bytes)
+            if found is not None:
+                correlation_id, version, client_id, request, topics, end = found
+                if end == len(view) or self.merge_max < 2:
+                    return Received(
+                        [KafkaIncoming(correlation_id, PRODUCE, version, client_id, request, topics)], end, 0
+                    )
+                incoming, end = produce_frames.merged(found, view, self._next_produce, self.merge_max)
+                return Received([incoming], end, 0)
         requests: list[Incoming] = []
         consumed, size = 0, len(view)
         needed = 0
-        if limit == 1 and size >= _FRAME.size and view[5] in _BY_HAND and not view[4]:
+        if limit == 1 and size >= _FRAME.size and view[5] == FETCH and not view[4]:
             # The fast path for one whole request that repeats an earlier one.
             end = 4 + int.from_bytes(view[:4], "big")
-            if _FRAME.size <= end <= size and end <= self.request_max_bytes:
-                if view[5] == PRODUCE:
-                    within = view if size <= self.request_max_bytes else view[: self.request_max_bytes]
-                    if (received := self._produces.find(within, end, self.merge_max)) is not None:
-                        return received
-                elif (repeated := self._fetches.find(view[:end])) is not None:
-                    return Received([repeated], end, 0)
+            is_whole = _FRAME.size <= end <= size and end <= self.request_max_bytes
+            if is_whole and (repeated := self._fetches.find(view[:end])) is not None:
+                return Received([repeated], end, 0)
         while len(requests) < limit and size - consumed >= 4:
             length = int.from_bytes(view[consumed : consumed + 4], "big")
             least = 0 if self.bare_tokens else 8
@@ -108,6 +113,9 @@ class KafkaSession:
                 raise
             consumed = end
         return Received(requests, consumed, needed)
+
+    def _next_produce(self, view: memoryview) -> produce_frames.Decoded | None:
+        return self._read_produce(view, self._names, self.rows_max, self.request_max_bytes)
 
     def _request(self, frame: memoryview) -> KafkaIncoming:
         if len(frame) < _FRAME.size:
@@ -139,9 +147,7 @@ class KafkaSession:
             asked, request = by_hand.read(cursor, version, names)
             incoming = KafkaIncoming(correlation_id, key, version, client_id, request, asked)
             incoming.names_unknown = names.missed
-            if isinstance(request, Produce):
-                self._produces.remember(frame, incoming, request)
-            elif isinstance(request, Fetch):
+            if isinstance(request, Fetch):
                 self._fetches.remember(frame, incoming, request)
             return incoming
         api = APIS[key]
@@ -192,9 +198,10 @@ class KafkaSession:
         frames: list[Buffer] = []
         for correlation_id, row in zip(sliced_rows(incoming.correlation_ids), response.partitions, strict=True):
             one = ProduceResponse(partitions=(row,), throttle_time_ms=response.throttle_time_ms)
-            frames += produce.write_one(correlation_id, asked, one, version, None) or _frame(
-                correlation_id, tags, [produce.write(asked, one, version, self._address)]
-            )
+            if (frame := self._write_produce(correlation_id, version, asked, one)) is not None:
+                frames.append(frame)
+            else:
+                frames += _frame(correlation_id, tags, [produce.write(asked, one, version, self._address)])
         return [b"".join(frames)]
 
     def encode_response(self, incoming: Incoming, response: Response | ApiError) -> list[Buffer]:
@@ -202,6 +209,10 @@ class KafkaSession:
         assert isinstance(incoming, KafkaIncoming)
         if type(incoming) is MergedProduce:
             return self._encode_merged(incoming, response)
+        if type(response) is ProduceResponse:
+            whole_frame = self._write_produce(incoming.correlation_id, incoming.version, incoming.asked, response)
+            if whole_frame is not None:
+                return [whole_frame]
         key, version = incoming.api_key, incoming.version
         if incoming.asked is _BARE:
             # A bare token cannot carry an error, so the connection closes instead.
@@ -215,9 +226,8 @@ class KafkaSession:
                 b"",
                 [_api_versions_response(version, incoming.asked, self._names.feature_level)],
             )
-        if key in _BY_HAND and not isinstance(response, ApiError):
-            quick = produce.write_one if key == PRODUCE else fetch.write_one
-            frame = quick(incoming.correlation_id, incoming.asked, response, version, incoming.request)
+        if key == FETCH and not isinstance(response, ApiError):
+            frame = fetch.write_one(incoming.correlation_id, incoming.asked, response, version, incoming.request)
             if frame is not None:
                 return frame
         if key == PRODUCE:

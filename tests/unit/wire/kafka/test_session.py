@@ -273,17 +273,6 @@ def both(server, message):
     return again
 
 
-@pytest.mark.parametrize("version", range(7, 14))
-def test_repeated_produce(version):
-    server = session()
-    first = one_at_a_time(server, framed(asked_to_produce(version, names=("orders",))))
-    for records in (SENT, b"x" * 300, b"", b"y" * 20_000):
-        again = both(server, asked_to_produce(version, records=records, names=("orders",)))
-        assert again.asked[0] is first.asked[0]  # cached, not decoded again
-    assert both(server, asked_to_produce(version, acks=1, names=("orders",))).request.acks == 1
-    assert both(server, asked_to_produce(version)).asked is not first.asked
-
-
 @pytest.mark.parametrize("version", range(7, 18))
 def test_repeated_fetch(version):
     server = session()

@@ -1,4 +1,7 @@
-"""Merged Produce requests mean the same as single ones, and get the same responses."""
+"""The compiled Produce codec agrees with the Python one.
+
+Merged Produce requests mean the same as single ones, and get the same responses.
+"""
 
 from __future__ import annotations
 
@@ -8,12 +11,15 @@ from contextlib import suppress
 from dataclasses import replace
 
 import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
 
 from raftkafka.model.api.produce import ProducePartitionResponse, ProduceResponse
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
-from raftkafka.wire.kafka.repeated_produce import MERGED_BYTES_MAX
+from raftkafka.wire.kafka.produce_frames import FASTEST, IN_PYTHON, MERGED_BYTES_MAX, read_frame
+from tests.example_counts import examples
 from tests.kafka_messages import REQUESTS, built
-from tests.unit.wire.kafka.test_session import ORDERS, framed, session
+from tests.unit.wire.kafka.test_session import ORDERS, Names, framed, session
 
 VERSIONS = range(7, 14)
 
@@ -26,11 +32,11 @@ def produce(version, number=0, *, partition=3, records=b"two books", acks=-1, tr
 
 
 def decoded(stream, merge_max):
-    """The requests before the first incomplete or malformed frame. `merge_max` 0 also bypasses the cache."""
+    """The requests before the first incomplete or malformed frame."""
     server, view, found = session(), memoryview(bytearray(stream)), []
     server.merge_max = merge_max
     with suppress(ProtocolError):
-        while (received := (server if merge_max else session()).receive(view, limit=1)).consumed:
+        while (received := server.receive(view, limit=1)).consumed:
             found += received.requests
             view = view[received.consumed :]
     return found
@@ -64,7 +70,7 @@ def test_merging_changes_nothing_even_in_a_damaged_or_cut_stream(version):
     rng = random.Random(version)
     frames = [produce(version, n, partition=n // 5, records=rng.randbytes(rng.randrange(1, 200))) for n in range(8)]
     whole = b"".join(frames)
-    assert sizes(whole) == [1, 4, 3]
+    assert sizes(whole) == [5, 3]
     assert exchange(whole, 100) == exchange(whole, 0)
     for at in range(sum(map(len, frames[:2])), sum(map(len, frames[:3]))):
         for stream in (whole[:at], whole[:at] + bytes([whole[at] ^ 1 << rng.randrange(8)]) + whole[at + 1 :]):
@@ -85,7 +91,7 @@ def test_an_error_of_the_whole_request_answers_every_frame(version):
     "other", [produce(9, acks=1), produce(9, partition=4), produce(10)], ids=["acks", "partition", "version"]
 )
 def test_a_different_request_is_not_merged(other):
-    assert sizes(produce(9) * 3, other) == [1, 2, 1]
+    assert sizes(produce(9) * 3, other) == [3, 1]
 
 
 def test_transactional_requests_are_not_merged():
@@ -93,8 +99,8 @@ def test_transactional_requests_are_not_merged():
 
 
 def test_merging_is_bounded_by_count_and_bytes():
-    assert sizes(produce(9) * 6, merge_max=2) == [1, 2, 2, 1]
-    assert sizes(produce(9, records=bytes(MERGED_BYTES_MAX // 3)) * 6) == [1, 2, 2, 1]
+    assert sizes(produce(9) * 6, merge_max=2) == [2, 2, 2]
+    assert sizes(produce(9, records=bytes(MERGED_BYTES_MAX // 3)) * 6) == [2, 2, 2]
 
 
 def test_no_batch_for_an_unknown_topic_id_reaches_the_broker_whole():
@@ -102,3 +108,64 @@ def test_no_batch_for_an_unknown_topic_id_reaches_the_broker_whole():
     stream = b"".join(produce(13, n, records=bytes(100)) for n in range(3)).replace(ORDERS, bytes(range(100, 116)))
     rows = [row for each in decoded(stream, 100) for row in each.request.partitions]
     assert [len(row.records) for row in rows] == [23, 23, 23]
+
+
+compiled = pytest.mark.skipif(FASTEST is IN_PYTHON, reason="no compiler was there")
+INT64 = st.integers(-(1 << 63), (1 << 63) - 1)
+ROW = st.fixed_dictionaries(
+    {"index": st.integers(-1, 3), "records": st.binary(max_size=30) | st.just(b"\4" * 200)}  # attributes: zstd
+)
+TOPICS = st.lists(st.lists(ROW, max_size=4) | st.just([{"index": 1, "records": b""}] * 130), max_size=3)
+
+
+@st.composite
+def frames(draw):
+    topics = [{"name": "orders", "topic_id": uuid.UUID(bytes=ORDERS), "partition_data": rows} for rows in draw(TOPICS)]
+    message = built(
+        REQUESTS[0],
+        draw(st.integers(3, 13)),
+        transactional_id=draw(st.sampled_from([None, "", "zahlungsläufe"])),
+        acks=draw(st.integers(-1, 2)),
+        timeout_ms=draw(st.integers(-5, 5_000)),
+        topic_data=topics,
+    )
+    return bytes(framed(message, draw(st.integers(0, (1 << 31) - 1))))
+
+
+@compiled
+@settings(max_examples=examples(500))
+@given(frames(), st.sampled_from([3, 1_000]), st.sampled_from([90, 1 << 20]), st.randoms(use_true_random=True))
+def test_the_compiled_decoder_agrees_even_on_damaged_frames(frame, elements_max, size_max, rng):
+    limits = Names(), elements_max, size_max
+    view = memoryview(frame + b"next")
+    assert FASTEST[0](view, *limits) == read_frame(view, *limits)
+    for _ in range(20):
+        damaged = bytearray(frame)
+        damaged[rng.randrange(len(frame))] = rng.choice([0, 1, 0x7F, 0x80, 0xFF, rng.randrange(256)])
+        view = memoryview(damaged)[: rng.choice([len(frame), len(frame), rng.randrange(len(frame))])]
+        assert FASTEST[0](view, *limits) in (None, read_frame(view, *limits))
+
+
+@compiled
+@settings(max_examples=examples(500))
+@given(frames(), st.tuples(INT64, INT64, INT64), st.sampled_from(["", "", "error", "reversed", "short", "long"]))
+def test_the_compiled_encoder_agrees(frame, numbers, oddity):
+    [incoming] = decoded(frame, 1)
+    rows = [
+        ProducePartitionResponse(
+            topic_id=row.topic_id,
+            partition=row.partition,
+            base_offset=numbers[0] ^ at,
+            log_append_time_ms=numbers[1],
+            log_start_offset=numbers[2],
+        )
+        for at, row in enumerate(incoming.request.partitions)
+    ]
+    failed = [replace(row, error_code=ErrorCode.CORRUPT_MESSAGE) for row in rows[-1:]]
+    odd = {"error": rows[:-1] + failed, "reversed": rows[::-1], "short": rows[:-1], "long": rows * 2}
+    response = ProduceResponse(partitions=tuple(odd.get(oddity, rows)), throttle_time_ms=numbers[0] % 100_000)
+    in_python = session()
+    in_python._write_produce = IN_PYTHON[1]
+    expected = b"".join(in_python.encode_response(incoming, response))
+    written = FASTEST[1](incoming.correlation_id, incoming.version, incoming.asked, response)
+    assert written == expected or (oddity and written is None)

@@ -1,0 +1,131 @@
+/*
+ * Reads the parts of an ordinary Produce request, versions 3 to 13. Plain C.
+ *
+ * Call read_head, then for each topic read_topic, its rows with read_row, and read_no_tags; then read_no_tags again.
+ * A function returns false for anything malformed or unusual, such as a tagged field or a null array.
+ *
+ * Invariant: untrusted bytes are read only in [at, end), and only by `take`.
+ */
+
+#ifndef RAFTKAFKA_PRODUCE_H
+#define RAFTKAFKA_PRODUCE_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+enum { SERVED_FROM = 3, START_FROM = 5, ZSTD_FROM = 7, MESSAGES_FROM = 8, FLEXIBLE = 9, ADDS_PARTITIONS_FROM = 12,
+       BY_ID = 13, HIGH = 13 };
+enum { UUID_BYTES = 16, ATTRIBUTES_AT = 22, ZSTD = 4 };
+
+typedef struct {
+    const uint8_t *at, *end;
+    int64_t elements_left; /* topics and partitions */
+    int64_t version;
+} Cursor;
+
+typedef struct {
+    const uint8_t *start; /* NULL for a null string */
+    int64_t size;
+} Span;
+
+typedef struct {
+    int64_t correlation_id, acks, timeout_ms, topics;
+    Span client_id, transactional_id;
+} Head;
+
+static inline int take(Cursor *cursor, int64_t size, Span *span)
+{
+    if (size < 0 || size > cursor->end - cursor->at)
+        return 0;
+    *span = (Span){cursor->at, size};
+    cursor->at += size;
+    return 1;
+}
+
+/* A signed big-endian number of 1 to 4 bytes. */
+static inline int read_number(Cursor *cursor, int size, int64_t *number)
+{
+    Span span;
+
+    if (!take(cursor, size, &span))
+        return 0;
+    *number = (int8_t)span.start[0];
+    for (int at = 1; at < size; at++)
+        *number = *number * 256 + span.start[at];
+    return 1;
+}
+
+/* The length of a string, an array or records; negative for null. It has `size` bytes unless the version is flexible. */
+static inline int read_length(Cursor *cursor, int size, int64_t *length)
+{
+    int64_t byte;
+
+    if (cursor->version < FLEXIBLE)
+        return read_number(cursor, size, length);
+    *length = -1;
+    for (int shift = 0; shift <= 28 && read_number(cursor, 1, &byte); shift += 7) {
+        *length += (byte & 0x7f) << shift;
+        if (byte >= 0)
+            return 1;
+    }
+    return 0;
+}
+
+static inline int take_nullable(Cursor *cursor, int64_t size, Span *span)
+{
+    *span = (Span){NULL, 0};
+    return size < 0 || take(cursor, size, span);
+}
+
+static inline int read_count(Cursor *cursor, int64_t *count)
+{
+    return read_length(cursor, 4, count) && *count >= 0 && *count <= cursor->end - cursor->at &&
+           (cursor->elements_left -= *count) >= 0;
+}
+
+static inline int read_no_tags(Cursor *cursor)
+{
+    int64_t count;
+
+    return cursor->version < FLEXIBLE || (read_number(cursor, 1, &count) && count == 0);
+}
+
+/* Reads up to the number of topics. Sets the cursor's version, and moves its end back to the end of the frame. */
+static inline int read_head(Cursor *cursor, int64_t size_max, Head *head)
+{
+    int64_t size, key;
+
+    if (!read_number(cursor, 4, &size) || size < 0 || size > size_max || size > cursor->end - cursor->at)
+        return 0;
+    cursor->end = cursor->at + size;
+    return read_number(cursor, 2, &key) && key == 0 && read_number(cursor, 2, &cursor->version) &&
+           cursor->version >= SERVED_FROM && cursor->version <= HIGH &&
+           read_number(cursor, 4, &head->correlation_id) && read_number(cursor, 2, &size) &&
+           take_nullable(cursor, size, &head->client_id) && read_no_tags(cursor) && read_length(cursor, 2, &size) &&
+           take_nullable(cursor, size, &head->transactional_id) && read_number(cursor, 2, &head->acks) &&
+           head->acks >= -1 && head->acks <= 1 && read_number(cursor, 4, &head->timeout_ms) &&
+           read_count(cursor, &head->topics);
+}
+
+/* `name` is the topic's name or id, and `key` is the same with its length. */
+static inline int read_topic(Cursor *cursor, Span *key, Span *name, int64_t *rows)
+{
+    const uint8_t *start = cursor->at;
+    int64_t size = UUID_BYTES;
+
+    if ((cursor->version < BY_ID && !read_length(cursor, 2, &size)) || !take(cursor, size, name))
+        return 0;
+    *key = (Span){start, cursor->at - start};
+    return read_count(cursor, rows);
+}
+
+static inline int read_row(Cursor *cursor, int64_t *index, Span *records)
+{
+    int64_t size;
+
+    return read_number(cursor, 4, index) && read_length(cursor, 4, &size) && take(cursor, size, records) &&
+           read_no_tags(cursor) &&
+           !(cursor->version < ZSTD_FROM && size > ATTRIBUTES_AT && (records->start[ATTRIBUTES_AT] & 7) == ZSTD);
+}
+
+#endif

@@ -1,0 +1,94 @@
+"""Decodes and encodes whole frames of ordinary Produce requests, compiled (`_produce.c`) or in Python.
+
+Layer 2. A request is ordinary if it is well-formed, all its topics exist and no row is refused for its form.
+
+Small consecutive requests for the same partition are merged into one request with a row for each, so they share one
+pass through the connection and the dispatch. Invariants: each row succeeds or fails alone and gets its own response
+frame; only requests that have already arrived are merged. Different partitions are never merged, because a stalled
+partition would delay the acknowledgements of the others.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from struct import Struct
+from typing import Final
+
+from raftkafka.model.api.produce import Produce, ProducePartition, ProduceResponse
+from raftkafka.model.errors import ErrorCode, ProtocolError
+from raftkafka.model.interpreter import require_suitable
+from raftkafka.record.compiled import COMPILED
+from raftkafka.wire.kafka import produce
+from raftkafka.wire.kafka.api import TopicNames
+from raftkafka.wire.kafka.cursor import Cursor
+from raftkafka.wire.kafka.incoming import KafkaIncoming, MergedProduce
+from raftkafka.wire.kafka.produce import Asked
+
+MERGED_BYTES_MAX: Final = 16 << 10
+"""Kafka's default `batch.size`, so merged requests exceed a quota by no more than an ordinary batch does."""
+
+_HEAD: Final = Struct(">ihhih")  # size, API key, version, correlation id, length of the client id
+
+Decoded = tuple[int, int, str, Produce, list[Asked], int]
+"""Correlation id, version, client id, request, its topics, and the end of its frame."""
+ReadFrame = Callable[[memoryview, TopicNames, int, int], Decoded | None]
+WriteFrame = Callable[[int, int, list[Asked], ProduceResponse], bytes | None]
+"""(correlation id, version, topics, response): the frame, or None if it is left to `produce.write`."""
+
+
+def read_frame(view: memoryview, names: TopicNames, elements_max: int, size_max: int) -> Decoded | None:
+    """The request at the start of `view`, or None unless it is a complete and ordinary Produce request."""
+    if len(view) < _HEAD.size:
+        return None
+    size, key, version, correlation_id, name_bytes = _HEAD.unpack_from(view)
+    end = 4 + size
+    if key or not produce.SERVED_FROM <= version <= produce.HIGH or not 0 <= size <= min(size_max, len(view) - 4):
+        return None
+    given = Cursor(view[:end], _HEAD.size, flexible=version >= produce.FLEXIBLE, elements_max=elements_max)
+    try:
+        client_id = str(given.take(max(0, name_bytes)), "utf-8")
+        given.tags()
+        topics, request = produce.read(given, version, names)
+    except (ProtocolError, UnicodeDecodeError):
+        return None
+    if any(topic.missing or topic.refused for topic in topics):
+        return None
+    return correlation_id, version, client_id, request, topics, end
+
+
+IN_PYTHON: Final[tuple[ReadFrame, WriteFrame]] = read_frame, lambda *_: None
+
+try:
+    require_suitable()
+    from raftkafka.wire.kafka import _produce
+
+    _MODELS: Final = Produce, ProducePartition, Asked, produce.NOTHING_REFUSED, ErrorCode.NONE
+    FASTEST: tuple[ReadFrame, WriteFrame] = partial(_produce.read_frame, _MODELS), _produce.write_frame
+except ImportError:  # the module was not compiled for this interpreter
+    FASTEST = IN_PYTHON
+
+
+def chosen() -> tuple[ReadFrame, WriteFrame]:
+    return FASTEST if COMPILED.get() else IN_PYTHON
+
+
+def merged(
+    first: Decoded, view: memoryview, read: Callable[[memoryview], Decoded | None], merge_max: int
+) -> tuple[KafkaIncoming, int]:
+    """The request `first` of `view` with up to `merge_max - 1` that follow it, and the end of the last one."""
+    correlation_id, version, client_id, request, topics, end = first
+    correlation_ids, rows = [correlation_id], [*request.partitions]
+    if len(rows) == 1 and request.transactional_id is None:
+        same = version, client_id, topics, request.acks, request.timeout_ms, None
+        while len(rows) < merge_max and (found := read(view[end:MERGED_BYTES_MAX])) is not None:
+            next_id, next_version, next_client, other, next_topics, size = found
+            if (next_version, next_client, next_topics, other.acks, other.timeout_ms, other.transactional_id) != same:
+                break
+            rows += other.partitions
+            correlation_ids.append(next_id)
+            end += size
+    if len(correlation_ids) == 1:
+        return KafkaIncoming(correlation_id, 0, version, client_id, request, topics), end
+    request = Produce(acks=request.acks, timeout_ms=request.timeout_ms, partitions=tuple(rows))
+    return MergedProduce(correlation_ids, version, client_id, request, topics), end
