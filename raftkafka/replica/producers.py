@@ -20,11 +20,18 @@ from itertools import pairwise
 from typing import Final, NamedTuple, Protocol
 
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.frozen import frozen_tuple
 from raftkafka.replica.aborted import Aborted
-
-BATCHES_REMEMBERED: Final = 5
-"""Kafka's NUM_BATCHES_TO_RETAIN: the most batches that an idempotent producer may have in flight."""
+from raftkafka.replica.producer_entry import (
+    HEAD,
+    WRITTEN,
+    Entries,
+    Written,
+    batches_of,
+    newest_of,
+    open_from_of,
+    unpack,
+    with_batch,
+)
 
 SEQUENCE_MAX: Final = (1 << 31) - 1
 """Sequence numbers wrap to 0 after this value."""
@@ -61,44 +68,6 @@ class BatchHeader(Protocol):
     def is_transactional(self) -> bool: ...
 
 
-@frozen_tuple
-class Written(NamedTuple):
-    """A producer's batch in the log. `timestamp_ms` is its largest timestamp."""
-
-    base_sequence: int
-    last_sequence: int
-    base_offset: int
-    last_offset: int
-    timestamp_ms: int
-
-
-@frozen_tuple
-class ProducerEntry(NamedTuple):
-    """`batches` holds up to five batches of `epoch`, oldest first. It is empty if only a marker has this epoch.
-
-    `coordinator_epoch` is that of the newest marker, and `marked_ms` is its time unless a batch has followed. `open_from`
-    is the first offset of the open transaction. Each is -1 if absent.
-    """
-
-    epoch: int
-    batches: tuple[Written, ...]
-    coordinator_epoch: int = -1
-    open_from: int = -1
-    marked_ms: int = -1
-
-    @property
-    def last_sequence(self) -> int:
-        return self.batches[-1].last_sequence if self.batches else -1
-
-    @property
-    def last_offset(self) -> int:
-        return self.batches[-1].last_offset if self.batches else -1
-
-    @property
-    def timestamp_ms(self) -> int:
-        return max(self.batches[-1].timestamp_ms, self.marked_ms) if self.batches else self.marked_ms
-
-
 class Duplicate(NamedTuple):
     """The offsets at which the batches of a retried request were first written."""
 
@@ -107,20 +76,16 @@ class Duplicate(NamedTuple):
     timestamp_ms: int
 
 
-@frozen_tuple
-class _Undo(NamedTuple):
-    base_offset: int
-    producer_id: int
-    before: ProducerEntry | None
-
-
 def sequence_after(sequence: int, records: int) -> int:
     """`sequence` plus `records`, modulo 2^31 as in Kafka."""
     return (sequence + records) & SEQUENCE_MAX
 
 
 class ProducerTable:
-    """The producers of one log, by id. All batches below the offset `end` have been applied."""
+    """The producers of one log, by id. All batches below the offset `end` have been applied.
+
+    `storage.kernels` applies ordinary batches directly to `end`, `packed`, `undo` and `until_checkpoint`.
+    """
 
     __slots__ = (
         "_checkpoints",
@@ -129,22 +94,23 @@ class ProducerTable:
         "_heard_from",
         "_may_open",
         "_open",
-        "_undo",
         "_undo_from",
-        "_until_checkpoint",
         "end",
-        "entries",
+        "packed",
+        "undo",
+        "until_checkpoint",
     )
 
-    def __init__(self, end: int, entries: Iterable[tuple[int, ProducerEntry]] = ()) -> None:
-        """`entries` in the order of their last batches, as of `end`."""
+    def __init__(self, end: int, packed: Iterable[tuple[int, bytes]] = ()) -> None:
+        """`packed` has the entries in the order of their last batches, as of `end`."""
         self.end = end
-        self.entries: dict[int, ProducerEntry] = dict(entries)
-        self._undo: deque[_Undo] = deque()
+        self.packed: dict[int, bytes] = dict(packed)
+        self.undo: deque[tuple[int, int, bytes | None]] = deque(maxlen=UNDO_MAX + 1)
+        """The latest changes: the base offset of the batch, the producer id and its entry before."""
         self._undo_from = end
-        self._checkpoints: tuple[tuple[int, dict[int, ProducerEntry]], ...] = ()
-        """Earlier values of `end` and `entries`, oldest first."""
-        self._until_checkpoint = CHECKPOINT_BATCHES_MIN
+        self._checkpoints: tuple[tuple[int, dict[int, bytes]], ...] = ()
+        """Earlier values of `end` and `packed`, oldest first."""
+        self.until_checkpoint = CHECKPOINT_BATCHES_MIN
         self._open: dict[int, int] = {}
         """First offsets of open transactions by producer id, in ascending order."""
         self._decided: deque[tuple[int, int]] = deque()
@@ -159,6 +125,10 @@ class ProducerTable:
         self._heard_from = 0
         """A producer with a batch at or after this offset has written since the last call of `expire`."""
 
+    @property
+    def entries(self) -> Entries:
+        return Entries(self.packed)
+
     # Checking
 
     def check(self, headers: Sequence[BatchHeader]) -> Duplicate | None:
@@ -170,16 +140,6 @@ class ProducerTable:
                 the client must send them one by one. TRANSACTION_ABORTABLE if a batch would open a transaction that its
                 coordinator has not confirmed.
         """
-        if len(headers) == 1:
-            header = headers[0]
-            entry = self.entries.get(header.producer_id)
-            if (
-                entry is not None
-                and header.producer_epoch == entry.epoch
-                and header.base_sequence == (entry.last_sequence + 1) & SEQUENCE_MAX
-                and (entry.open_from >= 0) == header.is_transactional
-            ):
-                return None  # the common case: one batch with the expected sequence
         repeated: list[Written] = []
         new = 0
         ahead: dict[int, tuple[int, int]] = {}
@@ -188,10 +148,11 @@ class ProducerTable:
             if producer_id < 0:
                 new += 1
                 continue
-            entry = self.entries.get(producer_id)
+            entry = self.packed.get(producer_id)
             known = ahead.get(producer_id)
             if known is None and entry is not None:
-                known = (entry.epoch, entry.last_sequence)
+                newest = newest_of(entry)
+                known = (HEAD.unpack_from(entry)[0], -1 if newest is None else newest[1])
             if known is not None:
                 if epoch == known[0]:
                     if sequence != (known[1] + 1) & SEQUENCE_MAX:
@@ -213,14 +174,14 @@ class ProducerTable:
             ahead[producer_id] = (epoch, sequence_after(sequence, header.last_offset_delta))
         return _duplicate(repeated, new) if repeated else None
 
-    def _check_first_of_request(self, header: BatchHeader, entry: ProducerEntry | None) -> None:
+    def _check_first_of_request(self, header: BatchHeader, entry: bytes | None) -> None:
         producer_id = header.producer_id
         if header.is_transactional:
             self.check_transaction(producer_id, header.producer_epoch)
             epoch, lowest = self._first.get(producer_id, (-1, 0))
             if entry is None and epoch == header.producer_epoch and header.base_sequence > lowest:
                 raise _out_of_order(header, f"before sequence {lowest}")
-        elif entry is not None and entry.open_from >= 0:
+        elif entry is not None and open_from_of(entry) >= 0:
             raise ApiError(
                 ErrorCode.INVALID_TXN_STATE,
                 f"producer {producer_id} has an open transaction, the batch is outside of it",
@@ -239,19 +200,15 @@ class ProducerTable:
         transactional: bool = False,
     ) -> None:
         """Apply the log's next batch that has a producer id. The batch has already been validated."""
-        entries = self.entries
-        before = entries.pop(producer_id, None)  # keeps the most recent producers last
+        entries = self.packed
         last_sequence = (base_sequence + last_offset - base_offset) & SEQUENCE_MAX
-        written = Written(base_sequence, last_sequence, base_offset, last_offset, timestamp_ms)
-        coordinator_epoch, open_from = (-1, -1) if before is None else before[2:4]
+        written = WRITTEN.pack(base_sequence, last_sequence, base_offset, last_offset, timestamp_ms)
+        before = entries.pop(producer_id, None)  # keeps the most recent producers last
+        coordinator_epoch, open_from = (-1, -1) if before is None else HEAD.unpack_from(before)[1:3]
         if transactional and open_from < 0:
             open_from = self._open[producer_id] = base_offset
             self._first.pop(producer_id, None)
-        if before is None or before.epoch != epoch:
-            entries[producer_id] = ProducerEntry(epoch, (written,), coordinator_epoch, open_from)
-        else:
-            batches = (*before.batches[1 - BATCHES_REMEMBERED :], written)
-            entries[producer_id] = ProducerEntry(epoch, batches, coordinator_epoch, open_from)
+        entries[producer_id] = with_batch(before, epoch, coordinator_epoch, open_from, written)
         self._noted(base_offset, last_offset, producer_id, before)
         if before is None and len(entries) > PRODUCERS_MAX:
             self._forget_one(base_offset)
@@ -260,9 +217,8 @@ class ProducerTable:
         self, producer_id: int, epoch: int, offset: int, timestamp_ms: int, *, commits: bool, coordinator_epoch: int
     ) -> Aborted | None:
         """Apply the log's next batch, a marker. Return the transaction that it aborts, if any."""
-        before = self.entries.pop(producer_id, None)
-        batches = before.batches if before is not None and before.epoch == epoch else ()
-        self.entries[producer_id] = ProducerEntry(epoch, batches, coordinator_epoch, -1, timestamp_ms)
+        before = self.packed.pop(producer_id, None)
+        self.packed[producer_id] = HEAD.pack(epoch, coordinator_epoch, -1, timestamp_ms) + batches_of(before, epoch)
         self._noted(offset, offset, producer_id, before)
         first = self._open.pop(producer_id, None)
         self._may_open.pop(producer_id, None)
@@ -271,22 +227,19 @@ class ProducerTable:
         self._decided.append((first, offset))
         return None if commits else Aborted(producer_id, first, offset, next(iter(self._open.values()), offset + 1))
 
-    def _noted(self, base_offset: int, last_offset: int, producer_id: int, before: ProducerEntry | None) -> None:
-        if self._until_checkpoint <= 0:
+    def _noted(self, base_offset: int, last_offset: int, producer_id: int, before: bytes | None) -> None:
+        if self.until_checkpoint <= 0:
             self._take_checkpoint(producer_id, before)
-        self._until_checkpoint -= 1
-        undo = self._undo
-        while len(undo) >= UNDO_MAX:
-            self._undo_from = undo.popleft().base_offset + 1
-        undo.append(_Undo(base_offset, producer_id, before))
+        self.until_checkpoint -= 1
+        self.undo.append((base_offset, producer_id, before))
         self.end = last_offset + 1
 
-    def _take_checkpoint(self, producer_id: int, before: ProducerEntry | None) -> None:
+    def _take_checkpoint(self, producer_id: int, before: bytes | None) -> None:
         """Copy the table as it was before the current batch.
 
         The copies thin out with their age, so a replay is at most a few times as long as the truncation is deep.
         """
-        entries = self.entries.copy()
+        entries = self.packed.copy()
         if before is None:
             del entries[producer_id]
         else:
@@ -298,24 +251,31 @@ class ProducerTable:
         while len(kept) > 1 and sum([len(each) for _, each in kept]) > CHECKPOINT_ENTRIES_MAX:
             del kept[0]
         self._checkpoints = tuple(kept)
-        self._until_checkpoint = max(CHECKPOINT_BATCHES_MIN, 2 * len(entries))
+        self.until_checkpoint = max(CHECKPOINT_BATCHES_MIN, 2 * len(entries))
 
     def _forget_one(self, base_offset: int) -> None:
         """Evict the longest-idle producer that has no open transaction, for the batch at `base_offset`."""
-        oldest = next((key for key, entry in self.entries.items() if entry.open_from < 0), None)
+        oldest = next((key for key, entry in self.packed.items() if open_from_of(entry) < 0), None)
         if oldest is not None:
-            self._undo.append(_Undo(base_offset, oldest, self.entries.pop(oldest)))
+            self.undo.append((base_offset, oldest, self.packed.pop(oldest)))
 
     def _find_open(self) -> None:
-        found = sorted((entry.open_from, key) for key, entry in self.entries.items() if entry.open_from >= 0)
+        found = sorted([(first, key) for key, entry in self.packed.items() if (first := open_from_of(entry)) >= 0])
         self._open = {producer_id: first for first, producer_id in found}
 
     # Transactions
 
     def is_open(self, producer_id: int, epoch: int) -> bool:
         """Whether the log contains records of the producer's current transaction."""
-        entry = self.entries.get(producer_id)
-        return entry is not None and entry.open_from >= 0 and entry.epoch == epoch
+        entry = self.packed.get(producer_id)
+        if entry is None:
+            return False
+        known_epoch, _, open_from, _ = HEAD.unpack_from(entry)
+        return bool(open_from >= 0 and known_epoch == epoch)
+
+    def epoch_of(self, producer_id: int) -> int | None:
+        entry = self.packed.get(producer_id)
+        return None if entry is None else HEAD.unpack_from(entry)[0]
 
     def has_open(self, producer_id: int) -> bool:
         """Whether records of the producer, in any epoch, wait for a marker."""
@@ -327,7 +287,7 @@ class ProducerTable:
         The first batch may fail verification with a retriable error. If the second then opened the transaction, the
         retry of the first would be out of order for ever.
         """
-        if producer_id in self.entries:
+        if producer_id in self.packed:
             return
         before = self._first.pop(producer_id, (-1, 0))
         self._first[producer_id] = (
@@ -381,27 +341,33 @@ class ProducerTable:
         Raises:
             ApiError: TRANSACTION_COORDINATOR_FENCED, INVALID_PRODUCER_EPOCH.
         """
-        entry = self.entries.get(producer_id)
+        entry = self.packed.get(producer_id)
         if entry is None:
             return
-        self.check_epoch(producer_id, epoch - (raises_epoch and entry.open_from >= 0))
-        if coordinator_epoch < entry.coordinator_epoch:
+        _, marked_by, open_from, _ = HEAD.unpack_from(entry)
+        self.check_epoch(producer_id, epoch - (raises_epoch and open_from >= 0))
+        if coordinator_epoch < marked_by:
             raise ApiError(
                 ErrorCode.TRANSACTION_COORDINATOR_FENCED,
-                f"a marker of coordinator epoch {coordinator_epoch} after one of {entry.coordinator_epoch}",
+                f"a marker of coordinator epoch {coordinator_epoch} after one of {marked_by}",
             )
 
     def check_epoch(self, producer_id: int, epoch: int) -> None:
         """Raise ApiError (INVALID_PRODUCER_EPOCH) if the producer has written here with a newer epoch."""
-        entry = self.entries.get(producer_id)
-        if entry is not None and epoch < entry.epoch:
+        known = self.epoch_of(producer_id)
+        if known is not None and epoch < known:
             raise ApiError(
                 ErrorCode.INVALID_PRODUCER_EPOCH,
-                f"producer {producer_id} has epoch {entry.epoch} here, not the older epoch {epoch}",
+                f"producer {producer_id} has epoch {known} here, not the older epoch {epoch}",
             )
 
     def can_undo(self, end: int) -> bool:
-        return end >= self._undo_from
+        return end >= self._earliest_undone()
+
+    def _earliest_undone(self) -> int:
+        # A full queue may have dropped changes, up to some of the same batch as its oldest one.
+        undo = self.undo
+        return max(self._undo_from, undo[0][0] + 1) if len(undo) == undo.maxlen else self._undo_from
 
     def checkpoint(self, start: int, end: int) -> ProducerTable | None:
         """A new table as of the latest checkpoint from `start` to `end`, if there is one."""
@@ -412,16 +378,17 @@ class ProducerTable:
 
     def truncate(self, end: int) -> bool:
         """Undo the batches from `end` on. Return False if that is too far back, and the caller must rebuild the table."""
-        undo = self._undo
+        undo = self.undo
         self._checkpoints = tuple([each for each in self._checkpoints if each[0] <= end])
         if not self.can_undo(end):
             return False
-        while undo and undo[-1].base_offset >= end:
-            last = undo.pop()
-            if last.before is None:
-                self.entries.pop(last.producer_id, None)
+        self._undo_from = self._earliest_undone()
+        while undo and undo[-1][0] >= end:
+            _, producer_id, before = undo.pop()
+            if before is None:
+                self.packed.pop(producer_id, None)
             else:
-                self.entries[last.producer_id] = last.before
+                self.packed[producer_id] = before
         self._find_open()
         self._decided = deque([each for each in self._decided if each[1] < end])
         self.end = min(self.end, end)
@@ -436,8 +403,8 @@ class ProducerTable:
 
     def restore(self, other: ProducerTable) -> None:
         """Replace the state of this table with that of `other`, which was rebuilt for a truncated log."""
-        self.end, self.entries = other.end, other.entries
-        self._undo, self._undo_from = other._undo, other._undo_from
+        self.end, self.packed = other.end, other.packed
+        self.undo, self._undo_from = other.undo, other._undo_from
         self._open = other._open
         self._decided = deque([each for each in self._decided if each[1] < other.end])
         if other._checkpoints:
@@ -452,20 +419,22 @@ class ProducerTable:
         call is therefore kept, so its retries are recognized regardless of their timestamps.
         """
         heard_from, self._heard_from = self._heard_from, self.end
-        old = [
-            key
-            for key, entry in self.entries.items()
-            if now_ms - entry.timestamp_ms >= expiration_ms and entry.open_from < 0 and entry.last_offset < heard_from
-        ]
+        old = [key for key, entry in self.packed.items() if _is_idle(entry, now_ms - expiration_ms, heard_from)]
         for producer_id in old:
-            del self.entries[producer_id]
+            del self.packed[producer_id]
         return len(old)
 
 
-def _find(entry: ProducerEntry, header: BatchHeader) -> Written | None:
+def _is_idle(entry: bytes, until_ms: int, below_offset: int) -> bool:
+    _, _, open_from, marked_ms = HEAD.unpack_from(entry)
+    _, _, _, last_offset, timestamp_ms = newest_of(entry) or (-1, -1, -1, -1, marked_ms)
+    return bool(timestamp_ms <= until_ms and marked_ms <= until_ms and open_from < 0 and last_offset < below_offset)
+
+
+def _find(entry: bytes, header: BatchHeader) -> Written | None:
     """The remembered batch with exactly the same sequence numbers, if any."""
     last_sequence = sequence_after(header.base_sequence, header.last_offset_delta)
-    for written in entry.batches:
+    for written in unpack(entry).batches:
         if written.base_sequence == header.base_sequence and written.last_sequence == last_sequence:
             return written
     return None

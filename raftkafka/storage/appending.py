@@ -11,8 +11,9 @@ from typing import Final
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_TIMESTAMP, Offset, TimestampMs
-from raftkafka.record.header import LENGTH_OVERHEAD, BatchHeader, set_log_append_time
-from raftkafka.storage.batches import StoredBatch, content_ok, walk
+from raftkafka.model.settings.values import INT64_MAX
+from raftkafka.record.header import HEADER, LENGTH_OVERHEAD, BatchHeader, set_log_append_time
+from raftkafka.storage.batches import content_ok, walk
 
 NO_TIME: Final = int(NO_TIMESTAMP)
 _stamp: Final = Struct(">qii").pack_into  # base offset, length and leader epoch: the checksum does not cover them
@@ -34,35 +35,35 @@ class Appended:
     bytes: int
 
 
+def headers_of(records: memoryview) -> list[BatchHeader]:
+    """The headers of batches that have passed `check_produced`."""
+    headers, position = [], 0
+    while position < len(records):
+        headers.append(BatchHeader._make(HEADER.unpack_from(records, position)))
+        position += headers[-1].batch_size
+    return headers
+
+
 def stamp_produced(
     records: memoryview, headers: list[BatchHeader], *, offset: int, leader_epoch: int, append_time_ms: int
-) -> tuple[list[StoredBatch], Appended]:
+) -> Appended:
     """Stamp validated batches in place with their epoch and with offsets starting at `offset`.
 
     `append_time_ms` >= 0 replaces the producer's timestamps (KIP-32).
     """
     first, position, total = offset, 0, 0
     largest = NO_TIME
-    batches: list[StoredBatch] = []
-    for _, length, _, _, crc, attributes, last_delta, _, timestamp, producer_id, epoch, sequence, count in headers:
+    for _, length, _, _, _, _, last_delta, _, timestamp, _, _, _, count in headers:
         _stamp(records, position, offset, length, leader_epoch)
         if append_time_ms >= 0:
             timestamp = append_time_ms  # noqa: PLW2901 - replaced in the batch, too
             set_log_append_time(records, position, append_time_ms)
-        size, last = length + LENGTH_OVERHEAD, offset + last_delta
-        batches.append(
-            StoredBatch(position, size, offset, last, leader_epoch, timestamp, crc)
-            if producer_id < 0
-            else StoredBatch(
-                position, size, offset, last, leader_epoch, timestamp, crc, producer_id, epoch, sequence, attributes
-            )
-        )
         if timestamp > largest:  # noqa: PLR1730 - max() takes five times as long
             largest = timestamp
         total += count
-        position += size
-        offset = last + 1
-    appended = Appended(
+        position += length + LENGTH_OVERHEAD
+        offset += last_delta + 1
+    return Appended(
         first_offset=Offset(first),
         last_offset=Offset(offset - 1),
         log_append_time_ms=TimestampMs(append_time_ms),
@@ -70,36 +71,35 @@ def stamp_produced(
         records=total,
         bytes=position,
     )
-    return batches, appended
 
 
-def check_fetched(records: memoryview | bytes, *, offset: int, epoch: int) -> tuple[list[StoredBatch], Appended, bool]:
-    """Return the leader's batches if they continue a log that ends at `offset` and was last written in `epoch`.
+def check_fetched(records: memoryview | bytes, *, offset: int, epoch: int) -> tuple[Appended, dict[int, int]]:
+    """Check that the leader's batches continue a log that ends at `offset` and was last written in `epoch`.
 
-    The third value reports offset gaps, which compaction on the leader creates. The leader validates offsets when it
-    reads them, so the follower trusts these gaps.
+    Also return the first offset of each of their leader epochs. Compaction on the leader creates offset gaps. The leader
+    validates offsets when it reads them, so the follower trusts these gaps.
 
     Raises:
         ApiError: CORRUPT_MESSAGE, a checksum is wrong, or these are not whole batches that continue the log.
     """
     first, position, count = offset, 0, 0
     largest = NO_TIME
-    batches = []
+    starts: dict[int, int] = {}
     for batch in walk(records):
         position = batch.position + batch.size
-        if position > len(records) or not content_ok(records, batch):
+        if position > len(records) or batch.last_offset >= INT64_MAX or not content_ok(records, batch):
             raise _refused(f"a damaged batch where offset {offset} is next")
         if batch.base_offset < offset or batch.leader_epoch < epoch:
             raise _refused(
                 f"offset {batch.base_offset} of epoch {batch.leader_epoch} where offset {offset} of epoch {epoch} or "
                 "later is next"
             )
-        batches.append(batch)
+        starts.setdefault(batch.leader_epoch, batch.base_offset)
         largest = max(largest, batch.max_timestamp)
         epoch = batch.leader_epoch
         count += batch.last_offset - batch.base_offset + 1
         offset = batch.last_offset + 1
-    if position != len(records) or not batches:
+    if position != len(records) or not starts:
         raise _refused(f"incomplete or invalid batches where offset {offset} is next")
     appended = Appended(
         first_offset=Offset(first),
@@ -109,7 +109,7 @@ def check_fetched(records: memoryview | bytes, *, offset: int, epoch: int) -> tu
         records=count,
         bytes=position,
     )
-    return batches, appended, count < offset - first
+    return appended, starts
 
 
 def _refused(what: str) -> ApiError:

@@ -26,16 +26,16 @@ from raftkafka.model.ids import NO_OFFSET, NO_TIMESTAMP, LeaderEpoch, Offset, Ti
 from raftkafka.model.slices import pause
 from raftkafka.ports.disk import Bytes, Disk, File
 from raftkafka.record.build import encode_records
-from raftkafka.record.header import TRANSACTIONAL, BatchHeader, read_header, set_attributes
+from raftkafka.record.header import TRANSACTIONAL, read_header, set_attributes
 from raftkafka.record.layout import RecordFields
 from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.record.produced import check_produced
 from raftkafka.replica.aborted import AbortedTransactions
 from raftkafka.replica.epochs import EpochHistory
 from raftkafka.replica.producers import ProducerTable
-from raftkafka.storage import abort_index, lookup, producer_replay, retention, times
-from raftkafka.storage.appending import Appended, check_fetched, stamp_produced
-from raftkafka.storage.batches import StoredBatch
+from raftkafka.storage import abort_index, kernels, lookup, producer_replay, retention, times
+from raftkafka.storage.appending import Appended, check_fetched, headers_of, stamp_produced
+from raftkafka.storage.batches import BATCH_BYTES_MAX
 from raftkafka.storage.cleanable import Cleanable
 from raftkafka.storage.cleaning_reader import Workers
 from raftkafka.storage.compaction import Cleaned, Compactor
@@ -100,6 +100,9 @@ class Log:
         self._has_recovery_limit = recovered.has_recovery_limit
         self._epoch_file = EpochFile(disk, directory, recovered.epochs, unsaved_from=recovered.epochs_unsaved_from)
         self._producers = ProducerState(disk, directory, recovered.producers, recovered.snapshots, recovered.aborted)
+        self.producers: ProducerTable = recovered.producers
+        """The state of the idempotent producers of this log. Read-only."""
+        self._kernels = kernels.chosen()
         self._segments.before_roll = self._save_aborted
         self._failure: StorageError | None = None
         self._half_cut = False
@@ -179,11 +182,6 @@ class Log:
         return len(self._segments)
 
     @property
-    def producers(self) -> ProducerTable:
-        """The state of the idempotent producers of this log. Read-only."""
-        return self._producers.table
-
-    @property
     def aborted(self) -> AbortedTransactions:
         """The aborted transactions, which `read_committed` consumers skip. Read-only."""
         return self._producers.aborted
@@ -221,32 +219,37 @@ class Log:
     # Appending
 
     def append_as_leader(
-        self,
-        records: memoryview,
-        *,
-        leader_epoch: LeaderEpoch,
-        now_ms: TimestampMs,
-        headers: list[BatchHeader] | None = None,
+        self, records: memoryview, leader_epoch: LeaderEpoch, now_ms: TimestampMs, is_checked: bool = False
     ) -> Appended:
         """Validate what a producer sent, stamp it in place and append it with one write.
 
-        A caller that has run `check_produced` itself passes both results as `records` and `headers`.
+        With `is_checked`, `records` is a result of `check_produced`.
 
         Raises:
             ApiError: the batches were refused, see `record.produced.check_produced` and `ProducerTable.check`.
             DiskFullError: nothing was appended; a later append may succeed.
             StorageError: the disk failed, now or before; the log takes no more appends.
         """
-        if headers is None:
-            records, headers = check_produced(records, self.config, now_ms)
+        if leader_epoch == self.epochs.latest and self._failure is None and self.corruption is None:
+            admit, packed = self._kernels.admit, self.producers.packed
+            appended = admit(
+                records, self.config.batch_limits, is_checked, now_ms, packed, self.log_end_offset, leader_epoch
+            )
+            if appended is not None:
+                return self._append(records, appended, now_ms)
+        records, headers = (
+            (records, headers_of(records)) if is_checked else check_produced(records, self.config, now_ms)
+        )
         if self._failure is not None or self.corruption is not None:
             raise self._refusal()
+        if len(records) > BATCH_BYTES_MAX and max([each.batch_size for each in headers]) > BATCH_BYTES_MAX:
+            raise ApiError(ErrorCode.MESSAGE_TOO_LARGE, f"a log stores no batch of more than {BATCH_BYTES_MAX} bytes")
         if len(records) > self.config.segment_bytes:
             raise ApiError(
                 ErrorCode.RECORD_LIST_TOO_LARGE,
                 f"{len(records)} bytes in one append exceed segment.bytes={self.config.segment_bytes}",
             )
-        duplicate = self._producers.table.check(headers)
+        duplicate = self.producers.check(headers)
         if duplicate is not None:
             stamped = duplicate.timestamp_ms if self.config.stamps_append_time else NO_TIMESTAMP
             return Appended(
@@ -259,15 +262,14 @@ class Log:
             )
         if leader_epoch != self.epochs.latest:
             self.begin_epoch(leader_epoch)
-        batches, appended = stamp_produced(
+        appended = stamp_produced(
             records,
             headers,
             offset=self.log_end_offset,
             leader_epoch=leader_epoch,
             append_time_ms=now_ms if self.config.stamps_append_time else NO_TIMESTAMP,
         )
-        self._append(records, batches, now_ms)
-        return appended
+        return self._append(records, appended, now_ms)
 
     def append_marker(
         self,
@@ -287,9 +289,7 @@ class Log:
         """
         if self._failure is not None or self.corruption is not None:
             raise self._refusal()
-        self._producers.table.check_marker(
-            producer_id, producer_epoch, marker.coordinator_epoch, raises_epoch=raises_epoch
-        )
+        self.producers.check_marker(producer_id, producer_epoch, marker.coordinator_epoch, raises_epoch=raises_epoch)
         return self._append_own(
             encode_marker(marker, producer_id=producer_id, producer_epoch=producer_epoch, timestamp_ms=now_ms),
             leader_epoch=leader_epoch,
@@ -313,8 +313,8 @@ class Log:
         if self._failure is not None or self.corruption is not None:
             raise self._refusal()
         producer_id, producer_epoch = producer
-        self._producers.table.check_epoch(producer_id, producer_epoch)
-        self._producers.table.check_transaction(producer_id, producer_epoch)
+        self.producers.check_epoch(producer_id, producer_epoch)
+        self.producers.check_transaction(producer_id, producer_epoch)
         batch = encode_records(records, producer_id=producer_id, producer_epoch=producer_epoch, base_sequence=0)
         set_attributes(batch, 0, TRANSACTIONAL)
         return self._append_own(batch, leader_epoch=leader_epoch, now_ms=now_ms)
@@ -322,15 +322,14 @@ class Log:
     def _append_own(self, records: bytearray, *, leader_epoch: LeaderEpoch, now_ms: TimestampMs) -> Appended:
         if leader_epoch != self.epochs.latest:
             self.begin_epoch(leader_epoch)
-        batches, appended = stamp_produced(
+        appended = stamp_produced(
             memoryview(records),
             [read_header(records)],
             offset=self.log_end_offset,
             leader_epoch=leader_epoch,
             append_time_ms=NO_TIMESTAMP,
         )
-        self._append(records, batches, now_ms)
-        return appended
+        return self._append(records, appended, now_ms)
 
     def append_as_follower(self, records: memoryview | bytes, *, now_ms: TimestampMs) -> Appended:
         """Append the leader's batches with their offsets and epochs. One invalid batch rejects the whole append.
@@ -343,15 +342,18 @@ class Log:
         if self._failure is not None or self.corruption is not None:
             raise self._refusal()
         # Compare with the epoch of the last record. This replica may have led a newer epoch without writing anything.
-        batches, appended, gaps = check_fetched(
-            records, offset=self.log_end_offset, epoch=self.epochs.epoch_at(Offset(self.log_end_offset - 1))
-        )
-        if gaps:
+        offset = self.log_end_offset
+        epoch = self.epochs.epoch_at(Offset(offset - 1))
+        appended = self._kernels.admit_fetched(records, offset, epoch) if epoch == self.epochs.latest else None
+        starts: dict[int, int] = {}
+        if appended is None:
+            appended, starts = check_fetched(records, offset=offset, epoch=epoch)
+        if appended.records <= appended.last_offset - offset:
             self._allow_gaps()
-        self._append(records, batches, now_ms)
-        for batch in batches:
-            if batch.leader_epoch != self.epochs.latest:
-                self._epoch_file.assign(LeaderEpoch(batch.leader_epoch), batch.base_offset)
+        self._append(records, appended, now_ms)
+        for epoch_number, start in starts.items():
+            if epoch_number != self.epochs.latest:
+                self._epoch_file.assign(LeaderEpoch(epoch_number), Offset(start))
         return appended
 
     def begin_epoch(self, leader_epoch: LeaderEpoch) -> None:
@@ -366,19 +368,23 @@ class Log:
             drop_recovery_limit(self._disk, self.directory)
             self._has_recovery_limit = False
 
-    def _append(self, records: Bytes, batches: list[StoredBatch], now_ms: int) -> None:
-        active = self._segments.active
+    def _append(self, records: Bytes, appended: Appended, now_ms: int) -> Appended:
+        segments = self._segments
+        active = segments.active
         try:
-            self._segments.append(records, batches, now_ms=now_ms)
-            if self._segments.active is not active:
+            segments.append(records, appended, now_ms)
+            if segments.active is not active:
                 self._take_snapshot()
         except DiskFullError:
             raise
         except StorageError as error:
             self._failure = error
             raise
-        self._producers.note(batches, records)
-        self.log_end_offset = Offset(batches[-1].last_offset + 1)
+        note = self._kernels.note
+        if left := note(self.producers, records):
+            self._producers.note(memoryview(records)[-left:], note)
+        self.log_end_offset = appended.last_offset + 1  # type: ignore[assignment]
+        return appended
 
     def _take_snapshot(self) -> None:
         self._producers.take_snapshot([segment.base_offset for segment in self._segments])
@@ -614,7 +620,7 @@ class Log:
         self._producers.drop_above(end)
         self._segments.cut(segment, position, end)
         self.log_end_offset = Offset(end)
-        if not self._producers.table.truncate(end):
+        if not self.producers.truncate(end):
             self._rebuild_producers(prepared[1] if prepared is not None and prepared[1].end <= end else None)
         self.aborted.truncate(end)
         self.flushed_offset = Offset(min(self.flushed_offset, end))
@@ -628,7 +634,7 @@ class Log:
         table = prepared or self._producers.newest_table(self.log_end_offset)
         producer_replay.replay(self._segments, table, self.log_end_offset)
         table.end = self.log_end_offset
-        self._producers.table.restore(table)
+        self.producers.restore(table)
 
     def _limit_recovery(self, offset: int) -> None:
         save_recovery_limit(self._disk, self.directory, Offset(offset))
@@ -708,7 +714,7 @@ class Log:
 
     def expire_producers(self, *, now_ms: TimestampMs, expiration_ms: int) -> int:
         """Remove the idempotent producers that have been idle for `expiration_ms`. Return their number."""
-        return self._producers.table.expire(now_ms=now_ms, expiration_ms=expiration_ms)
+        return self.producers.expire(now_ms=now_ms, expiration_ms=expiration_ms)
 
     def close(self, *, to_be_deleted: bool = False) -> None:
         """Write indexes, epochs and producer state, and close the files. The caller syncs first (`files_to_sync`).

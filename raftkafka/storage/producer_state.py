@@ -17,9 +17,9 @@ one row with last offset -1.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
-from struct import Struct
+from struct import Struct, error
 from typing import Final, NamedTuple
 
 from crc32c import crc32c
@@ -31,7 +31,8 @@ from raftkafka.ports.disk import Disk, File
 from raftkafka.record.header import CONTROL, HEADER_BYTES, TRANSACTIONAL, Buffer
 from raftkafka.record.markers import read_marker
 from raftkafka.replica.aborted import Aborted, AbortedTransactions
-from raftkafka.replica.producers import BATCHES_REMEMBERED, SEQUENCE_MAX, ProducerEntry, ProducerTable, Written
+from raftkafka.replica.producer_entry import HEAD, WRITTEN, with_batch
+from raftkafka.replica.producers import SEQUENCE_MAX, ProducerTable
 from raftkafka.storage.batches import StoredBatch, shape_at
 from raftkafka.storage.segment import NAME_DIGITS, Segment, file_name
 
@@ -64,8 +65,11 @@ def encode(table: ProducerTable) -> bytes:
     pack = _ROW.pack
     rows = [
         pack(producer_id, epoch, sequence, last_offset, last_offset - base_offset, timestamp_ms, marked_by, open_from)
-        for producer_id, (epoch, batches, marked_by, open_from, marked_ms) in table.entries.items()
-        for _, sequence, base_offset, last_offset, timestamp_ms in batches or (Written(-1, -1, -1, -1, marked_ms),)
+        for producer_id, entry in table.packed.items()
+        for epoch, marked_by, open_from, marked_ms in (HEAD.unpack_from(entry),)
+        for _, sequence, base_offset, last_offset, timestamp_ms in (
+            WRITTEN.iter_unpack(entry[HEAD.size :]) if len(entry) > HEAD.size else ((-1, -1, -1, -1, marked_ms),)
+        )
     ]
     content = _COUNT.pack(len(rows)) + b"".join(rows)
     return _HEAD.pack(VERSION, crc32c(content)) + content
@@ -88,17 +92,19 @@ def decode(content: bytes, end: int, *, may_pause: bool = False) -> ProducerTabl
     found = rows(content)
     if found is None:
         return None
-    entries: dict[int, ProducerEntry] = {}
+    entries: dict[int, bytes] = {}
     for producer_id, epoch, sequence, offset, delta, timestamp, marked_by, open_from in (
         sliced(found) if may_pause else found
     ):
         before = entries.pop(producer_id, None)
         if offset < 0:
-            entries[producer_id] = ProducerEntry(epoch, (), marked_by, open_from, timestamp)
+            entries[producer_id] = HEAD.pack(epoch, marked_by, open_from, timestamp)
             continue
-        batch = Written((sequence - delta) & SEQUENCE_MAX, sequence, offset - delta, offset, timestamp)
-        batches = before.batches if before is not None and before.epoch == epoch else ()
-        entries[producer_id] = ProducerEntry(epoch, (*batches[1 - BATCHES_REMEMBERED :], batch), marked_by, open_from)
+        try:
+            batch = WRITTEN.pack((sequence - delta) & SEQUENCE_MAX, sequence, offset - delta, offset, timestamp)
+        except error:
+            return None  # no log has such an offset
+        entries[producer_id] = with_batch(before, epoch, marked_by, open_from, batch)
     return ProducerTable(end, entries.items())
 
 
@@ -160,13 +166,16 @@ class ProducerState:
         self._syncing: dict[int, File] = {}
         """Files are open only during a sync, because many segments may roll between two syncs."""
 
-    def note(self, batches: Sequence[StoredBatch], records: Buffer) -> None:
-        """Apply the appended `batches`, whose bytes are in `records`."""
+    def note(self, records: memoryview, note_ordinary: Callable[[ProducerTable, Buffer], int]) -> None:
+        """Apply appended batches. `note_ordinary` is `Kernels.note`, which has stopped at the first of them."""
         table = self.table
-        for batch in batches:
+        while records:
+            batch = shape_at(records, 0)
+            assert batch is not None
             if batch.producer_id >= 0 and (aborted := note_batch(table, batch, records)) is not None:
                 self.aborted.add(aborted)
-        table.end = batches[-1].last_offset + 1
+            table.end = batch.last_offset + 1
+            records = records[len(records) - note_ordinary(table, records[batch.size :]) :]
 
     # Snapshots
 

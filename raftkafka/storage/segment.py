@@ -6,10 +6,10 @@ loads its indexes on demand. Invariant: `size` is the end of the last whole batc
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from typing import Final
 
-from raftkafka.model.errors import CorruptionError, InvariantViolationError
+from raftkafka.model.errors import CorruptionError
 from raftkafka.model.ids import NO_TIMESTAMP
 from raftkafka.ports.disk import Bytes, Disk, File
 from raftkafka.record.header import HEADER_BYTES
@@ -46,7 +46,6 @@ class Segment:
         "_index_files",
         "_index_interval_bytes",
         "_reserved",
-        "_since_index_bytes",
         "_stem",
         "base_offset",
         "created_ms",
@@ -64,13 +63,15 @@ class Segment:
         "size",
         "syncing_size",
         "time_index",
+        "until_index_bytes",
     )
 
     def __init__(self, disk: Disk, directory: str, base_offset: int, *, index_interval_bytes: int, size: int) -> None:
         self._disk = disk
         self._stem = f"{directory}/{base_offset:0{NAME_DIGITS}d}"
         self._index_interval_bytes = index_interval_bytes
-        self._since_index_bytes = 0
+        self.until_index_bytes = index_interval_bytes
+        """The next batch gets an index entry once this is no longer positive."""
         self.base_offset = base_offset
         self.next_offset = base_offset
         self.size = size
@@ -134,42 +135,36 @@ class Segment:
                 raise CorruptionError(f"{self.path} has {self.file.size} bytes where {self.size} are expected")
         return self.file
 
-    def append(self, records: Bytes, batches: Sequence[StoredBatch], *, now_ms: int, ahead_max_bytes: int) -> None:
-        """Append whole batches and index them. Their positions are relative to `records`.
+    def reserve(self, count: int, ahead_max_bytes: int) -> int:
+        """Prepare for `count` more bytes, and return the size up to which the file needs no further call.
 
         Up to `ahead_max_bytes` are reserved beyond the end of a segment that has grown large.
         """
-        file = self.file or self.opened()
-        start = self.size
-        if file.size != start:
-            raise InvariantViolationError(f"{self.path} has {file.size} bytes, its log counts {start}")
-        end = start + len(records)
+        file, end = self.opened(), self.size + count
         if end > self._reserved:
             self._reserved = end + min(end, ahead_max_bytes)
             file.preallocate(self._reserved)
-        file.append((records,))
-        if start == 0:
-            self.created_ms = now_ms
-            self.first_timestamp = batches[0].max_timestamp
-        self.last_append_ms = now_ms
-        for batch in batches:
-            self.note(batch, start + batch.position)
+        return self._reserved
 
     def note(self, batch: StoredBatch, position: int) -> None:
         """Account for the batch at `position`, the current end, during an append or an index rebuild."""
         if batch.max_timestamp > self.max_timestamp:
             self.note_timestamp(batch)
-        if self._since_index_bytes >= self._index_interval_bytes:
-            assert self.index is not None
-            assert self.time_index is not None
-            self.index.add(batch.last_offset - self.base_offset, position)
-            self.time_index.add(self.max_timestamp, self.max_timestamp_offset - self.base_offset)
-            self._since_index_bytes = 0
-        self._since_index_bytes += batch.size
+        if self.until_index_bytes <= 0:
+            self.until_index_bytes = self.add_index_entry(batch.last_offset, position)
+        self.until_index_bytes -= batch.size
         self.size = position + batch.size
         self.next_offset = batch.last_offset + 1
 
-    def note_first(self, header: bytes) -> None:
+    def add_index_entry(self, last_offset: int, position: int) -> int:
+        """Index the batch at `position`. Return the number of bytes until the next entry."""
+        assert self.index is not None
+        assert self.time_index is not None
+        self.index.add(last_offset - self.base_offset, position)
+        self.time_index.add(self.max_timestamp, self.max_timestamp_offset - self.base_offset)
+        return self._index_interval_bytes
+
+    def note_first(self, header: Bytes) -> None:
         """Read the timestamp of the first batch from the first `HEADER_BYTES` of the file."""
         batch = shape_at(header, 0) if len(header) == HEADER_BYTES else None
         self.first_timestamp = NO_TIMESTAMP if batch is None else batch.max_timestamp
@@ -184,7 +179,7 @@ class Segment:
         """Empty indexes, ready for a rebuild by `note` from the segment's first byte."""
         self.index = OffsetIndex()
         self.time_index = TimeIndex()
-        self._since_index_bytes = 0
+        self.until_index_bytes = self._index_interval_bytes
         self.max_timestamp = NO_TIMESTAMP
         self.max_timestamp_offset = self.base_offset
 
@@ -219,6 +214,11 @@ class Segment:
         return (len(index) + 1) * OFFSET_ENTRY_BYTES > size_max_bytes or (
             len(time_index) + 2
         ) * TIME_ENTRY_BYTES > size_max_bytes
+
+    def index_room_bytes(self, size_max_bytes: int) -> int:
+        """The indexes cannot become full before the segment has grown by this much. It may be negative."""
+        entries = size_max_bytes // TIME_ENTRY_BYTES - 3 - len(self.index or ())
+        return entries * max(self._index_interval_bytes, HEADER_BYTES)
 
     def position_for(self, offset: int) -> tuple[int, int] | None:
         """The start of a search for `offset`: (position, last offset of the batch there or -1 at the first byte).
@@ -292,7 +292,7 @@ class Segment:
             self.index.truncate(next_offset - self.base_offset)
             self.time_index.truncate(next_offset - self.base_offset)
             last = self.index.last
-            self._since_index_bytes = size - (last[1] if last is not None else 0)
+            self.until_index_bytes = self._index_interval_bytes - size + (last[1] if last is not None else 0)
             newest, relative = self.time_index.last or (NO_TIMESTAMP, 0)
             self.max_timestamp, self.max_timestamp_offset = newest, self.base_offset + relative
         self.size = size

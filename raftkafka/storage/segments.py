@@ -16,10 +16,11 @@ from typing import Final
 
 from crc32c import crc32c
 
-from raftkafka.model.errors import DiskFullError
+from raftkafka.model.errors import DiskFullError, InvariantViolationError
 from raftkafka.ports.disk import Bytes, Disk, File
-from raftkafka.storage import lookup, swap
-from raftkafka.storage.batches import StoredBatch
+from raftkafka.record.header import HEADER_BYTES
+from raftkafka.storage import kernels, lookup, swap
+from raftkafka.storage.appending import Appended
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.index import RELATIVE_MAX
 from raftkafka.storage.open_segments import OpenSegments
@@ -58,10 +59,14 @@ class Segments:
         """Called with the active segment before it is rolled."""
         self.sparse = sparse
         """Compaction may have removed batches: offsets increase from batch to batch but need not be consecutive."""
+        self._index = kernels.chosen().index
+        self._size_max = self._timestamp_max = self._offset_max = 0
+        """An append within these limits needs neither a roll nor more space. Any other change resets `_size_max`."""
 
     def reconfigure(self, config: LogConfig) -> None:
         """Use `config` for new segments."""
         self._config = config
+        self._size_max = 0
 
     def __len__(self) -> int:
         return len(self._segments)
@@ -101,26 +106,51 @@ class Segments:
 
     # Appending
 
-    def append(self, records: Bytes, batches: Sequence[StoredBatch], *, now_ms: int) -> None:
-        """Append with one write, to a new segment when the active one is full or old.
+    def append(self, records: Bytes, batches: Appended, now_ms: int) -> None:
+        """Append `batches`, whose bytes are `records`, with one write. Roll first if the active segment is full or old.
 
         Raises:
             DiskFullError, StorageError: nothing was appended.
         """
         active = self.active
-        if active.size and self._must_roll(active, len(records), batches, now_ms):
-            active = self.roll()
-        active.append(records, batches, now_ms=now_ms, ahead_max_bytes=self._config.preallocate_bytes)
+        if (
+            active.size + batches.bytes > self._size_max
+            or batches.max_timestamp > self._timestamp_max
+            or batches.last_offset > self._offset_max
+        ):
+            active = self._make_room(batches, now_ms)
+        file = active.file or active.opened()
+        if file.size != active.size:
+            raise InvariantViolationError(f"{active.path} has {file.size} bytes, its log counts {active.size}")
+        file.append((records,))
+        if not active.size:
+            active.created_ms = now_ms
+            active.note_first(records[:HEADER_BYTES])
+        active.last_append_ms = now_ms
+        self._index(active, records)
         if not self._dirty or self._dirty[-1] is not active:
             self._dirty.append(active)
 
-    def _must_roll(self, active: Segment, size: int, batches: Sequence[StoredBatch], now_ms: int) -> bool:
+    def _make_room(self, batches: Appended, now_ms: int) -> Segment:
+        """Return the segment for `batches`, and set the limits within which later appends need not come here."""
+        active, config = self.active, self._config
+        self._size_max = 0
+        if active.size and self._must_roll(active, batches, now_ms):
+            active = self.roll()
+        reserved = active.reserve(batches.bytes, config.preallocate_bytes)
+        if active.size and active.first_timestamp is not None and active.first_timestamp >= 0:
+            indexed = active.size + active.index_room_bytes(config.index_size_max_bytes)
+            self._size_max = min(config.segment_bytes, reserved, indexed)
+            self._timestamp_max = active.first_timestamp + config.roll_ms - self._jitter_ms(active)
+            self._offset_max = active.base_offset + RELATIVE_MAX
+        return active
+
+    def _must_roll(self, active: Segment, batches: Appended, now_ms: int) -> bool:
         config = self._config
         return (
-            active.size + size > config.segment_bytes
-            or _span_ms(active, batches, now_ms)
-            > (config.roll_ms - self._jitter_ms(active) if config.segment_jitter_ms else config.roll_ms)
-            or batches[-1].last_offset - active.base_offset > RELATIVE_MAX
+            active.size + batches.bytes > config.segment_bytes
+            or _span_ms(active, batches.max_timestamp, now_ms) > config.roll_ms - self._jitter_ms(active)
+            or batches.last_offset - active.base_offset > RELATIVE_MAX
             or active.index_is_full(config.index_size_max_bytes)
         )
 
@@ -137,7 +167,7 @@ class Segments:
             self._disk, self._directory, old.next_offset, index_interval_bytes=self._config.index_interval_bytes
         )
         self._segments.append(new)
-        self.active = new
+        self.active, self._size_max = new, 0
         try:
             old.seal()
         except DiskFullError:
@@ -192,13 +222,14 @@ class Segments:
                 self._remove(self._segments.pop())
             self._disk.sync_dir(self._directory)
         self._forget(segment)
-        self.active = segment
+        self.active, self._size_max = segment, 0
         lookup.cut(segment, position, next_offset)
         if segment not in self._dirty:
             self._dirty.append(segment)
 
     def begin_anew(self, base_offset: int) -> None:
         """Remove all segments and go on with an empty one at `base_offset`."""
+        self._size_max = 0
         while self._segments:
             self._remove(self._segments.pop())
         self._disk.sync_dir(self._directory)
@@ -248,8 +279,8 @@ class Segments:
         self._open_segments.forget(segment)
 
 
-def _span_ms(active: Segment, batches: Sequence[StoredBatch], now_ms: int) -> int:
-    """The time between the first batch of `active` and the newest of `batches`, by record timestamps (KIP-33).
+def _span_ms(active: Segment, newest_ms: int, now_ms: int) -> int:
+    """The time between the first batch of `active` and `newest_ms`, by record timestamps (KIP-33).
 
     This keeps old and new records in separate segments, regardless of send times and restarts. If the first batch has
     no timestamp, the broker's clock is used.
@@ -259,8 +290,7 @@ def _span_ms(active: Segment, batches: Sequence[StoredBatch], now_ms: int) -> in
         first = lookup.first_timestamp(active)
     if first < 0:
         return now_ms - active.created_ms
-    newest = batches[0].max_timestamp if len(batches) == 1 else max([batch.max_timestamp for batch in batches])
-    return newest - first
+    return newest_ms - first
 
 
 def _base_offset(segment: Segment) -> int:

@@ -6,7 +6,7 @@ under `log.flush.policy=group` means synced on every in-sync replica (I1).
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Final
 
 from raftkafka.broker.handlers.produce_checks import CheckedPartition, CheckingProduce
@@ -21,7 +21,7 @@ from raftkafka.model.api.produce import Produce, ProducePartition, ProducePartit
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import TopicIdPartition
-from raftkafka.model.slices import sliced_rows
+from raftkafka.model.slices import FEW_ROWS, sliced, sliced_rows
 from raftkafka.ports.clock import Clock
 
 ALL: Final = -1
@@ -36,7 +36,7 @@ class ProduceHandler:
         clock: Clock,
         has_lease: Callable[[], bool],
     ) -> None:
-        self._replicas = replicas
+        self._find = replicas.find
         self._store = store
         self._clock = clock
         self._has_lease = has_lease
@@ -58,51 +58,59 @@ class ProduceHandler:
                 )
             )
         responses: list[ProducePartitionResponse] = []
-        pending = None
-        for position, wanted in enumerate(sliced_rows(request.partitions)):
-            try:
-                partition = self._replicas.require(wanted.topic_id, wanted.partition)
-                responses.append(self._append(partition, wanted, acks))
-            except ApiError as error:
-                responses.append(self._refusal(TopicIdPartition(wanted.topic_id, wanted.partition), error))
-                continue
-            if acks == ALL and partition.high_watermark < partition.log.log_end_offset:
-                # Before the next mark: during a pause the batch may be committed, or truncated by a new leader.
-                pending = pending or PendingProduce(responses, self._waiting)
-                pending.await_commit(partition, position, partition.log.log_end_offset)
-        if acks == 0:
+        rows = request.partitions
+        if len(rows) <= FEW_ROWS:
+            pending = self._append(rows, acks == ALL, responses, None)
+        else:
+            pending = None
+            for at in sliced(range(0, len(rows), FEW_ROWS)):
+                pending = self._append(rows[at : at + FEW_ROWS], acks == ALL, responses, pending)
+        if not acks:
             context.unanswered = next((each.error_code for each in responses if each.error_code), ErrorCode.NONE)
             return None
         if pending is None:
             return ProduceResponse(partitions=tuple(responses))
         return pending.start(max(0, request.timeout_ms) / 1000)
 
-    def _append(self, partition: Partition, wanted: ProducePartition, acks: int) -> ProducePartitionResponse:
-        if not self._has_lease():
-            raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker has lost touch with the controller")
-        if partition.is_internal:
-            # Only the coordinator may write here, because its state must match the log.
-            raise ApiError(ErrorCode.INVALID_TOPIC_EXCEPTION, f"Cannot append to internal topic {partition.topic}")
-        headers = None
-        if type(wanted) is CheckedPartition:
-            if isinstance(wanted.verdict, ApiError):
-                partition.check_leader(wanted.leader_epoch)
-                raise ApiError(wanted.verdict.code, wanted.verdict.message)
-            headers = wanted.verdict
-        appended = partition.append(
-            wanted.records,
-            epoch=wanted.leader_epoch,
-            needs_isr=acks == ALL,
-            now_ms=self._clock.now_ms(),
-            headers=headers,
-        )
-        return ProducePartitionResponse(
-            topic_id=wanted.topic_id,
-            partition=wanted.partition,
-            base_offset=appended.first_offset,
-            log_append_time_ms=appended.log_append_time_ms,
-            log_start_offset=partition.log.log_start_offset,
-        )
+    def _append(
+        self,
+        rows: Sequence[ProducePartition],
+        needs_isr: bool,
+        responses: list[ProducePartitionResponse],
+        pending: PendingProduce | None,
+    ) -> PendingProduce | None:
+        """Append a few rows without a pause, so that one look at the lease and at the clock serves them all."""
+        has_lease, now_ms, find = self._has_lease(), self._clock.now_ms(), self._find
+        for wanted in rows:
+            partition = find((wanted.topic_id, wanted.partition))
+            try:
+                if partition is None or not has_lease or partition.is_internal:
+                    raise _not_writable(partition, has_lease=has_lease)
+                is_checked = False
+                if type(wanted) is CheckedPartition:
+                    if isinstance(wanted.verdict, ApiError):
+                        partition.check_leader(wanted.leader_epoch)
+                        raise ApiError(wanted.verdict.code, wanted.verdict.message)
+                    is_checked = True
+                appended = partition.append(wanted.records, wanted.leader_epoch, needs_isr, now_ms, is_checked)
+            except ApiError as error:
+                responses.append(self._refusal(TopicIdPartition(wanted.topic_id, wanted.partition), error))
+                continue
+            log = partition.log
+            if needs_isr and partition.high_watermark < log.log_end_offset:
+                # Before the next mark: during a pause the batch may be committed, or truncated by a new leader.
+                pending = pending or PendingProduce(responses, self._waiting)
+                pending.await_commit(partition, len(responses), log.log_end_offset)
+            responses.append(
+                ProducePartitionResponse(
+                    topic_id=wanted.topic_id,
+                    partition=wanted.partition,
+                    base_offset=appended.first_offset,
+                    log_append_time_ms=appended.log_append_time_ms,
+                    log_start_offset=log.log_start_offset,
+                )
+            )
+        return pending
 
     def _refusal(self, key: TopicIdPartition, error: ApiError) -> ProducePartitionResponse:
         """The error, with the leader as the image knows it when the client asked the wrong broker (KIP-951)."""
@@ -123,6 +131,15 @@ class ProduceHandler:
             current_leader=state.leader,
             current_leader_epoch=state.leader_epoch,
         )
+
+
+def _not_writable(partition: Partition | None, *, has_lease: bool) -> ApiError:
+    if partition is None:
+        return ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    if not has_lease:
+        return ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker has lost touch with the controller")
+    # Only the coordinator may write here, because its state must match the log.
+    return ApiError(ErrorCode.INVALID_TOPIC_EXCEPTION, f"Cannot append to internal topic {partition.topic}")
 
 
 def routes(services: Services) -> Routes:

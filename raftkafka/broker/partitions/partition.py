@@ -32,7 +32,6 @@ from raftkafka.model.ids import (
 from raftkafka.model.settings.values import FlushPolicy
 from raftkafka.model.topics import INTERNAL_TOPICS
 from raftkafka.ports.disk import File
-from raftkafka.record.header import BatchHeader
 from raftkafka.record.layout import RecordFields
 from raftkafka.record.markers import Marker
 from raftkafka.replica.leader import LeaderState
@@ -291,26 +290,24 @@ class Partition:
     # Leading
 
     def append(
-        self,
-        records: memoryview,
-        *,
-        epoch: LeaderEpoch,
-        needs_isr: bool,
-        now_ms: TimestampMs,
-        headers: list[BatchHeader] | None = None,
+        self, records: memoryview, epoch: LeaderEpoch, needs_isr: bool, now_ms: TimestampMs, is_checked: bool = False
     ) -> Appended:
         """Append a producer's batches; the view is stamped in place and not needed afterwards.
 
         Duplicates from an idempotent producer are not appended; the result has their original offsets and 0 `bytes`.
-        For `headers`, see `Log.append_as_leader`.
+        For `is_checked`, see `Log.append_as_leader`.
 
         Raises:
             ApiError: refused, nothing was appended.
         """
-        self._check_append(epoch, needs_isr=needs_isr)
-        return self._append(
-            lambda: self.log.append_as_leader(records, leader_epoch=self.leader_epoch, now_ms=now_ms, headers=headers)
-        )
+        leader = self.leader
+        if leader is None or not leader.can_commit or epoch != NO_EPOCH or self.offline is not None:
+            self._check_append(epoch, needs_isr=needs_isr)
+        try:
+            appended = self.log.append_as_leader(records, self.leader_epoch, now_ms, is_checked)
+        except StorageError as error:
+            raise self._write_failed(error) from error
+        return self._announce(appended)
 
     def append_in_transaction(
         self, records: Sequence[RecordFields], producer: tuple[int, int], *, epoch: LeaderEpoch, now_ms: TimestampMs
@@ -364,12 +361,19 @@ class Partition:
     def _append(self, write: Callable[[], Appended]) -> Appended:
         try:
             appended = write()
-        except DiskFullError as error:
-            self.disk_is_full(error)
-            raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(error)) from error
         except StorageError as error:
+            raise self._write_failed(error) from error
+        return self._announce(appended)
+
+    def _write_failed(self, error: StorageError) -> ApiError:
+        if isinstance(error, DiskFullError):
+            self.disk_is_full(error)
+        else:
             self.device_failed(error)
-            raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(error)) from error
+        return ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(error))
+
+    def _announce(self, appended: Appended) -> Appended:
+        """Tell the flusher, the followers and the high watermark about an append."""
         if not appended.bytes:
             return appended
         counters = self.counters

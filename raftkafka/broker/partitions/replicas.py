@@ -5,7 +5,7 @@ Layer 3.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, cast
 
 from raftkafka.broker.logs.disk_space import DiskSpace
@@ -21,6 +21,8 @@ class ReplicaTable:
     def __init__(self) -> None:
         # A TopicPartition equals the plain tuple, which is ten times faster to build for a look-up.
         self._partitions: dict[tuple[TopicId, PartitionIndex], Partition] = {}
+        self.find: Callable[[tuple[TopicId, PartitionIndex]], Partition | None] = self._partitions.get
+        """As `get`, without the cost of a Python call."""
         self._spaces: set[DiskSpace] = set()
         self._offline: dict[TopicIdPartition, None] = {}
 

@@ -88,8 +88,8 @@ class TransactionalProduce:
         found: dict[tuple[int, int], dict[int, Partition]] = {}
         for at, partition, header in self._transactional(request):
             producer = header.producer_id, header.producer_epoch
-            known = partition.log.producers.entries.get(header.producer_id)
-            if known is not None and header.producer_epoch < known.epoch:
+            known = partition.log.producers.epoch_of(header.producer_id)
+            if known is not None and header.producer_epoch < known:
                 continue  # the log refuses it, so it must not open a transaction
             if not partition.log.producers.is_open(*producer):
                 # A client that lets the leader add partitions has a new epoch in each transaction, which begins with 0.

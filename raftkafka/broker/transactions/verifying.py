@@ -62,7 +62,7 @@ class Verifier:
                 return ErrorCode.NOT_LEADER_OR_FOLLOWER
             if code is not _NONE:
                 return code if adds and code is _BUSY else _TOLD.get(code, code)
-            if all(each.log.producers.entries.get(producer_id) is was for each, was in before.items()):
+            if all(each.log.producers.packed.get(producer_id) is was for each, was in before.items()):
                 for each in closed:
                     each.log.producers.allow(producer_id, epoch)
                 return _NONE
@@ -98,7 +98,7 @@ class Verifier:
 def _closed(partitions: Sequence[Partition], producer: tuple[int, int]) -> dict[Partition, object]:
     """The partitions in which the transaction is not open yet, each with what it knows about the producer."""
     return {
-        each: each.log.producers.entries.get(producer[0])
+        each: each.log.producers.packed.get(producer[0])
         for each in sliced_rows(partitions)
         if not each.log.producers.is_open(*producer)
     }

@@ -6,7 +6,8 @@ from typing import Any, Final
 
 from raftkafka.model.ids import LeaderEpoch, Offset
 from raftkafka.replica.epochs import EpochEntry, EpochHistory
-from raftkafka.replica.producers import ProducerEntry, ProducerTable, Written
+from raftkafka.replica.producer_entry import ProducerEntry, Written, pack
+from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage import checkpoint, producer_state
 from tests.compatibility.formats.kinds import Format
 
@@ -30,7 +31,7 @@ def _producers() -> dict[str, Any]:
 def _read_producers(content: bytes, _: Any) -> Any:
     table = producer_state.decode(content, _LOG_END)
     assert table is not None, "the snapshot is refused"
-    return table.entries
+    return dict(table.entries)
 
 
 FORMATS: Final = (
@@ -62,7 +63,9 @@ FORMATS: Final = (
         head="Producer snapshots of a log (*.snapshot)",
         effect="records that a producer sends again after an upgrade are stored twice",
         more=_producers,
-        write=lambda entries: producer_state.encode(ProducerTable(_LOG_END, entries.items())),
+        write=lambda entries: producer_state.encode(
+            ProducerTable(_LOG_END, zip(entries, map(pack, entries.values()), strict=True))
+        ),
         read=_read_producers,
         names={"ProducerEntry": ProducerEntry, "Written": Written},
     ),

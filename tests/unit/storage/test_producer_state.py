@@ -125,7 +125,7 @@ async def test_a_clean_start_reads_no_log_for_what_the_snapshot_tells(logs, disk
     await logs.flush(log, disk)
     log.close()
     path = f"{logs.PATH}/{9:020d}.snapshot"
-    other = ProducerTable(9, [(77, log.producers.entries[1])])
+    other = ProducerTable(9, [(77, log.producers.packed[1])])
     disk.write_atomic(path, encode(other))
     assert list((await logs.open(disk, clean=True)).producers.entries) == [77]
 

@@ -289,12 +289,12 @@ async def test_the_fate_of_a_batch_during_a_pause_reaches_the_response(world, sh
 
     expected = ErrorCode.NONE if is_committed else ErrorCode.NOT_LEADER_OR_FOLLOWER
     handler = ProduceHandler(replicas=world.replicas, store=world.store, clock=world.clock, has_lease=lambda: True)
-    request = Produce(acks=-1, timeout_ms=1_000, partitions=(row, *[unknown] * FEW_ROWS))
+    request = Produce(acks=-1, timeout_ms=1_000, partitions=(row, *[unknown] * 3 * FEW_ROWS))
     context = contextvars.copy_context()
     context.run(PAUSE.set, at_mark)
     response = context.run(handler, RequestContext(listener="", client_address=""), request)
     assert response.partitions[0].error_code is expected
-    assert len(marks) > FEW_ROWS
+    assert len(marks) > 3
 
 
 async def test_each_waiting_request_times_out_at_its_own_deadline(world, shared):

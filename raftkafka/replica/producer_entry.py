@@ -1,0 +1,113 @@
+"""What a partition knows about one idempotent producer, as a value and packed into bytes.
+
+Layer 1, pure. A table keeps its entries packed: each batch then makes one small object, which the collector does not
+track and which `storage/_appending.h` can read and write. The packed form never leaves the process.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from itertools import starmap
+from struct import Struct
+from typing import Final, NamedTuple
+
+BATCHES_REMEMBERED: Final = 5
+"""Kafka's NUM_BATCHES_TO_RETAIN: the most batches that an idempotent producer may have in flight."""
+
+HEAD: Final = Struct("=iiqq")
+"""Epoch, coordinator epoch, `open_from` and `marked_ms`. The batches follow, oldest first."""
+WRITTEN: Final = Struct("=iiqqq")
+
+_HEAD_BYTES: Final = HEAD.size
+_KEPT_BYTES: Final = (BATCHES_REMEMBERED - 1) * WRITTEN.size
+
+
+class Written(NamedTuple):
+    """A producer's batch in the log. `timestamp_ms` is its largest timestamp."""
+
+    base_sequence: int
+    last_sequence: int
+    base_offset: int
+    last_offset: int
+    timestamp_ms: int
+
+
+class ProducerEntry(NamedTuple):
+    """`batches` holds up to five batches of `epoch`, oldest first. It is empty if only a marker has this epoch.
+
+    `coordinator_epoch` is that of the newest marker, and `marked_ms` is its time unless a batch has followed. `open_from`
+    is the first offset of the open transaction. Each is -1 if absent.
+    """
+
+    epoch: int
+    batches: tuple[Written, ...]
+    coordinator_epoch: int = -1
+    open_from: int = -1
+    marked_ms: int = -1
+
+    @property
+    def last_sequence(self) -> int:
+        return self.batches[-1].last_sequence if self.batches else -1
+
+    @property
+    def last_offset(self) -> int:
+        return self.batches[-1].last_offset if self.batches else -1
+
+    @property
+    def timestamp_ms(self) -> int:
+        return max(self.batches[-1].timestamp_ms, self.marked_ms) if self.batches else self.marked_ms
+
+
+def pack(entry: ProducerEntry) -> bytes:
+    head = HEAD.pack(entry.epoch, entry.coordinator_epoch, entry.open_from, entry.marked_ms)
+    return head + b"".join(starmap(WRITTEN.pack, entry.batches))
+
+
+def unpack(packed: bytes) -> ProducerEntry:
+    epoch, coordinator_epoch, open_from, marked_ms = HEAD.unpack_from(packed)
+    batches = tuple(map(Written._make, WRITTEN.iter_unpack(packed[_HEAD_BYTES:])))
+    return ProducerEntry(epoch, batches, coordinator_epoch, open_from, marked_ms)
+
+
+def open_from_of(packed: bytes) -> int:
+    open_from: int = HEAD.unpack_from(packed)[2]
+    return open_from
+
+
+def newest_of(packed: bytes) -> tuple[int, ...] | None:
+    """The fields of the entry's last `Written`, if it has one."""
+    return WRITTEN.unpack_from(packed, -WRITTEN.size) if len(packed) > _HEAD_BYTES else None
+
+
+def batches_of(packed: bytes | None, epoch: int) -> bytes:
+    """The packed batches of the entry, unless it has another epoch."""
+    return b"" if packed is None or HEAD.unpack_from(packed)[0] != epoch else packed[_HEAD_BYTES:]
+
+
+def with_batch(before: bytes | None, epoch: int, coordinator_epoch: int, open_from: int, written: bytes) -> bytes:
+    """The entry that follows `before` when the packed batch `written` is its newest."""
+    return HEAD.pack(epoch, coordinator_epoch, open_from, -1) + batches_of(before, epoch)[-_KEPT_BYTES:] + written
+
+
+class Entries(Mapping[int, ProducerEntry]):
+    """A read-only view of packed entries, by producer id. It unpacks an entry on each access."""
+
+    __slots__ = ("_packed",)
+
+    def __init__(self, packed: dict[int, bytes]) -> None:
+        self._packed = packed
+
+    def __getitem__(self, producer_id: int) -> ProducerEntry:
+        return unpack(self._packed[producer_id])
+
+    def __iter__(self) -> Iterator[int]:
+        return iter(self._packed)
+
+    def __len__(self) -> int:
+        return len(self._packed)
+
+    def __repr__(self) -> str:
+        return repr(dict(self))
+
+    def copy(self) -> Entries:
+        return Entries(self._packed.copy())

@@ -1,0 +1,75 @@
+"""The work of an append that is done for each batch: compiled (`_appending.c`), or in Python.
+
+Layer 2. The compiled functions handle only the ordinary case, a whole run of batches in one call. The Python code of
+`appending.py` and `ProducerTable` handles every case, gives the same results and is the only source of errors.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from raftkafka.model.api.produce import ProducePartition
+from raftkafka.model.frozen import frozen
+from raftkafka.model.interpreter import require_suitable
+from raftkafka.ports.disk import Bytes
+from raftkafka.record.compiled import COMPILED
+from raftkafka.storage.appending import Appended
+from raftkafka.storage.batches import walk
+
+if TYPE_CHECKING:
+    from raftkafka.replica.producers import ProducerTable
+    from raftkafka.storage.segment import Segment
+
+
+@frozen
+class Kernels:
+    """The functions that a log calls for an append."""
+
+    admit: Callable[[memoryview, tuple[int, ...], bool, int, dict[int, bytes], int, int], Appended | None]
+    """(batch, `LogConfig.batch_limits`, is_checked, now_ms, `ProducerTable.packed`, offset, leader_epoch): check and
+    stamp one batch that needs no correction and is the next of its producer, if it has one. None changes nothing.
+    """
+    admit_fetched: Callable[[Bytes, int, int], Appended | None]
+    """(records, offset, leader_epoch): as `check_fetched`, or None unless all batches are valid and have this epoch."""
+    index: Callable[[Segment, Bytes], None]
+    """Account for whole batches that were written at the end of the segment."""
+    note: Callable[[ProducerTable, Bytes], int]
+    """Apply batches to the table until one needs more than a new `Written`. Return the number of bytes that remain."""
+    plain_rows: Callable[[tuple[ProducePartition, ...], int, int], int]
+    """(rows, unusual_attributes, heavy_bytes): a number of leading rows that each hold one batch with base offset 0, none
+    of these attributes and fewer bytes.
+    """
+
+
+def _index(segment: Segment, records: Bytes) -> None:
+    for batch in walk(records):
+        segment.note(batch, segment.size)
+
+
+IN_PYTHON: Final = Kernels(
+    admit=lambda *_: None,
+    admit_fetched=lambda *_: None,
+    index=_index,
+    note=lambda _, records: len(records),
+    plain_rows=lambda *_: 0,
+)
+
+try:
+    require_suitable()
+    from raftkafka.storage import _appending
+
+    FASTEST = Kernels(
+        admit=partial(_appending.admit, Appended),
+        admit_fetched=partial(_appending.admit_fetched, Appended),
+        index=_appending.index,
+        note=_appending.note,
+        plain_rows=_appending.plain_rows,
+    )
+except ImportError:  # the module was not compiled for this interpreter
+    FASTEST = IN_PYTHON
+
+
+def chosen() -> Kernels:
+    return FASTEST if COMPILED.get() else IN_PYTHON

@@ -1,0 +1,166 @@
+"""A log with the compiled kernels does exactly what one with the Python code does."""
+
+import asyncio
+import contextvars
+from random import Random
+
+import pytest
+from crc32c import crc32c
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from raftkafka.model.api.produce import ProducePartition
+from raftkafka.model.errors import ApiError
+from raftkafka.record.build import encode_records
+from raftkafka.record.compiled import COMPILED
+from raftkafka.record.header import CRC_START, TRANSACTIONAL, set_attributes, stamp
+from raftkafka.record.markers import Marker, encode_marker
+from raftkafka.record.produced import check_produced
+from raftkafka.replica import producers
+from raftkafka.replica.producers import SEQUENCE_MAX
+from raftkafka.storage.kernels import FASTEST, IN_PYTHON
+from tests.example_counts import examples
+
+pytestmark = pytest.mark.skipif(FASTEST is IN_PYTHON, reason="no compiler was there")
+
+NOW_MS = 1_000
+CONFIGS = st.fixed_dictionaries(
+    {},
+    optional={
+        "segment_bytes": st.sampled_from([150, 2_000]),
+        "segment_ms": st.just(300),
+        "segment_jitter_ms": st.just(100),
+        "index_interval_bytes": st.sampled_from([0, 200]),
+        "index_size_max_bytes": st.sampled_from([48, 120]),
+        "message_max_bytes": st.just(130),
+        "timestamp_before_max_ms": st.just(400),
+        "timestamp_after_max_ms": st.just(400),
+        "cleanup_policy": st.just("compact"),
+        "timestamp_type": st.sampled_from(["CreateTime", "CreateTime", "LogAppendTime"]),
+        "repacks_by": st.sampled_from([0, 0, 1]),
+    },
+)
+
+
+def random_batch(rng, table):
+    """Mostly the next batch of one of three producers."""
+    producer_id = rng.randrange(-1, 3)
+    known = table.entries.get(producer_id)
+    epoch, sequence = (0, SEQUENCE_MAX - 5) if known is None else (known.epoch, known.last_sequence + 1)
+    if rng.random() < 0.1:
+        epoch, sequence = rng.choice([(epoch + 1, 0), (max(0, epoch - 1), sequence), (epoch, sequence - 1)])
+    base_ms = -1 if rng.random() < 0.05 else rng.randrange(550, 1_450)
+    records = [
+        (None if rng.random() < 0.05 else b"k", bytes(rng.randrange(30)), base_ms + at * (base_ms > 0), ())
+        for at in range(rng.randint(1, 3))
+    ]
+    numbered = {"producer_id": producer_id, "producer_epoch": epoch, "base_sequence": sequence & SEQUENCE_MAX}
+    batch = encode_records(records, **(numbered if producer_id >= 0 else {}))
+    if rng.random() < (0.9 if table.has_open(producer_id) else 0.1):
+        set_attributes(batch, 0, TRANSACTIONAL)
+    return batch
+
+
+def damage(rng, batch):
+    batch[rng.randrange(len(batch))] ^= 1 << rng.randrange(8)
+    if rng.random() < 0.7:
+        batch[17:CRC_START] = crc32c(batch[CRC_START:]).to_bytes(4, "big")
+
+
+def random_run(rng, log):
+    """What a leader might send, with markers, gaps and new epochs."""
+    run, offset, epoch = bytearray(), log.log_end_offset, max(0, log.epochs.latest)
+    for _ in range(rng.choice([1, 3, 12])):
+        batch = random_batch(rng, log.producers)
+        if rng.random() < 0.1:
+            marker = Marker(commits=rng.random() < 0.5, coordinator_epoch=0)
+            batch = encode_marker(marker, producer_id=rng.randrange(3), producer_epoch=0, timestamp_ms=NOW_MS)
+        offset += rng.random() < 0.03
+        epoch += rng.random() < 0.03
+        stamp(batch, 0, offset, epoch)
+        offset += int.from_bytes(batch[23:27], "big") + 1
+        run += batch
+    if rng.random() < 0.1:
+        run[rng.randrange(len(run))] ^= 1 << rng.randrange(2)
+    return bytes(run[: -1 if rng.random() < 0.03 else None])
+
+
+def step(rng, log):
+    choice = rng.random()
+    if choice < 0.03:
+        return log.truncate_to(max(0, log.log_end_offset - rng.randrange(12)))
+    if choice < 0.3:
+        return log.append_as_follower(random_run(rng, log), now_ms=NOW_MS)
+    batch, is_checked = memoryview(random_batch(rng, log.producers)), rng.random() < 0.2
+    if rng.random() < 0.15:
+        damage(rng, batch)
+    if is_checked:
+        batch, _ = check_produced(batch, log.config, NOW_MS)
+    log.producers.allow(rng.randrange(3), 0)
+    return log.append_as_leader(batch, max(0, log.epochs.latest) + (choice > 0.97), NOW_MS, is_checked)
+
+
+def state(log):
+    table = log.producers
+    segments = [
+        (
+            (each.base_offset, each.next_offset, each.size, each.until_index_bytes, each.first_timestamp),
+            (each.max_timestamp, each.max_timestamp_offset, each.created_ms, each.last_append_ms),
+            each.index is not None and (each.index.encode(), each.time_index.encode()),
+        )
+        for each in log._segments
+    ]
+    active = log._segments.active
+    return (
+        (log.log_end_offset, log.epochs.entries(), log._segments.sparse, log.aborted.between(0, 1 << 62)),
+        (table.end, [*table.packed.items()], [*table.undo], table.until_checkpoint, table._checkpoints, table._open),
+        (segments, active.opened().read(0, active.size)),
+    )
+
+
+def outcome(rng, log):
+    try:
+        result = step(rng, log)
+    except ApiError as error:
+        result = error.code, error.message
+    return result, state(log)
+
+
+@settings(max_examples=examples(300))
+@given(CONFIGS, st.integers(0, 1 << 30))
+def test_both_logs_answer_and_store_the_same(logs, config, seed):
+    def opened(is_compiled):
+        COMPILED.set(is_compiled)
+        return asyncio.run(logs.open(logs.disk(), **config))
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(producers, "CHECKPOINT_BATCHES_MIN", 7)
+        compiled, plain = (contextvars.copy_context().run(opened, each) for each in (True, False))
+        assert (compiled._kernels, plain._kernels) == (FASTEST, IN_PYTHON)
+        one, other = Random(seed), Random(seed)
+        for _ in range(50):
+            plain._segments._size_max = 0  # this log also examines every append for a roll
+            assert outcome(one, compiled) == outcome(other, plain)
+
+
+async def test_ordinary_batches_need_no_python_code(logs, disk):
+    def numbered(sequence):
+        return encode_records([(None, b"v", NOW_MS, ())], producer_id=1, producer_epoch=0, base_sequence=sequence)
+
+    log = await logs.open(disk)
+    log.append_as_leader(memoryview(numbered(0)), 0, NOW_MS)
+    batch = memoryview(numbered(1))
+    admitted = FASTEST.admit(batch, log.config.batch_limits, False, NOW_MS, log.producers.packed, 1, 0)
+    assert (admitted.first_offset, admitted.bytes) == (1, len(batch))
+    assert FASTEST.admit_fetched(batch, 1, 0) == admitted
+    assert FASTEST.note(log.producers, batch) == 0
+
+
+def test_plain_rows_end_at_the_first_unusual_one(logs):
+    plain, moved, transactional = (logs.batch(b"v") for _ in range(3))
+    stamp(moved, 0, 1, 0)
+    set_attributes(transactional, 0, TRANSACTIONAL)
+    doubled, heavy = memoryview(bytes(plain) * 2), logs.batch(bytes(200))
+    for unusual in (moved, transactional, doubled, heavy, plain[:-1], plain[:0]):
+        rows = [ProducePartition(topic_id=b"", partition=0, records=each) for each in (plain, plain, unusual, plain)]
+        assert FASTEST.plain_rows(tuple(rows), TRANSACTIONAL, 200) == 2
