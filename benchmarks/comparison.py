@@ -17,7 +17,8 @@ from typing import Final, NamedTuple
 
 from benchmarks.figures import Figure, rounded
 from benchmarks.load.brokers import Brokers, apache_kafka, raftkafka
-from benchmarks.load.generator import preheat
+from benchmarks.load.control import Control
+from benchmarks.load.generator import Load
 from benchmarks.load.workloads import SHAPES, Variant
 from benchmarks.processes import compiler_s, cpu_s
 from benchmarks.warming import WarmUp, warm
@@ -58,7 +59,10 @@ def both_brokers(directory: Path, *, tls: bool = False) -> Iterator[tuple[Broker
     variant = Variant(tls=tls)
     with apache_kafka(1, directory, _JOINS_AT_ONCE) as kafka, raftkafka(variant, directory, _JOINS_AT_ONCE) as ours:
         theirs = kafka.for_variant(variant)
-        preheat(theirs, SHAPES["single"])
+        with Control(theirs.ports, theirs.authority) as control:
+            load = Load(theirs, control, SHAPES["single"]._replace(connections=8), variant.codec)
+            load.warm_up(produce_s=1.5, fetch_s=0.5)
+            load.delete_topic()
         yield _broker(ours), _broker(theirs)
 
 

@@ -1,11 +1,16 @@
-"""What Linux knows about the processor time and the memory of other processes."""
+"""The processor time, memory and priorities of other processes, on Linux."""
 
 from __future__ import annotations
 
 import os
 import time
-from contextlib import suppress
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from pathlib import Path
+from typing import Final
+
+_NICE_MIN: Final = -20
+_NICE_GAP: Final = 15
 
 
 def cpu_s(pid: int) -> float:
@@ -16,11 +21,42 @@ def cpu_s(pid: int) -> float:
 def compiler_s(pid: int) -> float:
     """The processor time of a JVM's just-in-time compilers; 0 for another program."""
     total_ns = 0
-    for thread in Path(f"/proc/{pid}/task").iterdir():
+    for thread, is_compiler in _threads(pid):
         with suppress(FileNotFoundError, ProcessLookupError):  # the thread has ended
-            if "CompilerThre" in (thread / "comm").read_text():
-                total_ns += int((thread / "schedstat").read_text().split()[0])
+            total_ns += int((thread / "schedstat").read_text().split()[0]) if is_compiler else 0
     return total_ns / 1e9
+
+
+@contextmanager
+def compilers_first(pids: Sequence[int]) -> Iterator[None]:
+    """Let the compilers of these JVMs run before their other threads, if this process may raise priorities.
+
+    Under full load, a compiler otherwise gets a third of a core, and the warm-up takes three times as long.
+    """
+    usual = os.getpriority(os.PRIO_PROCESS, 0)
+    highest = max(_NICE_MIN, usual - _NICE_GAP)
+    with suppress(PermissionError):
+        _set_nice(pids, compilers=highest, others=highest + _NICE_GAP)
+    try:
+        yield
+    finally:
+        _set_nice(pids, compilers=usual, others=usual)
+
+
+def _set_nice(pids: Sequence[int], *, compilers: int, others: int) -> None:
+    for pid in pids:
+        for thread, is_compiler in _threads(pid):
+            with suppress(ProcessLookupError):
+                os.setpriority(os.PRIO_PROCESS, int(thread.name), compilers if is_compiler else others)
+
+
+def _threads(pid: int) -> list[tuple[Path, bool]]:
+    """Each thread's directory, and whether the thread is a JVM's compiler."""
+    found = []
+    for thread in Path(f"/proc/{pid}/task").iterdir():
+        with suppress(FileNotFoundError, ProcessLookupError):
+            found.append((thread, "CompilerThre" in (thread / "comm").read_text()))
+    return found
 
 
 def stolen_s() -> float:

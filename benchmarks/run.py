@@ -20,6 +20,7 @@ from benchmarks import limits, table
 from benchmarks.figures import Figure, rounded
 from benchmarks.load.workloads import SHAPES, VARIANTS
 from benchmarks.scenarios.plan import Plan
+from benchmarks.warming import TIME_MAX_S
 from raftkafka import __version__
 
 SCENARIOS: Final = (
@@ -64,6 +65,7 @@ def main() -> int:
             directory=Path(directory),
             limits=measured,
             seconds=arguments.seconds,
+            warm_up_s=arguments.warm_up,
             variants=arguments.variants,
             shapes=arguments.shapes,
         )
@@ -74,7 +76,7 @@ def main() -> int:
             for figure in uvloop.run(scenario(plan)):
                 figures.append(figure)
                 _say(_line(figure))
-    _say(table.comparisons(figures))
+    _say(table.comparisons(figures) + table.capacities(figures))
     document = {
         "raftkafka": __version__,
         "machine": _machine(),
@@ -104,6 +106,7 @@ def _arguments() -> argparse.Namespace:
         "--shapes", nargs="+", default=(), metavar="SHAPE", help=f"{', '.join(SHAPES)}, or six numbers"
     )
     ceiling.add_argument("--seconds", type=float, default=1.5, help="of each produce run; a fetch run takes half")
+    ceiling.add_argument("--warm-up", type=float, default=TIME_MAX_S, help="most seconds for each workload and JVM")
     return parser.parse_args()
 
 

@@ -1,4 +1,4 @@
-"""Prints the comparisons with Apache Kafka as a Markdown table, in the form that the documentation uses."""
+"""Prints the comparisons with Apache Kafka as Markdown tables, in the form that the documentation uses."""
 
 from __future__ import annotations
 
@@ -23,8 +23,27 @@ _COLUMNS: Final = (
 def comparisons(figures: Sequence[Figure]) -> str:
     """The table; empty if no figure is a comparison. A pair of cores is raftkafka's run and then Apache Kafka's."""
     rows = [_row(figure) for figure in figures if "apache_kafka" in figure.remarks]
-    lines = [f"| {' | '.join(row)} |" for row in (_COLUMNS, *rows)]
-    return "\n".join([lines[0], "|---" * len(_COLUMNS) + "|", *lines[1:]]) if rows else ""
+    return _table(_COLUMNS, rows)
+
+
+def capacities(figures: Sequence[Figure]) -> str:
+    """raftkafka's rates in the scenario `ceiling`, with a column for each variant. docs/sizing.md has this table."""
+    cells = {
+        (f"{each.remarks['workload']}, {each.remarks['measured_in']}", each.remarks["variant"]): each.remarks["ours"]
+        for each in figures
+        if "variant" in each.remarks
+    }
+    workloads, variants = (list(dict.fromkeys(key[at] for key in cells)) for at in (0, 1))
+    rows = [
+        (row, *(_number(cells[row, column]) if (row, column) in cells else "" for column in variants))
+        for row in sorted(workloads, key=lambda name: name.startswith("fetch"))
+    ]
+    return _table(("workload", *variants), rows)
+
+
+def _table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
+    lines = [f"| {' | '.join(row)} |\n" for row in (columns, *rows)]
+    return "".join(["\n", lines[0], "|---" * len(columns) + "|\n", *lines[1:]]) if rows else ""
 
 
 def _row(figure: Figure) -> tuple[str, ...]:

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Final, NamedTuple
 
 COMPILER_CORES_MAX: Final = 0.1
-TIME_MAX_S: Final = 60.0
+TIME_MAX_S: Final = 45.0
 
 
 class WarmUp(NamedTuple):

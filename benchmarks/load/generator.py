@@ -17,12 +17,11 @@ from benchmarks.load import script
 from benchmarks.load.brokers import Brokers
 from benchmarks.load.control import Control
 from benchmarks.load.workloads import Shape
-from benchmarks.processes import compiler_s, cpu_s, stolen_s
-from benchmarks.warming import warm
+from benchmarks.processes import compiler_s, compilers_first, cpu_s, stolen_s
+from benchmarks.warming import TIME_MAX_S, WarmUp, warm
 
 _SOURCES: Final = Path(__file__).parent
 _PROGRAMS: Final = _SOURCES.parents[1] / "build" / "load"
-_PREHEAT_ROUND_S: Final = 0.8, 0.2
 KEPT_BYTES_MAX: Final = 128 << 20
 """A larger topic is deleted after each round, before the kernel writes it to disk during another broker's turn."""
 
@@ -72,10 +71,15 @@ class Load:
             self.delete_topic()
         return samples
 
-    def compiler_cores(self, produce_s: float, fetch_s: float) -> float:
-        """Run a round, and return the cores that the brokers' compilers used in it."""
-        samples = self.round(produce_s, fetch_s).values()
-        return sum(each.compiler_cores * each.seconds for each in samples) / sum(each.seconds for each in samples)
+    def warm_up(self, produce_s: float, fetch_s: float, *, time_max_s: float = TIME_MAX_S) -> WarmUp:
+        """Run rounds until the brokers' compilers are idle. `time_max_s` counts for each broker."""
+
+        def compiler_cores() -> float:
+            samples = self.round(produce_s, fetch_s).values()
+            return sum(each.compiler_cores * each.seconds for each in samples) / sum(each.seconds for each in samples)
+
+        with compilers_first(self._brokers.pids):
+            return warm(compiler_cores, now=time.monotonic, time_max_s=time_max_s * len(self._brokers.pids))
 
     def produce(self, seconds: float) -> Sample:
         if not self._topic:
@@ -124,15 +128,6 @@ class Load:
         megabytes = batches * len(script.batch_of(self._shape, "none")) / 1e6
         cores = (used_s / seconds, client_s / seconds, compiled_s / seconds, lost_s / seconds)
         return Sample(seconds, int(requests), megabytes, *cores), int(batches)
-
-
-def preheat(brokers: Brokers, shape: Shape, codec: str = "none") -> None:
-    """Warm a JVM with one connection to each broker. A full load would leave its compilers too little processor time."""
-    light = shape._replace(connections=1, in_flight=1, partitions=max(shape.per_request, 2) * len(brokers.ports))
-    with Control(brokers.ports, brokers.authority) as control:
-        load = Load(brokers, control, light, codec)
-        warm(lambda: load.compiler_cores(*_PREHEAT_ROUND_S), now=time.monotonic)
-        load.delete_topic()
 
 
 def _times_s(pids: Sequence[int]) -> tuple[float, float, float]:

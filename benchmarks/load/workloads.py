@@ -20,6 +20,15 @@ class Shape(NamedTuple):
         """Whether the batches are so small that requests per second say more than bytes per second."""
         return self.records * self.record_bytes < 4_000
 
+    def description(self, api: str) -> str:
+        size = self.records * self.record_bytes
+        batches = f"batches of {size / 1_000:g} kB" if size >= 1_000 else f"batches of {size} B"
+        if self.per_request == 1:
+            return batches
+        return batches + (
+            f", {self.per_request} in a request" if api == "produce" else f", {self.partitions} partitions"
+        )
+
 
 SHAPES: Final = {
     "single": Shape(partitions=12, connections=64, in_flight=1, per_request=1, records=1, record_bytes=100),

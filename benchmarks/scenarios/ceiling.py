@@ -19,10 +19,10 @@ from benchmarks.comparison import BROKERS, quotient
 from benchmarks.figures import Figure, rounded
 from benchmarks.load.brokers import Brokers, KafkaCluster, apache_kafka, raftkafka
 from benchmarks.load.control import Control
-from benchmarks.load.generator import Load, Sample, preheat
+from benchmarks.load.generator import Load, Sample
 from benchmarks.load.workloads import VARIANTS, Shape, Variant, shape_of
 from benchmarks.scenarios.plan import Plan
-from benchmarks.warming import WarmUp, warm
+from benchmarks.warming import WarmUp
 
 PLAIN_TARGETS: Final = {
     "produce": {"single": 2.0, "wide": 1.0, "16k": 2.0, "512k": 2.0},
@@ -30,8 +30,6 @@ PLAIN_TARGETS: Final = {
 }
 VARIANT_TARGETS: Final = {"tls": 1.0, "replicas": 1.0}
 MEMORY_TARGET: Final = 0.15
-_PREHEATED_BYTES_MAX: Final = 100_000
-"""With larger batches, the JVM has little to compile."""
 
 Round = dict[str, Sample]
 
@@ -61,8 +59,9 @@ def _one_variant(plan: Plan, name: str, kafka: KafkaCluster) -> Iterator[Figure]
                 figure.name = f"ceiling: {name}, {api} {shape_name}"
                 figure.target = PLAIN_TARGETS[api].get(shape_name) if name == "plain" else VARIANT_TARGETS.get(name)
                 figure.remarks |= {"warm_up_runs": warm_up.runs, "settled": warm_up.settled}
+                figure.remarks |= {"variant": name, "workload": f"{api}, {shape.description(api)}"}
                 yield figure
-            print(f"  {name} {shape_name}: {time.monotonic() - began:.0f} s", file=sys.stderr, flush=True)
+            print(f"  {name} {shape_name}: {time.monotonic() - began:.0f} s, {warm_up}", file=sys.stderr, flush=True)
         memory = [[side.resident_mb()] for side in sides]
         yield quotient(
             f"ceiling: {name}, memory after the load", "MB", memory, target=MEMORY_TARGET, lower_is_better=True
@@ -74,13 +73,11 @@ def _take_turns(
 ) -> tuple[WarmUp, list[list[Round]]]:
     """Apache Kafka's warm-up, and the rounds of each side. raftkafka needs one round to touch its memory."""
     seconds = plan.seconds, plan.seconds / 2 if variant.fetches else 0
-    if shape.records * shape.record_bytes < _PREHEATED_BYTES_MAX:
-        preheat(sides[1], shape, variant.codec)
     with ExitStack() as stack:
         ours, theirs = (
             Load(side, stack.enter_context(Control(side.ports, side.authority)), shape, variant.codec) for side in sides
         )
-        warm_up = warm(lambda: theirs.compiler_cores(*seconds), now=time.monotonic)
+        warm_up = theirs.warm_up(*seconds, time_max_s=plan.warm_up_s)
         ours.round(*seconds)
         turns = [(ours.round(*seconds), theirs.round(*seconds)) for _ in range(plan.runs)]
         ours.delete_topic()

@@ -6,12 +6,14 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from benchmarks.warming import TIME_MAX_S
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Plan:
     """`scale` 1.0 is the published size; `directory` holds the nodes' files.
 
-    `seconds`, `variants` and `shapes` apply to the scenario `ceiling`. Without a choice, it runs all.
+    `seconds`, `warm_up_s`, `variants` and `shapes` apply to the scenario `ceiling`. Without a choice, it runs all.
     """
 
     runs: int
@@ -19,6 +21,7 @@ class Plan:
     directory: Path
     limits: dict[str, float] = field(default_factory=dict)
     seconds: float = 1.5
+    warm_up_s: float = TIME_MAX_S
     variants: Sequence[str] = ()
     shapes: Sequence[str] = ()
 
