@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from functools import partial
 from typing import Final
 
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
@@ -24,6 +25,7 @@ from raftkafka.record.sifting import find_time
 from raftkafka.storage.batches import StoredBatch, content_ok, shape_at, walk
 from raftkafka.storage.index import RELATIVE_MAX
 from raftkafka.storage.segment import Segment
+from raftkafka.storage.steps import RunsSteps, at_once
 
 HEADERS_CHUNK_BYTES: Final = 64 << 10
 REBUILD_CHUNK_BYTES: Final = 256 << 10
@@ -123,7 +125,7 @@ def rebuild_indexes(segment: Segment) -> None:
     segment.adopt_indexes(rebuilt)
 
 
-async def load_indexes(disk: Disk, segment: Segment, *, rebuild: bool) -> None:
+async def load_indexes(disk: Disk, segment: Segment, *, rebuild: bool, run: RunsSteps = at_once) -> None:
     """Load the indexes of `segment`, or rebuild them off the loop if the files are unusable.
 
     A rebuild stops at the first damaged batch. The read that reaches that batch reports the damage. After a truncation
@@ -132,11 +134,17 @@ async def load_indexes(disk: Disk, segment: Segment, *, rebuild: bool) -> None:
     if not rebuild and segment.load_indexes():
         return
     rebuilt = segment.rebuilding = segment.rebuilding or segment.without_indexes()
+
+    def note(chunk: bytes, position: int) -> bool:
+        is_outdated = segment.rebuilding is not rebuilt or rebuilt.size != position
+        return is_outdated or _note_headers(rebuilt, chunk, segment.size)
+
     while (position := rebuilt.size) < segment.size:
         chunk = await disk.read_cold(segment.opened(), position, min(REBUILD_CHUNK_BYTES, segment.size - position))
+        is_sound = await run(partial(note, chunk, position))
         if segment.rebuilding is not rebuilt:
             return
-        if rebuilt.size == position and not _note_headers(rebuilt, chunk, segment.size):
+        if not is_sound:
             break
     segment.adopt_indexes(rebuilt)
 

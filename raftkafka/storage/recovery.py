@@ -13,7 +13,7 @@ and the caller, which knows the other replicas, decides what to do.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
@@ -45,19 +45,15 @@ from raftkafka.storage.segment import (
     base_offsets,
     file_name,
 )
+from raftkafka.storage.steps import RunsSteps, at_once
+
+__all__ = ["RunsSteps", "at_once"]
 
 RECOVERY_LIMIT_FILE: Final = "recovery-point-limit"
 SPARSE_FILE: Final = "sparse-offsets"
 """Exists if compaction, here or on a leader, has removed batches. Offset gaps are then valid under any policy."""
 
 _NOWHERE: Final = 1 << 63
-
-RunsSteps = Callable[[Callable[[], None]], Awaitable[None]]
-"""Runs a step that goes through all segments and has marks. A broker passes its scheduler."""
-
-
-async def at_once(step: Callable[[], None]) -> None:
-    step()
 
 
 @dataclass(slots=True, kw_only=True)
@@ -163,7 +159,7 @@ async def _recover(
     unindexed: list[Segment] = []
     await run(lambda: unindexed.extend(_without_indexes(segments[:first])))
     for segment in unindexed:
-        await load_indexes(disk, segment, rebuild=True)
+        await load_indexes(disk, segment, rebuild=True, run=run)
         _write_indexes(segment)
         segment.unload()
     history = epochs if epochs is not None else EpochHistory()
@@ -189,7 +185,7 @@ async def _recover(
     )
     # The other segments are rescanned, which rebuilds their aborted transactions.
     await run(partial(_load_aborted, disk, directory, names, found, segments if clean else segments[:first]))
-    await _walk_from(disk, found, first, began, recovery_point=trusted_from)
+    await _walk_from(disk, found, first, began, recovery_point=trusted_from, run=run)
     if not clean and found.corruption is None:
         await run(partial(_correct_aborted, disk, directory, found.aborted, segments[first:]))
     active = segments[-1]
@@ -343,7 +339,9 @@ async def _resume_at_last_index_entry(disk: Disk, segment: Segment, walk: Walk) 
         walk.valid_end, walk.next_offset = position, batch.base_offset
 
 
-async def _walk_from(disk: Disk, found: Recovered, first: int, began: Walk, *, recovery_point: int) -> None:
+async def _walk_from(
+    disk: Disk, found: Recovered, first: int, began: Walk, *, recovery_point: int, run: RunsSteps
+) -> None:
     """Scan the segments from index `first` on, truncate a torn tail or mark damage, and collect epochs."""
     segments = found.segments
     at = first
@@ -351,7 +349,7 @@ async def _walk_from(disk: Disk, found: Recovered, first: int, began: Walk, *, r
         segment = segments[at]
         walk = began if at == first else Walk(next_offset=segment.base_offset)
         walk.producers = found.producers
-        await walk_segment(disk, segment, walk, sparse=found.sparse)
+        await walk_segment(disk, segment, walk, sparse=found.sparse, run=run)
         for aborted in walk.aborted:
             found.aborted.add(aborted)
         for epoch, offset in walk.epochs:

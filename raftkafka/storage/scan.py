@@ -6,6 +6,7 @@ Layer 2. Files are read off the loop, in steps of a few MiB or a few thousand ba
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Final
 
 from raftkafka.ports.disk import Disk
@@ -16,10 +17,11 @@ from raftkafka.storage.batches import StoredBatch, content_ok, find_valid, shape
 from raftkafka.storage.index import RELATIVE_MAX
 from raftkafka.storage.producer_state import note_batch
 from raftkafka.storage.segment import Segment
+from raftkafka.storage.steps import RunsSteps
 
 CHUNK_BYTES: Final = 4 << 20
 STEP_BATCHES: Final = 500
-"""The most batches that are checked in one turn of the event loop."""
+"""The most batches that are checked in one step."""
 PAGE_BYTES: Final = 4096
 ZEROS_MIN: Final = 16
 """Longer than any run of zeros that small offsets and sequences produce in a batch header."""
@@ -43,7 +45,7 @@ class Walk:
     aborted: list[Aborted] = field(default_factory=list)
 
 
-async def walk_segment(disk: Disk, segment: Segment, walk: Walk, *, sparse: bool) -> None:
+async def walk_segment(disk: Disk, segment: Segment, walk: Walk, *, sparse: bool, run: RunsSteps) -> None:
     """Check every batch and index it.
 
     `sparse`: compaction may have removed batches, so offsets increase but need not be consecutive.
@@ -56,26 +58,7 @@ async def walk_segment(disk: Disk, segment: Segment, walk: Walk, *, sparse: bool
     count = CHUNK_BYTES
     while position < file_bytes:
         chunk = await disk.read_cold(file, position, min(count, file_bytes - position))
-        within = 0
-        for _ in range(STEP_BATCHES):
-            rest = file_bytes - position - within
-            state, batch = _next(chunk, within, rest=rest, expected=walk.next_offset, sparse=sparse)
-            if batch is not None and batch.last_offset - segment.base_offset > RELATIVE_MAX:
-                # The checksum does not cover the offset. In a sparse log, only the segment's offset range reveals a bad
-                # one.
-                state, batch = "bad", None
-            if state != "good":
-                break
-            assert batch is not None
-            segment.note(batch, position + within)
-            if walk.producers is not None:
-                aborted = note_batch(walk.producers, batch, chunk)
-                if aborted is not None:
-                    walk.aborted.append(aborted)
-            if not walk.epochs or walk.epochs[-1][0] != batch.leader_epoch:
-                walk.epochs.append((batch.leader_epoch, batch.base_offset))
-            within += batch.size
-            walk.valid_end, walk.next_offset = position + within, batch.last_offset + 1
+        state, batch, within = await run(partial(_take, segment, walk, chunk, position, file_bytes, sparse=sparse))
         position += within
         if state == "good":
             count = min(CHUNK_BYTES, 2 * within)  # the batches are small, so most of a full chunk would be read twice
@@ -87,6 +70,32 @@ async def walk_segment(disk: Disk, segment: Segment, walk: Walk, *, sparse: bool
             walk.lacks_pages = await _lacks_pages(disk, segment, position)
             walk.valid_follows = await valid_after(disk, segment, position, walk.next_offset)
             return
+
+
+def _take(
+    segment: Segment, walk: Walk, chunk: bytes, position: int, file_bytes: int, *, sparse: bool
+) -> tuple[str, StoredBatch | None, int]:
+    """Note the good batches of the chunk at `position`. Return the last result of `_next`, and the bytes taken."""
+    within = 0
+    for _ in range(STEP_BATCHES):
+        rest = file_bytes - position - within
+        state, batch = _next(chunk, within, rest=rest, expected=walk.next_offset, sparse=sparse)
+        if batch is not None and batch.last_offset - segment.base_offset > RELATIVE_MAX:
+            # The checksum does not cover the offset. In a sparse log, only the segment's offset range reveals a bad one.
+            state, batch = "bad", None
+        if state != "good":
+            break
+        assert batch is not None
+        segment.note(batch, position + within)
+        if walk.producers is not None:
+            aborted = note_batch(walk.producers, batch, chunk)
+            if aborted is not None:
+                walk.aborted.append(aborted)
+        if not walk.epochs or walk.epochs[-1][0] != batch.leader_epoch:
+            walk.epochs.append((batch.leader_epoch, batch.base_offset))
+        within += batch.size
+        walk.valid_end, walk.next_offset = position + within, batch.last_offset + 1
+    return state, batch, within
 
 
 def _next(chunk: bytes, within: int, *, rest: int, expected: int, sparse: bool) -> tuple[str, StoredBatch | None]:
