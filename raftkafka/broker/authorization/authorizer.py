@@ -20,8 +20,11 @@ from raftkafka.model.shared import Memo, Shared, map_once
 from raftkafka.model.users import spellings_of
 from raftkafka.security.acls import Caller, Rights
 
-DECISIONS_MAX: Final = 10_000
-"""The number of cached decisions. Clients repeat the same requests."""
+DECISIONS_MAX: Final = 100_000
+"""The number of cached decisions. Clients repeat the same requests, and one request may name every topic."""
+TEST_WEIGHT: Final = 20
+"""The test for one caller and operation takes the memory of so many decisions."""
+CACHED_NAME_MAX_CHARS: Final = 255
 LISTINGS_MAX: Final = 128
 """The number of cached lists of visible topics."""
 
@@ -43,9 +46,9 @@ class Authorizer:
             super_users=self._settings.super_users,
             allow_without_acls=self._settings.allow_without_acls,
         )
-        self._decisions: dict[tuple[tuple[str, ...], str, int, int, str], bool] = {}
-        self._tests: dict[tuple[tuple[str, ...], str, int, int], Callable[[str], bool]] = {}
-        """They keep a miss cheap: one request may name more resources than `_decisions` holds."""
+        self._decisions: dict[tuple[tuple[str, ...], str, int, int], tuple[dict[str, bool], Callable[[str], bool]]] = {}
+        """For each caller, operation and resource type: the decisions by name, and the test that makes them."""
+        self._weight = 0
         self._listed: tuple[TopicMetadata, ...] = ()
         self._visible: Memo = {}
 
@@ -65,15 +68,20 @@ class Authorizer:
         """Nodes of the cluster may do everything."""
         if context.node_id != NO_NODE:
             return True
-        key = (spellings_of(context.principal), context.client_host, operation, resource_type, name)
-        decision = self._decisions.get(key)
-        if decision is None:
-            if len(self._decisions) >= DECISIONS_MAX:
-                self._decisions.clear()
-                self._tests.clear()
-            if (test := self._tests.get(key[:-1])) is None:
-                test = self._tests[key[:-1]] = self._rights.test_for(caller_of(context), operation, resource_type)
-            decision = self._decisions[key] = test(name)
+        key = (spellings_of(context.principal), context.client_host, operation, resource_type)
+        known = self._decisions.get(key)
+        if known is not None and name in known[0]:
+            return known[0][name]
+        if self._weight >= DECISIONS_MAX:
+            self._decisions, self._weight, known = {}, 0, None
+        if known is None:
+            known = self._decisions[key] = {}, self._rights.test_for(caller_of(context), operation, resource_type)
+            self._weight += TEST_WEIGHT
+        decisions, test = known
+        decision = test(name)
+        if len(name) <= CACHED_NAME_MAX_CHARS:
+            decisions[name] = decision
+            self._weight += 1
         return decision
 
     def visible_topics(self, context: RequestContext, topics: tuple[TopicMetadata, ...]) -> tuple[TopicMetadata, ...]:
