@@ -26,7 +26,7 @@ import aiofiles
 from raftkafka.adapters.device_sync import sync_fully
 from raftkafka.adapters.forks import forget_in_child
 from raftkafka.adapters.open_files import NO_DESCRIPTOR, REMEDY, OpenFiles, SpareDescriptor
-from raftkafka.adapters.run_reading import read_runs
+from raftkafka.adapters.run_reading import RunReader
 from raftkafka.adapters.sync_threads import SyncThreads, ThreadWork, sync_files
 from raftkafka.model.errors import DiskFullError, NoDescriptorError, StartupError, StorageError, SyncFailedError
 from raftkafka.model.slices import sliced
@@ -314,7 +314,7 @@ class OsDisk:
         self._threads = threads
         self._pool = self._new_pool()
         self._syncs = SyncThreads(threads)
-        self._readers = SyncThreads(threads, compiled=False)
+        self._readers = RunReader(threads)
         self._unsynced_directories: set[str] = set()
         forget_in_child(self)
 
@@ -528,7 +528,7 @@ class OsDisk:
             file.let_go()
 
     async def read_runs(self, stretches: Sequence[Stretch]) -> list[RunRead]:
-        return await read_runs(self._readers, stretches)
+        return await self._readers.read(stretches)
 
     def close(self) -> None:
         """Stop the threads after they finish their work."""

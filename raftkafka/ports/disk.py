@@ -8,7 +8,7 @@ the event loop. Calls that may wait for a device (syncs, cold reads) are `async`
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
-from typing import NamedTuple, Protocol
+from typing import Protocol
 
 from raftkafka.model.errors import StorageError
 from raftkafka.model.file_region import FileRegion
@@ -59,16 +59,10 @@ class File(Protocol):
     def close(self) -> None: ...
 
 
-class Stretch(NamedTuple):
-    """A part of a file that begins with a batch. `rules` come from `storage.runs.rules_of`."""
-
-    file: File
-    position: int
-    size: int
-    rules: bytes
-    may_stay: bool
-    """Whether the caller accepts a region of the file instead of bytes."""
-
+Stretch = tuple[File, int, int, bytes, bool]
+"""A part of a file that begins with a batch: file, position, size, the rules of `storage.runs.rules_of`, and whether the
+caller needs bytes. If not, it accepts a region of the file.
+"""
 
 RunRead = tuple[Run, bytes | FileRegion] | StorageError
 """A run with its region, or with bytes that begin with it. Bytes beyond the run have no meaning."""

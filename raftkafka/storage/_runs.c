@@ -78,15 +78,17 @@ static PyObject *outcome_of(const Reading *reading)
 }
 
 /* The tuples are immutable, so they keep the rules alive while the GIL is released. */
-static PyObject *read_runs(PyObject *module, PyObject *reads)
+static PyObject *read_runs(PyObject *module, PyObject *arguments)
 {
-    PyObject *outcomes = NULL;
-    Py_ssize_t count = PyTuple_Size(reads), index;
+    PyObject *reads, *outcomes = NULL;
+    Py_ssize_t count, index;
     Reading *readings;
     uint8_t *scratch;
+    int only_cached = 0;
 
-    if (count < 0)
+    if (!PyArg_ParseTuple(arguments, "O!|p", &PyTuple_Type, &reads, &only_cached))
         return NULL;
+    count = PyTuple_GET_SIZE(reads);
     readings = PyMem_Calloc((size_t)count + 1, sizeof *readings);
     scratch = PyMem_Malloc(RUN_PIECE_BYTES);
     if (readings == NULL || scratch == NULL) {
@@ -100,6 +102,7 @@ static PyObject *read_runs(PyObject *module, PyObject *reads)
     Py_BEGIN_ALLOW_THREADS
     for (index = 0; index < count; index++) {
         Reading *each = &readings[index];
+        each->run.only_cached = only_cached;
         each->failure = run_in_file(&each->run, each->descriptor, each->position, each->buffer, each->kept != NULL);
     }
     Py_END_ALLOW_THREADS
@@ -122,7 +125,7 @@ done:
 
 static PyMethodDef functions[] = {
     {"sound_run", (PyCFunction)(void (*)(void))sound_run, METH_FASTCALL, "sound_run(buffer, rules) -> Run"},
-    {"read_runs", read_runs, METH_O, "read_runs(((descriptor, position, size, rules, keeps), ...)) -> outcomes"},
+    {"read_runs", read_runs, METH_VARARGS, "read_runs(((descriptor, position, size, rules, keeps), ...), only_cached)"},
     {NULL, NULL, 0, NULL},
 };
 

@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <sys/types.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "../record/_crc32c.h"
@@ -32,6 +33,7 @@ typedef struct {
     int64_t limit, end, gaps_below, epoch;
     const uint8_t *epochs, *epochs_stop;
     int is_done;
+    int only_cached; /* the caller may set it: a read that needs the device then fails with EAGAIN, if the system can tell */
 
     /* The batch that has begun. `rest` of its bytes are still to come. */
     int64_t batch_size, batch_base, batch_last, rest;
@@ -135,6 +137,20 @@ static inline size_t run_feed(Run *shared, const uint8_t *bytes, size_t size)
 /* `bytes` has `run->limit` bytes. */
 static inline void run_in_memory(Run *run, const uint8_t *bytes) { run_feed(run, bytes, (size_t)run->limit); }
 
+static inline ssize_t run_pread(Run *run, int descriptor, uint8_t *to, size_t size, int64_t position)
+{
+#ifdef RWF_NOWAIT
+    if (run->only_cached) {
+        struct iovec vector = {to, size};
+        ssize_t count = preadv2(descriptor, &vector, 1, (off_t)position, RWF_NOWAIT);
+        if (count > 0 || (count < 0 && errno == EAGAIN))
+            return count;
+        run->only_cached = 0; /* the system may lack the flag, so a plain read decides */
+    }
+#endif
+    return pread(descriptor, to, size, (off_t)position);
+}
+
 /*
  * Reads from `position` on, and may wait for the device. With `keeps`, `buffer` has `run->limit` bytes and receives the
  * run. Without, it has RUN_PIECE_BYTES and is scratch space. Returns 0 or an errno. A file that ends early is damaged.
@@ -148,7 +164,7 @@ static inline int run_in_file(Run *run, int descriptor, int64_t position, uint8_
         uint8_t *piece = keeps ? buffer + used : buffer;
 
         while (got < wanted) {
-            ssize_t count = pread(descriptor, piece + got, wanted - got, (off_t)(position + used + (int64_t)got));
+            ssize_t count = run_pread(run, descriptor, piece + got, wanted - got, position + used + (int64_t)got);
             if (count == 0)
                 break;
             if (count < 0 && errno != EINTR)

@@ -13,7 +13,7 @@ from raftkafka.model.errors import CorruptionError, StorageError
 from raftkafka.model.file_region import FileRegion
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import Offset
-from raftkafka.ports.disk import Bytes, Disk, Run, RunRead, Stretch
+from raftkafka.ports.disk import Bytes, Disk, Run, Stretch
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.storage.batches import BATCH_BYTES_MAX
 from raftkafka.storage.runs import DAMAGED
@@ -56,10 +56,17 @@ class Hints:
 
 class PlannedRead:
     """The batches of one segment from `offset` on, not yet read. `available_bytes` is their size, and `reaches_end`
-    says that no later segment has records below the end offset.
+    says that no later segment has records below the end offset. Set `max_bytes` and `keeps` before `read_off_loop`.
     """
 
-    __slots__ = ("_changes", "_offset", "_position", "_rules", "_segment", "available_bytes", "hints", "reaches_end")
+    __slots__ = (
+        "_offset", "_position", "_rules", "_segment", "available_bytes", "changes", "hints", "keeps", "max_bytes",
+        "reaches_end",
+    )  # fmt: skip
+
+    max_bytes: int
+    keeps: bool
+    """Whether the records must be bytes. Otherwise they may stay in their file, as a region."""
 
     def __init__(  # noqa: PLR0917 - every read makes one, and keywords are slower
         self,
@@ -72,7 +79,7 @@ class PlannedRead:
         reaches_end: bool,
     ) -> None:
         self.hints = hints
-        self._changes = hints.changes
+        self.changes = hints.changes
         self._offset: Any = offset
         self._segment = segment
         self._position = position
@@ -82,7 +89,7 @@ class PlannedRead:
 
     @property
     def is_stale(self) -> bool:
-        return self._changes != self.hints.changes
+        return self.changes != self.hints.changes
 
     def read_cached(self, max_bytes: int) -> ReadResult | None:
         """Read at most `max_bytes` now. None on a page cache miss.
@@ -98,22 +105,17 @@ class PlannedRead:
             size = self._size(max_bytes)
         segment = self._segment
         chunk = (segment.file or segment.opened()).read_cached(self._position, size)
-        return None if chunk is None else self._result(self.hints.sound_run(chunk, self._rules), chunk, max_bytes)
+        return None if chunk is None else self.result(self.hints.sound_run(chunk, self._rules), chunk, max_bytes)
 
-    def stretch(self, max_bytes: int, may_stay: bool) -> Stretch:
-        return Stretch(self._segment.opened(), self._position, self._size(max_bytes), self._rules, may_stay)
-
-    def outcome(self, read: RunRead, max_bytes: int) -> ReadResult | Exception:
-        """The result of reading `stretch`, or the error that `read_cached` would raise."""
-        try:
-            return read if isinstance(read, StorageError) else self._result(*read, max_bytes)
-        except CorruptionError as error:
-            return error
+    def stretch(self) -> Stretch:
+        segment = self._segment
+        return segment.file or segment.opened(), self._position, self._size(self.max_bytes), self._rules, self.keeps
 
     def _size(self, max_bytes: int) -> int:
         return min(self.available_bytes, max(max_bytes, HEADER_BYTES))
 
-    def _result(self, run: Run, records: Any, max_bytes: int) -> ReadResult:
+    def result(self, run: Run, records: Any, max_bytes: int) -> ReadResult:
+        """Interpret the run that was found in `records`. Raises as `read_cached`."""
         first_offset: Any
         next_offset: Any
         size, first_offset, next_offset, following = run
@@ -128,8 +130,7 @@ class PlannedRead:
         places[next_offset] = (segment, stop, next_offset)
         if len(places) > HINTS_MAX:
             del places[next(iter(places))]
-        if size != len(records):
-            assert type(records) is not FileRegion
+        if type(records) is not FileRegion and size != len(records):
             records = memoryview(records)[:size]
         return ReadResult(
             records=records, first_offset=first_offset, next_offset=next_offset, ends_segment=stop >= segment.size
@@ -139,22 +140,24 @@ class PlannedRead:
         return ReadResult(records=b"", first_offset=self._offset, next_offset=self._offset, unfit_bytes=unfit_bytes)
 
 
-async def read_off_loop(wanted: Sequence[tuple[PlannedRead, int, bool]]) -> list[ReadResult | Exception | None]:
-    """Carry out plans on one disk with one switch to a thread. Each has its limit in bytes, and says whether its
-    records may stay in the file. A failure is returned, not raised. None stands for a plan that has gone stale.
+async def read_off_loop(plans: Sequence[PlannedRead]) -> list[ReadResult | Exception | None]:
+    """Carry out plans on one disk with one switch to a thread. None stands for a plan that has gone stale. The errors of
+    `read_cached` are returned, not raised.
     """
-    outcomes: list[ReadResult | Exception | None] = [None] * len(wanted)
+    outcomes: list[ReadResult | Exception | None] = [None] * len(plans)
     stretches: dict[int, Stretch] = {}
-    for index, (planned, max_bytes, may_stay) in enumerate(wanted):
+    for index, planned in enumerate(plans):
         try:
-            if not planned.is_stale:
-                stretches[index] = planned.stretch(max_bytes, may_stay)
+            if planned.changes == planned.hints.changes:
+                stretches[index] = planned.stretch()
         except (CorruptionError, StorageError) as error:
             outcomes[index] = error
-    if stretches:
-        reads = await wanted[0][0].hints.disk.read_runs(list(stretches.values()))
-        for index, read in zip(stretches, reads, strict=True):
-            planned, max_bytes, _ = wanted[index]
-            if not planned.is_stale:
-                outcomes[index] = planned.outcome(read, max_bytes)
+    reads = await plans[0].hints.disk.read_runs(list(stretches.values())) if stretches else []
+    for index, read in zip(stretches, reads, strict=True):
+        planned = plans[index]
+        try:
+            if planned.changes == planned.hints.changes:
+                outcomes[index] = planned.result(*read, planned.max_bytes) if isinstance(read, tuple) else read
+        except CorruptionError as error:
+            outcomes[index] = error
     return outcomes

@@ -81,9 +81,11 @@ class LogReader:
         planned = self._plan(offset, place, end)
         if not planned.available_bytes:
             return planned.read_cached(0)
-        [read] = await read_off_loop([(planned, max_bytes, False)])
+        planned.max_bytes, planned.keeps = max_bytes, True
+        [read] = await read_off_loop([planned])
         if type(read) is ReadResult and read.unfit_bytes and min_one:
-            [read] = await read_off_loop([(planned, read.unfit_bytes, False)])
+            planned.max_bytes = read.unfit_bytes
+            [read] = await read_off_loop([planned])
         if isinstance(read, Exception):
             raise read
         return read

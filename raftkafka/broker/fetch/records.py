@@ -5,49 +5,51 @@ Layer 3.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from functools import cache
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 from raftkafka.broker.fetch.session import FetchRow
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.api.fetch import FetchPartition
+from raftkafka.model.frozen import frozen
+from raftkafka.replica.leader import LeaderState
 from raftkafka.storage.planned_read import PlannedRead, ReadResult, read_off_loop
 
-GROUP_BYTES: Final = 16 << 20
-GROUP_READS: Final = 64
-"""One switch to a thread serves this much. The limits bound the wait of other fetches, and the work on the loop."""
+GROUP_READS: Final = 32
+"""One switch to a thread serves this many reads. The limit bounds the work on the loop, and the descriptors in use."""
 
 COPY_MAX_BYTES: Final = 1 << 20
 
 
-class Deferred(NamedTuple):
+@frozen
+class Deferred:
     """A read of at most `size` bytes. `planned` is None if even finding the first batch needs the device."""
 
     row: FetchRow
     wanted: FetchPartition
     partition: Partition
+    leader: LeaderState | None
+    """A partition gets a new one whenever its role or its epoch changes."""
     planned: PlannedRead | None
     size: int
-    may_stay: bool
     is_first: bool
 
-
-def in_groups(reads: list[Deferred]) -> Iterator[list[Deferred]]:
-    start = size = 0
-    for stop, each in enumerate(reads, 1):
-        size += each.size
-        if size >= GROUP_BYTES or stop - start >= GROUP_READS or stop == len(reads):
-            yield reads[start:stop]
-            start, size = stop, 0
+    def is_undisturbed(self) -> bool:
+        """Whether the checks that came before the plan still hold."""
+        return (
+            self.leader is not None
+            and self.partition.leader is self.leader
+            and self.row.asked is self.wanted
+            and self.wanted.fetch_offset >= self.partition.log.log_start_offset
+            and self.planned is not None
+            and not self.planned.is_stale
+        )
 
 
 async def read_group(group: list[Deferred]) -> list[ReadResult | Exception | None]:
     """None stands for a read that has no valid plan."""
-    plans = [each.planned for each in group]
-    wanted = [(each.planned, each.size, each.may_stay) for each in group if each.planned is not None]
-    reads = iter(await read_off_loop(wanted))
-    return [None if plan is None else next(reads) for plan in plans]
+    reads = iter(await read_off_loop([each.planned for each in group if each.planned is not None]))
+    return [None if each.planned is None else next(reads) for each in group]
 
 
 @cache

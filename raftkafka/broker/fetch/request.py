@@ -15,7 +15,7 @@ from typing import Final
 
 from raftkafka.broker.fetch.memory import Reservation
 from raftkafka.broker.fetch.reader import FetchReader, aborted_in, diverging, respond
-from raftkafka.broker.fetch.records import Deferred, in_groups, keep_freed_buffers, read_group, trimmed
+from raftkafka.broker.fetch.records import GROUP_READS, Deferred, keep_freed_buffers, read_group, trimmed
 from raftkafka.broker.fetch.session import FetchRow, FetchSession
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.throttle import ReplicaThrottle
@@ -118,6 +118,7 @@ class FetchRequest:
         if session.is_behind:
             session.catch_up(self._reader.store.image)
         due = session.due
+        is_temporary = self.is_whole and not session.is_kept
         may_stop = len(due) > ROWS_MAX and not self.is_whole
         for count, row in enumerate(sliced_sparsely(list(due))):
             if may_stop and count >= ROWS_MAX and self._has_enough_rows():
@@ -126,13 +127,12 @@ class FetchRequest:
             response = self._one(row) if row in due else None
             if self.lacks_memory:
                 return False
-            if response is None:
-                continue
-            answers[row] = response
-            if self._listens:
-                urgent = urgent or self._is_urgent(row, response)
-                # A fetch without a session that is certain to be answered needs no news of further partitions.
-                self._listens = session.is_kept or not self.is_whole or self._found_bytes < request.min_bytes
+            if response is not None:
+                answers[row] = response
+                urgent = urgent or (self._listens and self._is_urgent(row, response))
+            if is_temporary and self._found_bytes >= request.min_bytes:
+                # The fetch is certain to be answered, so it needs no news of further partitions.
+                self._listens = is_temporary = False
         self.reservation.shrink(self._held_bytes)
         if urgent or self._is_cut_short or (self.leaves_backlog and self._replica):
             return True
@@ -163,7 +163,7 @@ class FetchRequest:
 
     def _has_enough_rows(self) -> bool:
         is_full = self._left_bytes <= 0 and not self._is_first
-        return is_full or (self._replica and len(self._answers) >= ROWS_MAX)
+        return is_full or (self._replica and len(self._answers) + len(self._deferred) >= ROWS_MAX)
 
     def _one(self, row: FetchRow) -> FetchPartitionResponse | None:
         """The entry for one partition. None if nothing changed, or if its records must wait for the next response."""
@@ -191,10 +191,9 @@ class FetchRequest:
                 nearer = self._reader.select_replica(partition, wanted, rack_id)
                 if nearer != NO_NODE:
                     return respond(partition, wanted, b"", preferred=nearer)
-            response = None
             if self._listens or self._left_bytes > 0 or self._is_first:
-                response = self._with_news(row, partition)
-            return respond(partition, wanted, b"") if response is None and not self._listens else response
+                return self._with_news(row, partition)
+            return respond(partition, wanted, b"")
         except ApiError as error:
             return self._reader.refusal(wanted, error.code)
         except (CorruptionError, StorageError) as error:
@@ -205,7 +204,7 @@ class FetchRequest:
         wanted, end = row.asked, self._end_of(partition)
         # An offset between the high watermark and the log end is valid, but has no visible records yet.
         if end <= wanted.fetch_offset <= partition.log.log_end_offset:
-            return self._nothing_to_read(row, partition) if self._listens else None
+            return self._nothing_to_read(row, partition) if self._listens else respond(partition, wanted, b"")
         max_bytes = min(self._left_bytes, wanted.max_bytes)
         if (max_bytes <= 0 and not self._is_first) or (self._throttle is not None and self._is_held_up(partition)):
             return None
@@ -215,8 +214,8 @@ class FetchRequest:
         wanted, reservation, is_first = row.asked, self.reservation, self._is_first
         if is_first:
             reservation.take(self._left_bytes)
-        room = max(0, reservation.size_bytes - self._held_bytes)
-        limit = min(max_bytes, room)
+        room = reservation.size_bytes - self._held_bytes
+        limit = max_bytes if max_bytes <= room else max(0, room)
         planned = partition.log.plan_read(wanted.fetch_offset, end)
         size = limit if planned is None or limit < planned.available_bytes else planned.available_bytes
         read = None
@@ -238,7 +237,8 @@ class FetchRequest:
             self.lacks_memory = reservation.is_allowance
             self._is_cut_short, self._left_bytes = True, 0
         if read is None:
-            return self._defer(row, partition, planned, size, max_bytes)
+            self._defer(row, partition, planned, size, max_bytes)
+            return None
         size = len(read.records)
         if read.next_offset >= end:
             self._found_bytes += size
@@ -257,13 +257,25 @@ class FetchRequest:
 
     def _defer(
         self, row: FetchRow, partition: Partition, planned: PlannedRead | None, size: int, max_bytes: int
-    ) -> FetchPartitionResponse:
-        """Count `size` bytes as read. The entry has no records until `answer_deferred` replaces it."""
-        # A socket reads a region later, when a new leader may have replaced records that were not committed.
-        may_stay = self.context.takes_regions and not self._replica and size > SMALL_BYTES
-        if not may_stay:
-            keep_freed_buffers()
-        self._deferred.append(Deferred(row, row.asked, partition, planned, size, may_stay, self._is_first))
+    ) -> None:
+        """Count `size` bytes as read. `answer_deferred` adds the entry."""
+        if planned is not None:
+            planned.max_bytes = size
+            # A socket reads a region later, when a new leader may have replaced records that were not committed.
+            planned.keeps = self._replica or not self.context.takes_regions or size <= SMALL_BYTES
+            if planned.keeps:
+                keep_freed_buffers()
+        self._deferred.append(
+            Deferred(
+                row=row,
+                wanted=row.asked,
+                partition=partition,
+                leader=partition.leader,
+                planned=planned,
+                size=size,
+                is_first=self._is_first,
+            )
+        )
         self._held_bytes += size
         self._left_bytes -= size
         self._is_first = False
@@ -273,16 +285,18 @@ class FetchRequest:
         elif planned is not None and planned.reaches_end:
             self._found_bytes += size
         else:
+            # The read ends with its segment, or the device is slower than any wait for more records.
             self._is_cut_short = True
-        return respond(partition, row.asked, b"")
+            self.leaves_backlog = self.leaves_backlog or planned is not None
 
     def _entry(self, partition: Partition, wanted: FetchPartition, read: ReadResult) -> FetchPartitionResponse:
         records, held_bytes = trimmed(read.records)
+        size = len(records) if type(records) is memoryview else held_bytes
         self._held_bytes += held_bytes
-        self._left_bytes -= len(records)
-        self._is_first = self._is_first and not held_bytes
+        self._left_bytes -= size
+        self._is_first = self._is_first and not size
         self.offsets += read.next_offset - read.first_offset
-        self.size_bytes += len(records)
+        self.size_bytes += size
         aborted = aborted_in(partition, wanted.fetch_offset, read.next_offset) if self._committed else ()
         return respond(partition, wanted, records, aborted=aborted)
 
@@ -370,19 +384,23 @@ class FetchRequest:
 
     async def answer_deferred(self) -> FetchResponse:
         """Let threads read and verify the deferred records, so that other requests do not wait for that."""
-        for group in in_groups(self._deferred):
+        for start in range(0, len(self._deferred), GROUP_READS):
             if self.reservation.is_released:
                 break
+            group = self._deferred[start : start + GROUP_READS]
             for deferred, read in zip(group, await read_group(group), strict=True):
-                await self._complete(deferred, read)
+                self._held_bytes -= deferred.size
+                if type(read) is ReadResult and not read.unfit_bytes and deferred.is_undisturbed():
+                    self._answers[deferred.row] = self._entry(deferred.partition, deferred.wanted, read)
+                else:
+                    await self._complete(deferred, read)
         self.reservation.shrink(self._held_bytes)
         return await in_slices(self.answer)
 
     async def _complete(self, deferred: Deferred, read: ReadResult | Exception | None) -> None:
-        """Replace the entry of a deferred read. `read` is None if the records have yet to be located."""
+        """Finish a read that has failed, has no valid plan, has found a large batch or has seen its partition change."""
         row, wanted, partition = deferred.row, deferred.wanted, deferred.partition
         offset, log = wanted.fetch_offset, partition.log
-        self._held_bytes -= deferred.size
         try:
             # Leadership may have moved during a read, and the log may have been truncated and extended. Batches of a
             # later epoch would hide from a follower that its log diverges below them.
@@ -402,9 +420,7 @@ class FetchRequest:
                 if not self._may_serve(deferred):
                     return
             self._answers[row] = self._entry(partition, wanted, read)
-            self.leaves_backlog = self.leaves_backlog or (
-                read.next_offset < end and (deferred.planned is None or not deferred.planned.reaches_end)
-            )
+            self.leaves_backlog = self.leaves_backlog or read.next_offset < end
         except ApiError as error:
             self._answers[row] = self._reader.refusal(wanted, error.code)
         except (CorruptionError, StorageError) as error:

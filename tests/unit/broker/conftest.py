@@ -132,9 +132,9 @@ class HeldDisk(SyncsThen, OsDisk):
         return file.read(position, count)
 
     async def read_runs(self, stretches: Sequence[Stretch]) -> list[RunRead]:
-        chunks = [each.file.read(each.position, each.size) for each in stretches]
+        chunks = [(file.read(position, size), rules) for file, position, size, rules, _ in stretches]
         await asyncio.sleep(0)
-        return [(sound_run(chunk, each.rules), chunk) for chunk, each in zip(chunks, stretches, strict=True)]
+        return [(sound_run(chunk, rules), chunk) for chunk, rules in chunks]
 
 
 class FakeConsensus:

@@ -1,0 +1,122 @@
+"""Large reads run in threads, stay in their files where that is safe, and notice what changes meanwhile."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import replace
+
+import pytest
+
+from raftkafka.adapters.disk import OsDisk
+from raftkafka.broker.fetch import request
+from raftkafka.model.api.fetch import Fetch, FetchPartition
+from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.file_region import FileRegion
+from raftkafka.model.ids import LeaderEpoch, NodeId
+from raftkafka.storage import runs
+
+
+class Threads:
+    """Stands between the fetches and the disk, and calls `meanwhile` after a read."""
+
+    def __init__(self, disk) -> None:
+        self.disk, self.calls, self.meanwhile = disk, 0, lambda: None
+
+    async def read_runs(self, stretches):
+        self.calls += 1
+        reading = asyncio.ensure_future(OsDisk.read_runs(self.disk, stretches))
+        while not reading.done():
+            await asyncio.sleep(0)  # the loop's clock would jump ahead while it waits for a thread
+        meanwhile, self.meanwhile = self.meanwhile, lambda: None
+        meanwhile()
+        return reading.result()
+
+
+@pytest.fixture
+async def threads(world, monkeypatch):
+    monkeypatch.setattr(request, "SMALL_BYTES", 100)
+    monkeypatch.setattr(request, "ON_LOOP_BYTES", 500)
+    threads = Threads(world.disk)
+    monkeypatch.setattr(world.disk, "read_runs", threads.read_runs)
+    world.start_brokers(1, 2)
+    world.run()
+    return threads
+
+
+async def filled(world, name, *replicas, batches=6, size=3_000):
+    partition = await world.leading(name, *replicas)
+    for _ in range(batches):
+        world.send(partition, acks=1, records=world.batch(bytes(size)))
+    await world.until(lambda: partition.log.flushed_offset == batches)
+    return partition
+
+
+def stored(partition, offset=0, end=6):
+    return bytes(partition.log.read(offset, max_bytes=1 << 20, end=end).records)
+
+
+def plain():
+    return RequestContext(listener="PLAINTEXT", client_address="test", takes_regions=True)
+
+
+def ask_all(world, partitions, **fields):
+    rows = [FetchPartition(topic_id=each.topic_partition.topic_id, partition=0, fetch_offset=0) for each in partitions]
+    return world.fetch(plain(), Fetch(partitions=tuple(rows), **fields))
+
+
+@pytest.mark.parametrize("compiled", {runs.IS_COMPILED, False})
+async def test_only_committed_records_stay_in_their_file(world, threads, monkeypatch, compiled):
+    monkeypatch.setattr(runs, "IS_COMPILED", compiled)
+    shared = await filled(world, "shared", 1, 2)
+    [copied] = (await world.ask(shared, 4, follower=2, context=plain())).partitions
+    assert (type(copied.records), copied.records) == (bytes, stored(shared, 4))
+    [left] = (await world.ask(shared, 1, context=plain())).partitions
+    assert (type(left.records), bytes(left.records)) == (FileRegion if compiled else bytes, stored(shared, 1, 4))
+    [encrypted] = (await world.ask(shared, 1)).partitions
+    assert (type(encrypted.records), encrypted.records) == (bytes, stored(shared, 1, 4))
+
+
+async def test_partitions_share_one_switch_and_the_limit_of_the_response(world, threads):
+    topics = [await filled(world, name, 1) for name in "abc"]
+    whole = stored(topics[0])
+    response = await ask_all(world, topics, max_bytes=len(whole) * 3 // 2 + 100)
+    assert [len(each.records) for each in response.partitions] == [len(whole), len(whole) // 2, 0]
+    assert [each.high_watermark for each in response.partitions] == [6, 6, 6]
+    assert (threads.calls, topics[1].counters.bytes_out) == (1, len(whole) // 2)
+    response = await ask_all(world, topics, max_bytes=1_000)
+    assert [len(each.records) for each in response.partitions] == [len(whole) // 6, 0, 0]
+
+
+async def test_a_fetch_reads_nothing_until_enough_is_committed(world, threads):
+    shared = await filled(world, "shared", 1, 2)
+    batch_bytes = len(stored(shared)) // 6
+    await world.ask(shared, 2, follower=2)
+    waiting = world.ask(shared, 0, min_bytes=2 * batch_bytes + 1, max_wait_ms=10_000)
+    await asyncio.sleep(0.1)
+    assert (waiting.done(), threads.calls) == (False, 1)
+    world.ask(shared, 6, follower=2)
+    assert len((await waiting).partitions[0].records) == 6 * batch_bytes
+
+
+@pytest.mark.parametrize("follower", [{}, {"follower": 2}])
+async def test_records_are_dropped_if_the_log_was_truncated_after_the_read(world, threads, follower):
+    shared = await filled(world, "shared", 1, 2)
+    world.ask(shared, 6, follower=2)
+
+    def lose_leadership():
+        shared.follow(replace(shared.state, leader=NodeId(2), leader_epoch=LeaderEpoch(shared.leader_epoch + 1)))
+        shared.log.truncate_to(1)
+
+    threads.meanwhile = lose_leadership
+    [response] = (await world.ask(shared, 0, context=plain(), **follower)).partitions
+    assert (response.error_code, len(response.records), shared.offline) == (ErrorCode.NOT_LEADER_OR_FOLLOWER, 0, None)
+
+
+@pytest.mark.parametrize("change", ["unloaded", "stale"])
+async def test_records_are_served_if_only_the_segments_have_changed(world, threads, change):
+    orders = await filled(world, "orders", 1)
+    whole, log = stored(orders), orders.log
+    threads.meanwhile = log._segments.active.close if change == "unloaded" else log._reader.forget
+    [response] = (await world.ask(orders, 0, context=plain())).partitions
+    assert (bytes(response.records), threads.calls) == (whole, 1 if change == "unloaded" else 2)
