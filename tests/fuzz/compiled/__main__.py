@@ -26,7 +26,7 @@ from benchmarks.processes import cpu_s
 from tests.fuzz.compiled import building
 
 TARGETS: Final = sorted(path.stem for path in (building.HERE / "targets").glob("[a-z]*.py"))
-TURN_S_MAX: Final = 60
+TURN_S_MAX: Final = 150
 """The fuzzers take turns, so that each one gets what the other fuzzer of its target has found."""
 _OPTIONS: Final = (
     "-max_len=4096",
