@@ -16,6 +16,7 @@ COMPILED = (
     "record._sift",
     "record._packed",
     "storage._appending",
+    "storage._rolling",
     "storage._runs",
     "wire.kafka._produce",
     "client.producer._fast",

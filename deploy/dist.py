@@ -52,6 +52,7 @@ COMPILED: Final = (
     "raftkafka/record/_codec.",
     "raftkafka/record/_sift.",
     "raftkafka/record/_packed.",
+    "raftkafka/storage/_rolling.",
     "raftkafka/storage/_runs.",
     "raftkafka/client/producer/_fast.",
     "raftkafka/model/_frozen.",

@@ -8,18 +8,16 @@ checks only the first and last entries.
 
 from __future__ import annotations
 
-import sys
 from array import array
 from bisect import bisect_left, bisect_right
 from typing import Final
 
 from raftkafka.model.errors import CorruptionError
+from raftkafka.storage.rolling import HIGH, LOW, big_endian, index_entries
 
 OFFSET_ENTRY_BYTES: Final = 8
 TIME_ENTRY_BYTES: Final = 12
 RELATIVE_MAX: Final = (1 << 31) - 1
-_LOW, _HIGH = (0, 1) if sys.byteorder == "little" else (1, 0)
-"""The order of the halves of a 64-bit number in memory. Columns are copied as 32-bit words, without a loop."""
 
 # The file formats need 32 bits, but `array` uses the size of the C compiler's int.
 assert array("I").itemsize == 4
@@ -63,10 +61,7 @@ class OffsetIndex:
         del self._relatives[keep:], self._positions[keep:]
 
     def encode(self) -> bytes:
-        entries = array("I", bytes(self.size_bytes))
-        entries[0::2] = self._relatives
-        entries[1::2] = self._positions
-        return _big_endian(entries).tobytes()
+        return index_entries(self._relatives, self._positions)
 
     @classmethod
     def decode(cls, content: bytes, *, log_bytes: int) -> OffsetIndex:
@@ -77,7 +72,7 @@ class OffsetIndex:
         """
         if len(content) % OFFSET_ENTRY_BYTES:
             raise CorruptionError(f"an offset index of {len(content)} bytes")
-        entries = _big_endian(array("I", content))
+        entries = big_endian(array("I", content))
         index = cls()
         index._relatives = entries[0::2]
         index._positions = entries[1::2]
@@ -138,12 +133,7 @@ class TimeIndex:
         del self._timestamps[keep:], self._relatives[keep:]
 
     def encode(self) -> bytes:
-        halves = array("I", self._timestamps.tobytes())
-        words = array("I", bytes(self.size_bytes))
-        words[0::3] = halves[_HIGH::2]
-        words[1::3] = halves[_LOW::2]
-        words[2::3] = self._relatives
-        return _big_endian(words).tobytes()
+        return index_entries(self._timestamps, self._relatives)
 
     @classmethod
     def decode(cls, content: bytes) -> TimeIndex:
@@ -154,19 +144,13 @@ class TimeIndex:
         """
         if len(content) % TIME_ENTRY_BYTES:
             raise CorruptionError(f"a time index of {len(content)} bytes")
-        words = _big_endian(array("I", content))
+        words = big_endian(array("I", content))
         halves = array("I", bytes(len(words) // 3 * 8))
-        halves[_HIGH::2] = words[0::3]
-        halves[_LOW::2] = words[1::3]
+        halves[HIGH::2] = words[0::3]
+        halves[LOW::2] = words[1::3]
         index = cls()
         index._timestamps = array("q", halves.tobytes())
         index._relatives = words[2::3]
         if words and (index._timestamps[-1] < index._timestamps[0] or index._relatives[-1] < index._relatives[0]):
             raise CorruptionError("a time index that is not ascending")
         return index
-
-
-def _big_endian(values: array[int]) -> array[int]:
-    if sys.byteorder == "little":
-        values.byteswap()
-    return values

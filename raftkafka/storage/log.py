@@ -47,8 +47,6 @@ from raftkafka.storage.producer_state import ProducerState
 from raftkafka.storage.reading import LogReader
 from raftkafka.storage.recovery import (
     Recovered,
-    RunsSteps,
-    at_once,
     drop_recovery_limit,
     recover,
     save_recovery_limit,
@@ -56,6 +54,7 @@ from raftkafka.storage.recovery import (
 )
 from raftkafka.storage.segment import Segment
 from raftkafka.storage.segments import Segments
+from raftkafka.storage.steps import RunsSteps, at_once
 
 __all__ = ["Appended", "Log", "LogChangedError", "ReadResult"]
 
@@ -543,6 +542,26 @@ class Log:
         return Offset(min(self.producers.stable_below(high_watermark), self.flushed_offset))
 
     # Truncation
+
+    def step_towards(self, offset: Offset, *, most: int) -> Offset:
+        """`offset`, or a higher offset to truncate at first, which removes only `most` segments."""
+        if len(self._segments) <= most:
+            return offset
+        base = Offset(self._segments[-most].base_offset)
+        return base if max(offset, self.log_start_offset) < base < self.log_end_offset else offset
+
+    def discard_oldest(self, *, now_ms: TimestampMs, most: int) -> int:
+        """Remove `most` segments from the start of a longer log, whatever its retention. Return the number removed.
+
+        Raises:
+            CorruptionError, StorageError: as `delete_old_segments`.
+        """
+        if len(self._segments) <= most:
+            return 0
+        self.compactor.stop()
+        start = Offset(self._segments[most].base_offset)
+        self.advance_log_start(start)
+        return self.delete_old_segments(now_ms=now_ms, high_watermark=start, most=most)
 
     def is_ready_to_truncate(self, offset: Offset) -> bool:
         """Whether `truncate_to` can restore the producer state without reading the log. See `prepare_truncation`."""

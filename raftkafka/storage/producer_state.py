@@ -19,6 +19,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 from struct import Struct, error
 from typing import Final, NamedTuple
 
@@ -34,16 +35,17 @@ from raftkafka.replica.aborted import Aborted, AbortedTransactions
 from raftkafka.replica.producer_entry import HEAD, WRITTEN, with_batch
 from raftkafka.replica.producers import SEQUENCE_MAX, ProducerTable
 from raftkafka.storage.batches import StoredBatch, shape_at
+from raftkafka.storage.rolling import SNAPSHOT_ROW, snapshot_rows
 from raftkafka.storage.segment import NAME_DIGITS, Segment, file_name
+from raftkafka.storage.steps import RunsSteps
 
 SNAPSHOT_SUFFIX: Final = ".snapshot"
 VERSION: Final = 1
 CHUNK_BYTES: Final = 128 << 10
-"""At most 2,000 batches, which are replayed in one turn of the event loop."""
+"""At most 2,000 batches, which are replayed in one step."""
 
 _HEAD: Final = Struct(">hI")
 _COUNT: Final = Struct(">i")
-_ROW: Final = Struct(">qhiqiqiq")
 
 
 @frozen_tuple
@@ -62,17 +64,9 @@ class Row(NamedTuple):
 
 def encode(table: ProducerTable) -> bytes:
     """The table as a snapshot."""
-    pack = _ROW.pack
-    rows = [
-        pack(producer_id, epoch, sequence, last_offset, last_offset - base_offset, timestamp_ms, marked_by, open_from)
-        for producer_id, entry in table.packed.items()
-        for epoch, marked_by, open_from, marked_ms in (HEAD.unpack_from(entry),)
-        for _, sequence, base_offset, last_offset, timestamp_ms in (
-            WRITTEN.iter_unpack(entry[HEAD.size :]) if len(entry) > HEAD.size else ((-1, -1, -1, -1, marked_ms),)
-        )
-    ]
-    content = _COUNT.pack(len(rows)) + b"".join(rows)
-    return _HEAD.pack(VERSION, crc32c(content)) + content
+    encoded = snapshot_rows(table.packed)
+    count = _COUNT.pack(len(encoded) // SNAPSHOT_ROW.size)
+    return _HEAD.pack(VERSION, crc32c(encoded, crc32c(count))) + count + encoded
 
 
 def rows(content: bytes) -> Iterator[Row] | None:
@@ -82,9 +76,9 @@ def rows(content: bytes) -> Iterator[Row] | None:
     version, crc = _HEAD.unpack_from(content)
     start = _HEAD.size + _COUNT.size
     (count,) = _COUNT.unpack_from(content, _HEAD.size)
-    if version != VERSION or len(content) != start + count * _ROW.size or crc32c(content[_HEAD.size :]) != crc:
+    if version != VERSION or len(content) != start + count * SNAPSHOT_ROW.size or crc32c(content[_HEAD.size :]) != crc:
         return None
-    return map(Row._make, _ROW.iter_unpack(content[start:]))
+    return map(Row._make, SNAPSHOT_ROW.iter_unpack(content[start:]))
 
 
 def decode(content: bytes, end: int, *, may_pause: bool = False) -> ProducerTable | None:
@@ -273,24 +267,25 @@ class ProducerState:
 
 
 async def load(
-    disk: Disk, directory: str, offsets: Sequence[int], segments: Sequence[Segment], *, upto: int
+    disk: Disk, directory: str, offsets: Sequence[int], segments: Sequence[Segment], *, upto: int, run: RunsSteps
 ) -> ProducerTable:
     """Build the table from the newest valid snapshot in `offsets`, then replay later batch headers up to `upto`.
 
     The snapshot may be above `upto`. Damage in a segment is not reported here, but when the segment is checked.
     """
     newest = offsets[-1] if offsets else 0
-    table = ProducerState(disk, directory, ProducerTable(0), offsets).newest_table(newest)
+    state = ProducerState(disk, directory, ProducerTable(0), offsets)
+    table = await run(partial(state.newest_table, newest, may_pause=True))
     for at, segment in enumerate(segments):
         if segment.base_offset >= upto:
             break
         if at + 1 == len(segments) or segments[at + 1].base_offset > table.end:
-            await _read_headers(disk, segment, table, upto)
+            await _read_headers(disk, segment, table, upto, run)
     table.end = max(table.end, upto)
     return table
 
 
-async def _read_headers(disk: Disk, segment: Segment, table: ProducerTable, upto: int) -> None:
+async def _read_headers(disk: Disk, segment: Segment, table: ProducerTable, upto: int, run: RunsSteps) -> None:
     if table.end >= upto:
         return
     try:
@@ -300,15 +295,20 @@ async def _read_headers(disk: Disk, segment: Segment, table: ProducerTable, upto
     position = 0
     while position < segment.size:
         chunk = await disk.read_cold(file, position, min(CHUNK_BYTES, segment.size - position))
-        within = 0
-        while within + HEADER_BYTES <= len(chunk):
-            batch = shape_at(chunk, within)
-            if batch is None or batch.base_offset >= upto:
-                return
-            if batch.attributes & CONTROL and within + batch.size > len(chunk) and within:
-                break  # its record is in the next chunk
-            note_batch(table, batch, chunk)
-            within += batch.size
-        if within == 0:
+        if not (within := await run(partial(_note_headers, table, chunk, upto))):
             return
         position += within
+
+
+def _note_headers(table: ProducerTable, chunk: bytes, upto: int) -> int:
+    """Return the distance to the next batch, or 0 if there is none to read."""
+    within = 0
+    while within + HEADER_BYTES <= len(chunk):
+        batch = shape_at(chunk, within)
+        if batch is None or batch.base_offset >= upto:
+            return 0
+        if batch.attributes & CONTROL and within + batch.size > len(chunk) and within:
+            break  # its record is in the next chunk
+        note_batch(table, batch, chunk)
+        within += batch.size
+    return within

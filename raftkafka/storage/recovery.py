@@ -47,8 +47,6 @@ from raftkafka.storage.segment import (
 )
 from raftkafka.storage.steps import RunsSteps, at_once
 
-__all__ = ["RunsSteps", "at_once"]
-
 RECOVERY_LIMIT_FILE: Final = "recovery-point-limit"
 SPARSE_FILE: Final = "sparse-offsets"
 """Exists if compaction, here or on a leader, has removed batches. Offset gaps are then valid under any policy."""
@@ -171,7 +169,7 @@ async def _recover(
     snapshots = snapshot_offsets(names)
     if not clean:
         snapshots = _drop_snapshots(disk, directory, names, above=segments[first].base_offset)
-    producers = await load(disk, directory, snapshots, segments, upto=began.next_offset)
+    producers = await load(disk, directory, snapshots, segments, upto=began.next_offset, run=run)
     found = Recovered(
         segments=segments,
         epochs=history,
@@ -206,7 +204,7 @@ async def _recover(
     if found.producers.end > end:
         # A clean shutdown left a snapshot above the current log end.
         found.snapshots = _drop_snapshots(disk, directory, names, above=end)
-        found.producers = await load(disk, directory, found.snapshots, segments, upto=end)
+        found.producers = await load(disk, directory, found.snapshots, segments, upto=end, run=run)
     found.flushed_offset = Offset(end if clean else max(min(recovery_point, end), found.log_start_offset))
     found.epochs.truncate_from_start(found.log_start_offset)
     for segment in segments[first:]:

@@ -71,6 +71,9 @@ class Segments:
     def __len__(self) -> int:
         return len(self._segments)
 
+    def __getitem__(self, at: int) -> Segment:
+        return self._segments[at]
+
     def __iter__(self) -> Iterator[Segment]:
         return iter(self._segments)
 
