@@ -44,9 +44,16 @@ def check(content):
     if len(content) < 3:
         return
     flags, batches = content[0], repaired(content[3:], content[0])
+    if flags & _FOLLOWS and any(map(_ends_beyond_the_index, _split(batches))):
+        return
     in_python, compiled = (copy_context().run(_history, flags, batches, is_compiled=each) for each in (False, True))
     assert compiled == in_python
     _check_plain_rows(_split(batches), heavy_bytes=int.from_bytes(content[1:3]))
+
+
+def _ends_beyond_the_index(sent):
+    """A follower cannot index a batch that follows a gap of 2^32 offsets, with or without compiled code."""
+    return int.from_bytes(sent[:8], signed=True) + int.from_bytes(sent[23:27], signed=True) >= 1 << 32
 
 
 @cache
