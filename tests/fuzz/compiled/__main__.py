@@ -30,13 +30,14 @@ TURN_S_MAX: Final = 150
 """The fuzzers take turns, so that each one gets what the other fuzzer of its target has found."""
 _OPTIONS: Final = (
     "-max_len=4096",
-    "-timeout=300",
+    "-timeout=0",  # it counts elapsed time; see `_stop_after`
     "-detect_leaks=0",  # driver.c searches for leaks
     "-use_value_profile=1",
     "-entropic_scale_per_exec_time=1",
     "-print_final_stats=1",
 )
 _SANITIZER: Final = {"ASAN_OPTIONS": "leak_check_at_exit=0:malloc_context_size=5:quarantine_size_mb=16"}
+_HANG_S: Final = 180
 _POLL_S: Final = 0.1
 
 
@@ -77,12 +78,19 @@ class Fuzzer:
 
 
 def _stop_after(process: subprocess.Popen[bytes], seconds: float, log: Path) -> float:
-    """libFuzzer's own limit counts elapsed time, which means little on a busy machine. It first runs the whole corpus."""
-    used_s = 0.0
+    """libFuzzer's own limits count elapsed time, which means little on a busy machine.
+
+    A fuzzer always runs its whole corpus. One that does not stop hangs in an input, which SIGABRT makes it save.
+    """
+    used_s, is_stopping = 0.0, False
     while process.poll() is None:
-        if (used_s := cpu_s(process.pid)) >= seconds and b"INITED" in log.read_bytes():
-            process.send_signal(signal.SIGUSR1)
+        used_s = cpu_s(process.pid)
+        if used_s >= seconds + _HANG_S:
+            process.send_signal(signal.SIGABRT)
             process.wait()
+        elif used_s >= seconds and not is_stopping and b"INITED" in log.read_bytes():
+            process.send_signal(signal.SIGUSR1)
+            is_stopping = True
         time.sleep(_POLL_S)
     return used_s
 
@@ -132,7 +140,7 @@ def main() -> int:
     for turn in range(1, turns + 1):
         print(f"turn {turn} of {turns}", flush=True)
         for fuzzer in fuzzers:
-            fuzzer.run(share_s * turn / turns - fuzzer.used_s, arguments.seed + turn)
+            fuzzer.run(max(0, share_s * turn / turns - fuzzer.used_s), arguments.seed + turn)
             print(fuzzer, flush=True)
     executions, used_s = sum(each.executions for each in fuzzers), sum(each.used_s for each in fuzzers)
     print(f"no findings in {executions:,} executions and {used_s:.0f} s of processor time")
