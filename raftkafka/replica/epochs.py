@@ -26,11 +26,13 @@ class EpochEntry(NamedTuple):
 class EpochHistory:
     """The leader epochs of one log, oldest first."""
 
-    __slots__ = ("_epochs", "_starts")
+    __slots__ = ("_epochs", "_starts", "latest")
 
     def __init__(self, entries: Iterable[EpochEntry | tuple[LeaderEpoch, Offset]] = ()) -> None:
         self._epochs: list[LeaderEpoch] = []
         self._starts: list[Offset] = []
+        self.latest: LeaderEpoch = NO_EPOCH
+        """The newest epoch, -1 when there is none. Read-only. It is an attribute because every append reads it."""
         for epoch, start_offset in entries:
             self.assign(epoch, start_offset)
 
@@ -47,11 +49,6 @@ class EpochHistory:
 
     def entries(self) -> tuple[EpochEntry, ...]:
         return tuple(map(EpochEntry, self._epochs, self._starts))
-
-    @property
-    def latest(self) -> LeaderEpoch:
-        """The newest epoch, -1 when there is none."""
-        return self._epochs[-1] if self._epochs else NO_EPOCH
 
     @property
     def latest_start_offset(self) -> Offset:
@@ -72,6 +69,7 @@ class EpochHistory:
             self._starts.pop()
         self._epochs.append(epoch)
         self._starts.append(start_offset)
+        self.latest = epoch
         return True
 
     def end_offset_for(self, epoch: LeaderEpoch, log_end_offset: Offset) -> tuple[LeaderEpoch, Offset]:
@@ -108,6 +106,7 @@ class EpochHistory:
         keep = bisect_left(self._starts, offset)
         changed = keep < len(self._starts)
         del self._epochs[keep:], self._starts[keep:]
+        self.latest = self._epochs[-1] if self._epochs else NO_EPOCH
         return changed
 
     def truncate_from_start(self, offset: Offset) -> bool:
@@ -122,6 +121,7 @@ class EpochHistory:
     def clear(self) -> None:
         self._epochs.clear()
         self._starts.clear()
+        self.latest = NO_EPOCH
 
     def encode(self) -> bytes:
         """Kafka's `leader-epoch-checkpoint`: version, count, then a line `<epoch> <start offset>` each."""

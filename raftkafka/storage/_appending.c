@@ -14,11 +14,11 @@
 #define UNLOCKED_FROM_BYTES (256 << 10) /* a shorter pass costs less than handing over the GIL */
 
 enum { FIRST_OFFSET, LAST_OFFSET, APPEND_TIME, MAX_TIMESTAMP, RECORDS, BYTES, APPENDED_FIELDS,
-       SIZE = APPENDED_FIELDS, NEXT_OFFSET, MAX_TIMESTAMP_OFFSET, UNTIL_INDEX_BYTES, ADD_INDEX_ENTRY,
+       SIZE = APPENDED_FIELDS, NEXT_OFFSET, MAX_TIMESTAMP_OFFSET, UNTIL_INDEX_BYTES, ADD_INDEX_ENTRY, SEGMENT_FILE, LAST_APPEND,
        PACKED, UNDO, UNTIL_CHECKPOINT, END, APPEND, NAMES };
 static const char *const texts[NAMES] = {
     "first_offset", "last_offset", "log_append_time_ms", "max_timestamp", "records", "bytes",
-    "size", "next_offset", "max_timestamp_offset", "until_index_bytes", "add_index_entry",
+    "size", "next_offset", "max_timestamp_offset", "until_index_bytes", "add_index_entry", "file", "last_append_ms",
     "packed", "undo", "until_checkpoint", "end", "append"};
 static PyObject *names[NAMES];
 
@@ -52,56 +52,6 @@ static PyObject *find_producer(PyObject *packed, PyObject *id, Producer *produce
         return entry;
     PyErr_SetString(PyExc_TypeError, "expected a packed producer entry");
     return NULL;
-}
-
-static int is_in_sequence(PyObject *packed, const int64_t *fields)
-{
-    Producer producer;
-    PyObject *id;
-    int count, is_next;
-
-    if (fields[PRODUCER_ID] < 0)
-        return 1;
-    id = PyLong_FromLongLong(fields[PRODUCER_ID]);
-    is_next = find_producer(packed, id, &producer, &count) != NULL && is_next_of(&producer, count, fields);
-    Py_XDECREF(id);
-    return is_next;
-}
-
-PyDoc_STRVAR(admit_doc, "admit(Appended, batch, limits, is_checked, now_ms, packed, offset, leader_epoch) -> Appended | None");
-
-static PyObject *admit(PyObject *module, PyObject *const *arguments, Py_ssize_t given)
-{
-    int64_t fields[HEADER_FIELDS], offset, leader_epoch;
-    PyObject *appended = NULL;
-    Py_buffer batch;
-    Limits limits;
-    int is_sound;
-
-    (void)module;
-    if (!has_arguments(given, 8) || !is_tuple_of(arguments[2], 4) ||
-        !as_number(PyTuple_GET_ITEM(arguments[2], 0), &limits.message_max_bytes) ||
-        !as_number(PyTuple_GET_ITEM(arguments[2], 1), &limits.before_max_ms) ||
-        !as_number(PyTuple_GET_ITEM(arguments[2], 2), &limits.after_max_ms) ||
-        !as_number(PyTuple_GET_ITEM(arguments[2], 3), &limits.needs_keys) || !as_number(arguments[4], &limits.now_ms) ||
-        !as_number(arguments[6], &offset) || !as_number(arguments[7], &leader_epoch) ||
-        PyObject_GetBuffer(arguments[1], &batch, PyBUF_SIMPLE) < 0)
-        return NULL;
-    if (arguments[3] == Py_True) {
-        is_sound = batch.len <= limits.message_max_bytes &&
-                   is_one_produced(batch.buf, batch.len, TRANSACTIONAL | COMPRESSION_MASK, fields);
-    } else {
-        PyThreadState *unlocked = unlock_for(&batch);
-        is_sound = is_storable(batch.buf, batch.len, &limits, fields);
-        relock(unlocked);
-    }
-    if (is_sound && !batch.readonly && offset < INT64_MAX - fields[COUNT] && is_in_sequence(arguments[5], fields)) {
-        Fetched run = {offset + fields[COUNT], leader_epoch, fields[COUNT], Py_MAX(fields[LARGEST_TIME], -1)};
-        stamp(batch.buf, offset, leader_epoch);
-        appended = new_appended(arguments[0], arguments[6], &run, batch.len);
-    }
-    PyBuffer_Release(&batch);
-    return appended != NULL || PyErr_Occurred() ? appended : Py_NewRef(Py_None);
 }
 
 PyDoc_STRVAR(admit_fetched_doc, "admit_fetched(Appended, records, offset, leader_epoch) -> Appended | None");
@@ -140,12 +90,13 @@ static int add_index_entry(PyObject *segment, int64_t last_offset, int64_t posit
     return is_added;
 }
 
-static int index_batches(PyObject *segment, const uint8_t *at, int64_t left)
+/* `size` is that of the segment without the batches. */
+static int index_batches(PyObject *segment, int64_t size, const uint8_t *at, int64_t left)
 {
-    int64_t size, until_bytes, largest_ms, largest_at = -1, next_offset = -1;
+    int64_t until_bytes, largest_ms, largest_at = -1, next_offset = -1;
     Batch batch;
 
-    if (!get_number(segment, names[SIZE], &size) || !get_number(segment, names[UNTIL_INDEX_BYTES], &until_bytes) ||
+    if (!get_number(segment, names[UNTIL_INDEX_BYTES], &until_bytes) ||
         !get_number(segment, names[MAX_TIMESTAMP], &largest_ms))
         return 0;
     for (; read_batch(at, left, &batch); at += batch.size, left -= batch.size) {
@@ -179,12 +130,14 @@ PyDoc_STRVAR(index_doc, "index(segment, records) -> None");
 static PyObject *index_records(PyObject *module, PyObject *const *arguments, Py_ssize_t given)
 {
     Py_buffer records;
+    int64_t size;
     int is_done;
 
     (void)module;
-    if (!has_arguments(given, 2) || PyObject_GetBuffer(arguments[1], &records, PyBUF_SIMPLE) < 0)
+    if (!has_arguments(given, 2) || !get_number(arguments[0], names[SIZE], &size) ||
+        PyObject_GetBuffer(arguments[1], &records, PyBUF_SIMPLE) < 0)
         return NULL;
-    is_done = index_batches(arguments[0], records.buf, records.len);
+    is_done = index_batches(arguments[0], size, records.buf, records.len);
     PyBuffer_Release(&records);
     return is_done ? Py_NewRef(Py_None) : NULL;
 }
@@ -214,24 +167,41 @@ static int note_batch(PyObject *packed, PyObject *undo, const Batch *batch)
     return is_noted;
 }
 
-/* Returns the number of bytes that remain, or -1 with an exception. */
-static int64_t note_batches(PyObject *table, PyObject *packed, PyObject *undo, const uint8_t *at, int64_t left)
+/* The parts of a ProducerTable. */
+typedef struct {
+    PyObject *owner, *packed, *undo;
+    int64_t until_checkpoint;
+} Table;
+
+static int open_table(PyObject *owner, Table *table)
 {
-    int64_t end, until_checkpoint;
+    *table = (Table){.owner = owner};
+    return (table->packed = PyObject_GetAttr(owner, names[PACKED])) != NULL &&
+           (table->undo = PyObject_GetAttr(owner, names[UNDO])) != NULL &&
+           get_number(owner, names[UNTIL_CHECKPOINT], &table->until_checkpoint);
+}
+
+static void close_table(Table *table)
+{
+    Py_XDECREF(table->packed);
+    Py_XDECREF(table->undo);
+}
+
+/* `end` is that of the table. Returns the number of bytes that remain, or -1 with an exception. */
+static int64_t note_batches(Table *table, int64_t end, const uint8_t *at, int64_t left)
+{
     Batch batch;
 
-    if (!get_number(table, names[END], &end) || !get_number(table, names[UNTIL_CHECKPOINT], &until_checkpoint))
-        return -1;
     for (; read_batch(at, left, &batch) && batch.fields[BASE_OFFSET] >= end; at += batch.size, left -= batch.size) {
         if (batch.fields[PRODUCER_ID] >= 0) {
-            if (batch.fields[SEQUENCE] < 0 || until_checkpoint <= 0 || !note_batch(packed, undo, &batch))
+            if (batch.fields[SEQUENCE] < 0 || table->until_checkpoint <= 0 || !note_batch(table->packed, table->undo, &batch))
                 break;
-            until_checkpoint--;
+            table->until_checkpoint--;
         }
         end = batch.last_offset + 1;
     }
-    if (PyErr_Occurred() || !set_number(table, names[END], end) ||
-        !set_number(table, names[UNTIL_CHECKPOINT], until_checkpoint))
+    if (PyErr_Occurred() || !set_number(table->owner, names[END], end) ||
+        !set_number(table->owner, names[UNTIL_CHECKPOINT], table->until_checkpoint))
         return -1;
     return left;
 }
@@ -240,21 +210,120 @@ PyDoc_STRVAR(note_doc, "note(table, records) -> int");
 
 static PyObject *note(PyObject *module, PyObject *const *arguments, Py_ssize_t given)
 {
-    PyObject *packed = NULL, *undo = NULL;
+    int64_t end, left = -1;
     Py_buffer records;
-    int64_t left = -1;
+    Table table;
 
     (void)module;
     if (!has_arguments(given, 2) || PyObject_GetBuffer(arguments[1], &records, PyBUF_SIMPLE) < 0)
         return NULL;
-    if ((packed = PyObject_GetAttr(arguments[0], names[PACKED])) != NULL &&
-        (undo = PyObject_GetAttr(arguments[0], names[UNDO])) != NULL)
-        left = note_batches(arguments[0], packed, undo, records.buf, records.len);
-    Py_XDECREF(packed);
-    Py_XDECREF(undo);
+    if (open_table(arguments[0], &table) && get_number(arguments[0], names[END], &end))
+        left = note_batches(&table, end, records.buf, records.len);
+    close_table(&table);
     PyBuffer_Release(&records);
     return left < 0 ? NULL : PyLong_FromLongLong(left);
 }
+
+/* ---- A leader's append of one batch. False without an exception leaves the batch to the Python code. ---- */
+
+enum { RESULT_TYPE, SEGMENT, ROOM, TABLE, BATCH, IS_CHECKED, NOW_MS, OFFSET, EPOCH, APPEND_ARGUMENTS };
+enum { SEGMENT_MAX_BYTES, TIMESTAMP_MAX, OFFSET_MAX, BATCH_MAX_BYTES, BEFORE_MAX_MS, AFTER_MAX_MS, NEEDS_KEYS, ROOM_FIELDS };
+
+static int is_in_sequence(const Table *table, const int64_t *fields)
+{
+    Producer producer;
+    PyObject *id;
+    int count, is_next;
+
+    if (fields[PRODUCER_ID] < 0)
+        return 1;
+    id = PyLong_FromLongLong(fields[PRODUCER_ID]);
+    is_next = find_producer(table->packed, id, &producer, &count) != NULL && is_next_of(&producer, count, fields);
+    Py_XDECREF(id);
+    return is_next && table->until_checkpoint > 0;
+}
+
+static int is_sound(const Py_buffer *batch, const int64_t *room, int64_t now_ms, int64_t *fields)
+{
+    Limits limits = {room[BATCH_MAX_BYTES], now_ms, room[BEFORE_MAX_MS], room[AFTER_MAX_MS], room[NEEDS_KEYS]};
+    PyThreadState *unlocked = unlock_for(batch);
+    int sound = is_storable(batch->buf, batch->len, &limits, fields);
+
+    relock(unlocked);
+    return sound;
+}
+
+/* Stamps the batch and writes it, if the segment's file is open and has the expected size. */
+static int write_batch(PyObject *const *arguments, const Py_buffer *batch, int64_t size, int64_t offset, int64_t epoch)
+{
+    PyObject *file = PyObject_GetAttr(arguments[SEGMENT], names[SEGMENT_FILE]), *buffers = NULL, *result = NULL;
+    int64_t file_size;
+    int is_written;
+
+    if (file != NULL && file != Py_None && get_number(file, names[SIZE], &file_size) && file_size == size &&
+        (buffers = PyTuple_Pack(1, arguments[BATCH])) != NULL) {
+        stamp(batch->buf, offset, epoch);
+        result = PyObject_CallMethodOneArg(file, names[APPEND], buffers);
+    }
+    is_written = result != NULL;
+    Py_XDECREF(result);
+    Py_XDECREF(buffers);
+    Py_XDECREF(file);
+    return is_written;
+}
+
+static PyObject *append_batch(PyObject *const *arguments, const Py_buffer *batch, const int64_t *room, Table *table)
+{
+    int64_t fields[HEADER_FIELDS], size, now_ms, offset, epoch, left;
+    int is_checked = arguments[IS_CHECKED] == Py_True;
+    PyObject *segment = arguments[SEGMENT];
+
+    if (!as_number(arguments[NOW_MS], &now_ms) || !as_number(arguments[OFFSET], &offset) ||
+        !as_number(arguments[EPOCH], &epoch) || !get_number(segment, names[SIZE], &size))
+        return NULL;
+    if (batch->readonly || batch->len > room[BATCH_MAX_BYTES] || batch->len > room[SEGMENT_MAX_BYTES] - size ||
+        !is_one_produced(batch->buf, batch->len, TRANSACTIONAL | (is_checked ? COMPRESSION_MASK : 0), fields) ||
+        fields[LARGEST_TIME] > room[TIMESTAMP_MAX] || fields[LAST_DELTA] > room[OFFSET_MAX] - offset ||
+        !is_in_sequence(table, fields) || !(is_checked || is_sound(batch, room, now_ms, fields)))
+        return NULL;
+    /* Nothing has changed before the write, so a failed one leaves the log as it was. */
+    if (!write_batch(arguments, batch, size, offset, epoch) ||
+        PyObject_SetAttr(segment, names[LAST_APPEND], arguments[NOW_MS]) < 0 ||
+        !index_batches(segment, size, batch->buf, batch->len) ||
+        (left = note_batches(table, offset, batch->buf, batch->len)) < 0)
+        return NULL;
+    if (left > 0)
+        return PyErr_Format(PyExc_RuntimeError, "the producer table has changed during an append");
+    return new_appended(arguments[RESULT_TYPE], arguments[OFFSET],
+                        &(Fetched){offset + fields[COUNT], epoch, fields[COUNT], Py_MAX(fields[LARGEST_TIME], -1)}, batch->len);
+}
+
+PyDoc_STRVAR(append_doc,
+             "append(Appended, segment, room, table, batch, is_checked, now_ms, offset, leader_epoch) -> Appended | None");
+
+static PyObject *append(PyObject *module, PyObject *const *arguments, Py_ssize_t given)
+{
+    int64_t room[ROOM_FIELDS];
+    PyObject *appended = NULL;
+    Py_buffer batch;
+    Table table;
+
+    (void)module;
+    if (!has_arguments(given, APPEND_ARGUMENTS) || !is_tuple_of(arguments[ROOM], ROOM_FIELDS))
+        return NULL;
+    for (int at = 0; at < ROOM_FIELDS; at++)
+        if (!as_number(PyTuple_GET_ITEM(arguments[ROOM], at), &room[at]))
+            return NULL;
+    if (PyObject_GetBuffer(arguments[BATCH], &batch, PyBUF_SIMPLE) < 0)
+        return NULL;
+    if (open_table(arguments[TABLE], &table))
+        appended = append_batch(arguments, &batch, room, &table);
+    close_table(&table);
+    PyBuffer_Release(&batch);
+    return appended != NULL || PyErr_Occurred() ? appended : Py_NewRef(Py_None);
+}
+
+/* ---- Sorting out the rows of a request ---- */
 
 PyDoc_STRVAR(plain_rows_doc, "plain_rows(rows, unusual_attributes, heavy_bytes) -> int");
 
@@ -284,7 +353,7 @@ static PyObject *plain_rows(PyObject *module, PyObject *const *arguments, Py_ssi
 }
 
 static PyMethodDef functions[] = {
-    {"admit", (PyCFunction)(void (*)(void))admit, METH_FASTCALL, admit_doc},
+    {"append", (PyCFunction)(void (*)(void))append, METH_FASTCALL, append_doc},
     {"admit_fetched", (PyCFunction)(void (*)(void))admit_fetched, METH_FASTCALL, admit_fetched_doc},
     {"index", (PyCFunction)(void (*)(void))index_records, METH_FASTCALL, index_doc},
     {"note", (PyCFunction)(void (*)(void))note, METH_FASTCALL, note_doc},

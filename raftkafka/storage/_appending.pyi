@@ -1,16 +1,17 @@
 from raftkafka.model.api.produce import ProducePartition
 from raftkafka.ports.disk import Bytes
 from raftkafka.replica.producers import ProducerTable
-from raftkafka.storage.appending import Appended
+from raftkafka.storage.appending import Appended, Room
 from raftkafka.storage.segment import Segment
 
-def admit(
+def append(
     result_type: type[Appended],
+    segment: Segment,
+    room: Room,
+    table: ProducerTable,
     batch: memoryview,
-    limits: tuple[int, ...],
     is_checked: bool,
     now_ms: int,
-    packed: dict[int, bytes],
     offset: int,
     leader_epoch: int,
     /,

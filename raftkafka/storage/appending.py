@@ -6,7 +6,7 @@ Layer 2, pure. This module never touches the log, so one invalid batch rejects t
 from __future__ import annotations
 
 from struct import Struct
-from typing import Final
+from typing import Final, NamedTuple
 
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
@@ -33,6 +33,23 @@ class Appended:
     max_timestamp: TimestampMs
     records: int
     bytes: int
+
+
+class Room(NamedTuple):
+    """The limits within which an append needs no roll, no more disk space and no change to its records."""
+
+    size_max_bytes: int = 0
+    """Of the active segment after the append."""
+    timestamp_max_ms: int = 0
+    offset_max: int = 0
+    batch_max_bytes: int = 0
+    """0 if the broker rewrites the topic's batches."""
+    before_max_ms: int = 0
+    after_max_ms: int = 0
+    needs_keys: bool = False
+
+
+NO_ROOM: Final = Room()
 
 
 def headers_of(records: memoryview) -> list[BatchHeader]:

@@ -12,7 +12,6 @@ from typing import Final
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.values import INT64_MAX, LogSettings
 from raftkafka.record.compression import target_of
-from raftkafka.storage.batches import BATCH_BYTES_MAX
 
 LOG_APPEND_TIME: Final = "LogAppendTime"
 
@@ -51,10 +50,6 @@ class LogConfig:
     """The age at which a segment rolls. Even an overdue compaction never touches the active segment."""
     stamps_append_time: bool = field(init=False, repr=False, compare=False)
     """True under `message.timestamp.type=LogAppendTime`: the broker's time replaces the producer's (KIP-32)."""
-    batch_limits: tuple[int, ...] = field(init=False, repr=False, compare=False)
-    """For a batch that is stored as it was sent: its largest size (0 if the broker rewrites batches), the limits of its
-    timestamps before and after the broker's time, and whether records need keys.
-    """
 
     def __post_init__(self) -> None:
         compacts = "compact" in self.cleanup_policy
@@ -63,10 +58,6 @@ class LogConfig:
         object.__setattr__(self, "deletes", "delete" in self.cleanup_policy)
         object.__setattr__(self, "roll_ms", roll_ms)
         object.__setattr__(self, "stamps_append_time", self.timestamp_type == LOG_APPEND_TIME)
-        is_rewritten = self.stamps_append_time or self.repacks_by
-        size = 0 if is_rewritten else min(self.message_max_bytes, self.segment_bytes, BATCH_BYTES_MAX)
-        limits = size, self.timestamp_before_max_ms, self.timestamp_after_max_ms, compacts
-        object.__setattr__(self, "batch_limits", limits)
 
 
 def log_config(settings: LogSettings, topic: Mapping[str, str] | None = None) -> LogConfig:

@@ -15,7 +15,7 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.interpreter import require_suitable
 from raftkafka.ports.disk import Bytes
 from raftkafka.record.compiled import COMPILED
-from raftkafka.storage.appending import Appended
+from raftkafka.storage.appending import Appended, Room
 from raftkafka.storage.batches import walk
 
 if TYPE_CHECKING:
@@ -27,9 +27,10 @@ if TYPE_CHECKING:
 class Kernels:
     """The functions that a log calls for an append."""
 
-    admit: Callable[[memoryview, tuple[int, ...], bool, int, dict[int, bytes], int, int], Appended | None]
-    """(batch, `LogConfig.batch_limits`, is_checked, now_ms, `ProducerTable.packed`, offset, leader_epoch): check and
-    stamp one batch that needs no correction and is the next of its producer, if it has one. None changes nothing.
+    append: Callable[[Segment, Room, ProducerTable, memoryview, bool, int, int, int], Appended | None]
+    """(segment, room, table, batch, is_checked, now_ms, offset, leader_epoch): check, stamp, write, `index` and `note` one
+    batch that needs no correction, fits the room, and is the next of its producer if it has one. None changes nothing,
+    and neither does an error of the write.
     """
     admit_fetched: Callable[[Bytes, int, int], Appended | None]
     """(records, offset, leader_epoch): as `check_fetched`, or None unless all batches are valid and have this epoch."""
@@ -49,7 +50,7 @@ def _index(segment: Segment, records: Bytes) -> None:
 
 
 IN_PYTHON: Final = Kernels(
-    admit=lambda *_: None,
+    append=lambda *_: None,
     admit_fetched=lambda *_: None,
     index=_index,
     note=lambda _, records: len(records),
@@ -61,7 +62,7 @@ try:
     from raftkafka.storage import _appending
 
     FASTEST = Kernels(
-        admit=partial(_appending.admit, Appended),
+        append=partial(_appending.append, Appended),
         admit_fetched=partial(_appending.admit_fetched, Appended),
         index=_appending.index,
         note=_appending.note,

@@ -41,6 +41,7 @@ from raftkafka.storage.cleaning_reader import Workers
 from raftkafka.storage.compaction import Cleaned, Compactor
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.epoch_file import EpochFile
+from raftkafka.storage.index import RELATIVE_MAX
 from raftkafka.storage.open_segments import OpenSegments
 from raftkafka.storage.planned_read import PlannedRead, ReadResult
 from raftkafka.storage.producer_state import ProducerState
@@ -95,6 +96,8 @@ class Log:
         self._has_sparse_mark = recovered.has_sparse_mark
         self.log_end_offset: Offset = Offset(self._segments.active.next_offset)
         """The offset of the next record. Read-only. It is an attribute because every request reads it several times."""
+        self.wants_sync = self._segments.wants_sync
+        """True if, as of the last append or sync, the log should be synced even though no request waits for it."""
         self._sync_limit = _NO_LIMIT
         self._has_recovery_limit = recovered.has_recovery_limit
         self._epoch_file = EpochFile(disk, directory, recovered.epochs, unsaved_from=recovered.epochs_unsaved_from)
@@ -186,11 +189,6 @@ class Log:
         return self._producers.aborted
 
     @property
-    def wants_sync(self) -> bool:
-        """True if the log should be synced even though no request waits for it."""
-        return self._segments.wants_sync
-
-    @property
     def recovery_point(self) -> Offset:
         """The value for `recovery-point-offset-checkpoint`. All records and epochs below it are durable."""
         point: int = self.flushed_offset
@@ -230,12 +228,24 @@ class Log:
             StorageError: the disk failed, now or before; the log takes no more appends.
         """
         if leader_epoch == self.epochs.latest and self._failure is None and self.corruption is None:
-            admit, packed = self._kernels.admit, self.producers.packed
-            appended = admit(
-                records, self.config.batch_limits, is_checked, now_ms, packed, self.log_end_offset, leader_epoch
-            )
+            segments, append = self._segments, self._kernels.append
+            try:
+                appended = append(
+                    segments.active,
+                    segments.room,
+                    self.producers,
+                    records,
+                    is_checked,
+                    now_ms,
+                    self.log_end_offset,
+                    leader_epoch,
+                )
+            except StorageError as error:
+                self._note_failed_write(error)
+                raise
             if appended is not None:
-                return self._append(records, appended, now_ms)
+                self.log_end_offset = segments.active.next_offset  # type: ignore[assignment]
+                return appended
         records, headers = (
             (records, headers_of(records)) if is_checked else check_produced(records, self.config, now_ms)
         )
@@ -347,6 +357,11 @@ class Log:
         starts: dict[int, int] = {}
         if appended is None:
             appended, starts = check_fetched(records, offset=offset, epoch=epoch)
+        if appended.last_offset - offset > RELATIVE_MAX:
+            # A new segment begins at the log end, and its index cannot hold an offset so far above.
+            raise ApiError(
+                ErrorCode.CORRUPT_MESSAGE, f"the leader sent offset {appended.last_offset} where {offset} is next"
+            )
         if appended.records <= appended.last_offset - offset:
             self._allow_gaps()
         self._append(records, appended, now_ms)
@@ -374,16 +389,19 @@ class Log:
             segments.append(records, appended, now_ms)
             if segments.active is not active:
                 self._take_snapshot()
-        except DiskFullError:
-            raise
         except StorageError as error:
-            self._failure = error
+            self._note_failed_write(error)
             raise
+        self.wants_sync = segments.wants_sync
         note = self._kernels.note
         if left := note(self.producers, records):
             self._producers.note(memoryview(records)[-left:], note)
         self.log_end_offset = appended.last_offset + 1  # type: ignore[assignment]
         return appended
+
+    def _note_failed_write(self, error: StorageError) -> None:
+        if not isinstance(error, DiskFullError):
+            self._failure = error
 
     def _take_snapshot(self) -> None:
         self._producers.take_snapshot([segment.base_offset for segment in self._segments])
@@ -506,6 +524,7 @@ class Log:
         if flushed > self.flushed_offset:
             self.flushed_offset = Offset(flushed)
         self._segments.end_sync(files)
+        self.wants_sync = self._segments.wants_sync
         self._epoch_file.end_sync(files)
         self._producers.end_sync(files)
 

@@ -17,10 +17,12 @@ from typing import Final
 from crc32c import crc32c
 
 from raftkafka.model.errors import DiskFullError, InvariantViolationError
+from raftkafka.model.settings.values import INT64_MAX
 from raftkafka.ports.disk import Bytes, Disk, File
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.storage import kernels, lookup, swap
-from raftkafka.storage.appending import Appended
+from raftkafka.storage.appending import NO_ROOM, Appended, Room
+from raftkafka.storage.batches import BATCH_BYTES_MAX
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.index import RELATIVE_MAX
 from raftkafka.storage.open_segments import OpenSegments
@@ -60,13 +62,13 @@ class Segments:
         self.sparse = sparse
         """Compaction may have removed batches: offsets increase from batch to batch but need not be consecutive."""
         self._index = kernels.chosen().index
-        self._size_max = self._timestamp_max = self._offset_max = 0
-        """An append within these limits needs neither a roll nor more space. Any other change resets `_size_max`."""
+        self.room = NO_ROOM
+        """It is computed for an append that lacks it, and given up when the active segment or the settings change."""
 
     def reconfigure(self, config: LogConfig) -> None:
         """Use `config` for new segments."""
         self._config = config
-        self._size_max = 0
+        self.room = NO_ROOM
 
     def __len__(self) -> int:
         return len(self._segments)
@@ -115,11 +117,11 @@ class Segments:
         Raises:
             DiskFullError, StorageError: nothing was appended.
         """
-        active = self.active
+        active, room = self.active, self.room
         if (
-            active.size + batches.bytes > self._size_max
-            or batches.max_timestamp > self._timestamp_max
-            or batches.last_offset > self._offset_max
+            active.size + batches.bytes > room.size_max_bytes
+            or batches.max_timestamp > room.timestamp_max_ms
+            or batches.last_offset > room.offset_max
         ):
             active = self._make_room(batches, now_ms)
         file = active.file or active.opened()
@@ -131,21 +133,32 @@ class Segments:
             active.note_first(records[:HEADER_BYTES])
         active.last_append_ms = now_ms
         self._index(active, records)
-        if not self._dirty or self._dirty[-1] is not active:
-            self._dirty.append(active)
+        self._list_active()
+
+    def _list_active(self) -> None:
+        """List the active segment as unsynced. `Kernels.append` writes to it without doing so."""
+        if not self._dirty or self._dirty[-1] is not self.active:
+            self._dirty.append(self.active)
 
     def _make_room(self, batches: Appended, now_ms: int) -> Segment:
-        """Return the segment for `batches`, and set the limits within which later appends need not come here."""
+        """Return the segment for `batches`, and compute the room for later appends."""
         active, config = self.active, self._config
-        self._size_max = 0
+        self.room = NO_ROOM
         if active.size and self._must_roll(active, batches, now_ms):
             active = self.roll()
         reserved = active.reserve(batches.bytes, config.preallocate_bytes)
         if active.size and active.first_timestamp is not None and active.first_timestamp >= 0:
             indexed = active.size + active.index_room_bytes(config.index_size_max_bytes)
-            self._size_max = min(config.segment_bytes, reserved, indexed)
-            self._timestamp_max = active.first_timestamp + config.roll_ms - self._jitter_ms(active)
-            self._offset_max = active.base_offset + RELATIVE_MAX
+            is_rewritten = config.stamps_append_time or config.repacks_by
+            self.room = Room(
+                size_max_bytes=min(config.segment_bytes, reserved, indexed),
+                timestamp_max_ms=min(active.first_timestamp + config.roll_ms - self._jitter_ms(active), INT64_MAX),
+                offset_max=min(active.base_offset + RELATIVE_MAX, INT64_MAX - 1),
+                batch_max_bytes=0 if is_rewritten else min(config.message_max_bytes, BATCH_BYTES_MAX),
+                before_max_ms=config.timestamp_before_max_ms,
+                after_max_ms=config.timestamp_after_max_ms,
+                needs_keys=config.compacts,
+            )
         return active
 
     def _must_roll(self, active: Segment, batches: Appended, now_ms: int) -> bool:
@@ -170,7 +183,7 @@ class Segments:
             self._disk, self._directory, old.next_offset, index_interval_bytes=self._config.index_interval_bytes
         )
         self._segments.append(new)
-        self.active, self._size_max = new, 0
+        self.active, self.room = new, NO_ROOM
         try:
             old.seal()
         except DiskFullError:
@@ -200,6 +213,8 @@ class Segments:
 
     def begin_sync(self) -> list[File]:
         """The files with unsynced bytes, oldest segment first."""
+        if self.active.is_dirty:
+            self._list_active()
         return [file for segment in self._dirty for file in segment.begin_sync()]
 
     def end_sync(self, files: Sequence[File]) -> None:
@@ -225,14 +240,14 @@ class Segments:
                 self._remove(self._segments.pop())
             self._disk.sync_dir(self._directory)
         self._forget(segment)
-        self.active, self._size_max = segment, 0
+        self.active, self.room = segment, NO_ROOM
         lookup.cut(segment, position, next_offset)
         if segment not in self._dirty:
             self._dirty.append(segment)
 
     def begin_anew(self, base_offset: int) -> None:
         """Remove all segments and go on with an empty one at `base_offset`."""
-        self._size_max = 0
+        self.room = NO_ROOM
         while self._segments:
             self._remove(self._segments.pop())
         self._disk.sync_dir(self._directory)

@@ -18,6 +18,7 @@ from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.record.produced import check_produced
 from raftkafka.replica import producers
 from raftkafka.replica.producers import SEQUENCE_MAX
+from raftkafka.storage.appending import NO_ROOM
 from raftkafka.storage.kernels import FASTEST, IN_PYTHON
 from tests.example_counts import examples
 
@@ -89,6 +90,10 @@ def step(rng, log):
     choice = rng.random()
     if choice < 0.03:
         return log.truncate_to(max(0, log.log_end_offset - rng.randrange(12)))
+    if choice < 0.1:
+        files, end = log.files_to_sync()
+        log.mark_flushed(end, files)
+        return [file.path for file in files]
     if choice < 0.3:
         return log.append_as_follower(random_run(rng, log), now_ms=NOW_MS)
     batch, is_checked = memoryview(random_batch(rng, log.producers)), rng.random() < 0.2
@@ -139,7 +144,7 @@ def test_both_logs_answer_and_store_the_same(logs, config, seed):
         assert (compiled._kernels, plain._kernels) == (FASTEST, IN_PYTHON)
         one, other = Random(seed), Random(seed)
         for _ in range(50):
-            plain._segments._size_max = 0  # this log also examines every append for a roll
+            plain._segments.room = NO_ROOM  # this log also examines every append for a roll
             assert outcome(one, compiled) == outcome(other, plain)
 
 
@@ -148,12 +153,21 @@ async def test_ordinary_batches_need_no_python_code(logs, disk):
         return encode_records([(None, b"v", NOW_MS, ())], producer_id=1, producer_epoch=0, base_sequence=sequence)
 
     log = await logs.open(disk)
-    log.append_as_leader(memoryview(numbered(0)), 0, NOW_MS)
-    batch = memoryview(numbered(1))
-    admitted = FASTEST.admit(batch, log.config.batch_limits, False, NOW_MS, log.producers.packed, 1, 0)
-    assert (admitted.first_offset, admitted.bytes) == (1, len(batch))
-    assert FASTEST.admit_fetched(batch, 1, 0) == admitted
-    assert FASTEST.note(log.producers, batch) == 0
+    for sequence in (0, 1):
+        log.append_as_leader(memoryview(numbered(sequence)), 0, NOW_MS)
+    batch, following, segments = memoryview(numbered(2)), numbered(3), log._segments
+    appended = FASTEST.append(segments.active, segments.room, log.producers, batch, False, NOW_MS, 2, 0)
+    assert (appended.first_offset, appended.bytes) == (2, len(batch))
+    assert FASTEST.admit_fetched(batch, 2, 0) == appended
+    stamp(following, 0, 3, 0)
+    assert FASTEST.note(log.producers, following) == 0
+
+
+async def test_a_follower_refuses_offsets_that_no_segment_can_index(logs, disk):
+    log = await logs.open(disk)
+    with pytest.raises(ApiError, match="where 0 is next"):
+        log.append_as_follower(logs.fetched(1 << 32, 0, b"v"), now_ms=NOW_MS)
+    assert (log.log_end_offset, log.size_bytes) == (0, 0)
 
 
 def test_plain_rows_end_at_the_first_unusual_one(logs):
