@@ -44,16 +44,9 @@ def check(content):
     if len(content) < 3:
         return
     flags, batches = content[0], repaired(content[3:], content[0])
-    if flags & _FOLLOWS and any(map(_ends_beyond_the_index, _split(batches))):
-        return
     in_python, compiled = (copy_context().run(_history, flags, batches, is_compiled=each) for each in (False, True))
     assert compiled == in_python
     _check_plain_rows(_split(batches), heavy_bytes=int.from_bytes(content[1:3]))
-
-
-def _ends_beyond_the_index(sent):
-    """A follower cannot index a batch that follows a gap of 2^32 offsets, with or without compiled code."""
-    return int.from_bytes(sent[:8], signed=True) + int.from_bytes(sent[23:27], signed=True) >= 1 << 32
 
 
 @cache
@@ -69,13 +62,9 @@ def _history(flags, batches, *, is_compiled):
         {"timestamp_before_max_ms": 3_600_000} if flags & _RECENT else {}
     )
     log = _loop().run_until_complete(Logs().open(Logs().disk(), now_ms=NOW_MS, **config))
-    log.append_marker(
-        Marker(commits=True, coordinator_epoch=1),
-        producer_id=PRODUCER,
-        producer_epoch=0,
-        leader_epoch=EPOCH,
-        now_ms=NOW_MS,
-    )
+    marker = Marker(commits=True, coordinator_epoch=1)
+    for _ in range(2):  # the compiled append takes over from a segment's third batch
+        log.append_marker(marker, producer_id=PRODUCER, producer_epoch=0, leader_epoch=EPOCH, now_ms=NOW_MS)
     if flags & _IN_TRANSACTION:
         log.producers.allow(PRODUCER, 0)
     results = [_append(log, flags, each) for each in ([batches] if flags & _FOLLOWS else _split(batches))]
