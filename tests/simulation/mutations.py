@@ -19,7 +19,6 @@ from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.fetch import request as fetch_request
 from raftkafka.broker.groups.shard import GroupShard
-from raftkafka.broker.handlers import fetch
 from raftkafka.broker.logs.found_logs import FoundLogs
 from raftkafka.broker.membership.registration import Registration
 from raftkafka.broker.partitions.commits import PendingProduce
@@ -126,7 +125,6 @@ def ignore_the_leader_epoch() -> contextlib.AbstractContextManager[None]:
 
         with (
             _replaced(Partition, "check_leader", blind),
-            _replaced(fetch, "diverging", lambda _: lambda partition, wanted: None),
             _replaced(fetch_request, "diverging", lambda _: lambda partition, wanted: None),
         ):
             yield
