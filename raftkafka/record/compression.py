@@ -113,22 +113,27 @@ class Workspace:
     `spent_bytes` would exceed its size.
     """
 
-    __slots__ = ("_grows", "_room", "spent_bytes")
+    __slots__ = ("_room", "grows", "spent_bytes")
 
     def __init__(self, size_bytes: int = 1 << 20, *, grows: bool = True) -> None:
         self._room = _lazy_buffer(size_bytes)
-        self._grows = grows
+        self.grows = grows
         self.spent_bytes = 0
+
+    @property
+    def room(self) -> memoryview:
+        """The part of the buffer that the allowance leaves, for a caller that decompresses and counts by itself."""
+        return self._room if self.grows else self._room[: max(0, len(self._room) - self.spent_bytes)]
 
     def decompress(self, codec: int, packed: Packed, *, max_bytes: int) -> memoryview:
         """Like the function `decompress`, for a codec from 1 to 4. The result is valid until the next call."""
         self.spent_bytes += len(packed)
-        size = len(self._room) if self._grows else len(self._room) - self.spent_bytes
+        size = len(self._room) if self.grows else len(self._room) - self.spent_bytes
         if size <= 0:
             raise WorkspaceFullError
         plain = self._fill(codec, packed, self._room[: min(size, max_bytes)])
         if plain is None and size < max_bytes:
-            if not self._grows:
+            if not self.grows:
                 raise WorkspaceFullError
             plain = self._fill(codec, packed, _lazy_buffer(max_bytes))
         if plain is None:

@@ -26,6 +26,7 @@ FULL: Final = -1
 """The records do not fit into the room."""
 DECLINED: Final = -2
 
+_LARGEST_TIME_AT: Final = 35
 _BY_LIBRARY: Final = {GZIP: "gzip", ZSTD: "zstd"}
 """The compiled module decompresses lz4 and snappy itself: the library takes ten times as long for a small batch."""
 
@@ -33,12 +34,14 @@ _BY_LIBRARY: Final = {GZIP: "gzip", ZSTD: "zstd"}
 def unfolded_size(batch: memoryview, codec: int, rules: Rules, now_ms: int, room: memoryview) -> int:
     """The size of the decompressed records if `batch` is one ordinary batch with base offset 0; else FULL or DECLINED.
 
-    `codec` is the one in its header, and not 0. `room` is overwritten, and has at most `UNFOLDED_BYTES_MAX`.
+    `batch` has a whole header, with this `codec`, which is not 0. `room` is overwritten, and has at most `UNFOLDED_BYTES_MAX`.
     """
     if not IS_COMPILED or (rules.repacks_by is not None and rules.repacks_by != codec):
         return DECLINED
     unfolded = -1
     if codec in _BY_LIBRARY:
+        if batch[_LARGEST_TIME_AT] & 0x80:
+            return DECLINED  # some clients always leave it out, and their batches should not be decompressed twice
         try:
             unfolded = stream_into(_BY_LIBRARY[codec], batch[HEADER_BYTES:], room)
         except UnfoldsTooFarError:

@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from raftkafka.broker.handlers.produce_checks import CheckedPartition, CheckingProduce
+from raftkafka.broker.handlers.checked_rows import CheckedPartition
+from raftkafka.broker.handlers.produce_checks import CheckingProduce
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.commits import PendingProduce, PendingProduces
 from raftkafka.broker.partitions.partition import Partition

@@ -103,7 +103,7 @@ def is_stored_unchanged(content, config):
 def test_no_odd_batch_passes_unless_it_is_stored_unchanged(codec):
     for kind, (content, configs, _) in kinds(codec, NOW).items():
         config = log_config(LogSettings(), configs)
-        if len(content) > 22 and content[22] & 7 == codec and size_of(content, codec, config) >= 0:
+        if len(content) > 61 and content[22] & 7 == codec and size_of(content, codec, config) >= 0:
             assert is_stored_unchanged(content, config), kind
 
 
