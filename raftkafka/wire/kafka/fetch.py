@@ -11,7 +11,6 @@ from struct import Struct
 from typing import Any, Final
 
 from raftkafka.model.api.fetch import (
-    READ_COMMITTED,
     Fetch,
     FetchPartition,
     FetchPartitionResponse,
@@ -21,7 +20,6 @@ from raftkafka.model.api.fetch import (
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_EPOCH, NO_NODE, NO_OFFSET, NodeId, PartitionIndex, TopicId
 from raftkafka.model.kafka_types import unsigned_varint
-from raftkafka.model.record_pieces import buffers_of
 from raftkafka.model.slices import pause, sliced, sliced_rows, sliced_sparsely
 from raftkafka.model.topics import absent_name
 from raftkafka.wire.kafka.api import TopicNames
@@ -52,11 +50,6 @@ _PARTITION: Final = Struct(">ihqqq")  # index, error, high watermark, last stabl
 _SOUND: Final = Struct(">i2xqqq").pack  # the same without an error
 _ABORTED: Final = Struct(">qq")  # producer id, first offset
 _LEADER: Final = Struct(">BBBiiB")
-_ONE: Final = Struct(">iBihiB")
-_ONE_PARTITION: Final = Struct(">BihqqqBi")
-_ONE_BEFORE: Final = Struct(">iiihii")
-_ONE_PARTITION_BEFORE: Final = Struct(">iihqqqiii")
-_ONE_BEFORE_BYTES: Final = _ONE_BEFORE.size - 4 + _ONE_PARTITION_BEFORE.size
 _MINUS_ONE: Final = b"\xff" * 4
 _REPLICA_STATE_TAG: Final = 1
 _PREFERRED_FROM: Final = 11
@@ -215,61 +208,6 @@ def write(
 def _usual(version: int, committed: bool) -> bytes:
     aborted = (b"\1" if committed else b"\0") if version >= FLEXIBLE else bytes(4) if committed else _MINUS_ONE
     return aborted + _MINUS_ONE if version >= _PREFERRED_FROM else aborted
-
-
-def write_one(
-    correlation_id: int, topics: list[Asked], response: Any, version: int, request: Any
-) -> list[Buffer] | None:
-    """The fast path for the usual response: one partition with records. Returns None for any other response."""
-    found = response.partitions
-    if version < _PREFERRED_FROM or len(found) != 1 or len(topics) != 1 or len(topics[0].partitions) != 1:
-        return None
-    one, topic = found[0], topics[0]
-    records = one.records
-    size = len(records)
-    if (
-        one.aborted_transactions
-        or one.error_code is not _NONE
-        or not size
-        or one.topic_id != topic.topic_id
-        or response.error_code is not _NONE
-    ):
-        return None
-    if version < FLEXIBLE:
-        before = _ONE_BEFORE.pack(
-            _ONE_BEFORE_BYTES + len(topic.key) + size,
-            correlation_id,
-            response.throttle_time_ms,
-            0,
-            response.session_id,
-            1,
-        )
-        told = _ONE_PARTITION_BEFORE.pack(
-            1,
-            one.partition,
-            0,
-            one.high_watermark,
-            one.last_stable_offset,
-            one.log_start_offset,
-            0 if request.isolation_level == READ_COMMITTED else -1,
-            one.preferred_read_replica,
-            size,
-        )
-        return [before + topic.key + told, *buffers_of(records)]
-    head = _ONE.pack(correlation_id, 0, response.throttle_time_ms, 0, response.session_id, 2) + topic.key
-    told = _ONE_PARTITION.pack(
-        2,
-        one.partition,
-        0,
-        one.high_watermark,
-        one.last_stable_offset,
-        one.log_start_offset,
-        request.isolation_level == READ_COMMITTED,
-        one.preferred_read_replica,
-    )
-    length = unsigned_varint(size + 1)
-    whole = len(head) + len(told) + len(length) + size + 3
-    return [b"".join((whole.to_bytes(4, "big"), head, told, length)), *buffers_of(records), b"\0\0\0"]
 
 
 _Group = tuple[ErrorCode, bytes, Sequence[int], Sequence[FetchPartitionResponse | None]]

@@ -33,7 +33,6 @@ from raftkafka.wire.kafka.apis import API_VERSIONS, API_VERSIONS_HIGH, APIS, FET
 from raftkafka.wire.kafka.cursor import Cursor
 from raftkafka.wire.kafka.incoming import KafkaIncoming, MergedProduce
 from raftkafka.wire.kafka.noted_names import NotedNames
-from raftkafka.wire.kafka.repeated_fetch import RepeatedFetch
 from raftkafka.wire.native.codec import Buffer
 from raftkafka.wire.session import Incoming, Received
 
@@ -68,7 +67,6 @@ class KafkaSession:
         self._names = names
         self._listener = listener
         self._read_produce, self._write_produce = produce_frames.chosen()
-        self._fetches = RepeatedFetch(names)
 
     def receive(self, view: memoryview, *, limit: int = 1_000_000) -> Received:
         """As `wire.session.ServerSession.receive`."""
@@ -85,12 +83,6 @@ class KafkaSession:
         requests: list[Incoming] = []
         consumed, size = 0, len(view)
         needed = 0
-        if limit == 1 and size >= _FRAME.size and view[5] == FETCH and not view[4]:
-            # The fast path for one whole request that repeats an earlier one.
-            end = 4 + int.from_bytes(view[:4], "big")
-            is_whole = _FRAME.size <= end <= size and end <= self.request_max_bytes
-            if is_whole and (repeated := self._fetches.find(view[:end])) is not None:
-                return Received([repeated], end, 0)
         while len(requests) < limit and size - consumed >= 4:
             length = int.from_bytes(view[consumed : consumed + 4], "big")
             least = 0 if self.bare_tokens else 8
@@ -147,8 +139,6 @@ class KafkaSession:
             asked, request = by_hand.read(cursor, version, names)
             incoming = KafkaIncoming(correlation_id, key, version, client_id, request, asked)
             incoming.names_unknown = names.missed
-            if isinstance(request, Fetch):
-                self._fetches.remember(frame, incoming, request)
             return incoming
         api = APIS[key]
         given = self._reader(frame, at, version, flexible=api.is_flexible(version))
@@ -226,10 +216,6 @@ class KafkaSession:
                 b"",
                 [_api_versions_response(version, incoming.asked, self._names.feature_level)],
             )
-        if key == FETCH and not isinstance(response, ApiError):
-            frame = fetch.write_one(incoming.correlation_id, incoming.asked, response, version, incoming.request)
-            if frame is not None:
-                return frame
         if key == PRODUCE:
             if isinstance(response, ApiError):
                 response = produce.refused(incoming.asked, response.code)

@@ -16,6 +16,7 @@ from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.ids import TopicId
 from raftkafka.model.topics import absent_id
 from raftkafka.wire.kafka.apis import VERSIONS
+from raftkafka.wire.kafka.cursor import Cursor
 from raftkafka.wire.kafka.session import KafkaSession
 from tests.kafka_messages import REQUESTS, anything, built, response_class
 
@@ -264,27 +265,22 @@ def fetch_of(version: int, *, offset: int, epoch: int, partitions=(0,), session_
     )
 
 
-def both(server, message):
-    """Decode the request with a used session and with a new one, check that they agree, and return the first result."""
-    data = framed(message, 9)
-    again, new = one_at_a_time(server, data), one_at_a_time(session(), data)
-    assert (again.request, again.asked, again.parts) == (new.request, new.asked, new.parts)
-    assert (again.correlation_id, again.client_id, again.version) == (9, "shop", new.version)
-    return again
-
-
 @pytest.mark.parametrize("version", range(7, 18))
-def test_repeated_fetch(version):
-    server = session()
-    first = one_at_a_time(server, framed(fetch_of(version, offset=5, epoch=1)))
-    for epoch, offset in ((2, 5), (3, 1 << 40), (1 << 30, 0)):
-        again = both(server, fetch_of(version, offset=offset, epoch=epoch))
-        assert again.asked is first.asked
-        assert (again.request.session_epoch, again.request.partitions[0].fetch_offset) == (epoch, offset)
-    for epoch in (4, 5):
-        assert both(server, fetch_of(version, offset=0, epoch=epoch, partitions=())).request.session_epoch == epoch
-    both(server, fetch_of(version, offset=7, epoch=6, partitions=(0, 1)))
-    both(server, fetch_of(version, offset=7, epoch=6, session_id=4))
+@pytest.mark.parametrize("count", [0, 1, 64, 150])
+def test_all_partitions_of_a_fetch_are_read(version, count):
+    message = fetch_of(version, offset=1 << 40, epoch=1 << 30, partitions=range(count))
+    request = one_at_a_time(session(), framed(message)).request
+    assert (request.session_id, request.session_epoch) == (3, 1 << 30)
+    rows = [(each.partition, each.fetch_offset, each.max_bytes) for each in request.partitions]
+    assert rows == [(index, 1 << 40, 100) for index in range(count)]
+
+
+def test_tagged_fields_between_structures_are_skipped():
+    rows = b"\0\1\0" + b"\0\2\1\7\2ab" + b"\0\3\0"
+    cursor = Cursor(memoryview(rows + b"\x09"), 0, flexible=True, elements_max=10)
+    assert (list(cursor.structures(struct.Struct(">hx"), 3)), cursor.int8()) == ([(1,), (2,), (3,)], 9)
+    with pytest.raises(ProtocolError):
+        Cursor(memoryview(rows[:-1]), 0, flexible=True, elements_max=10).structures(struct.Struct(">hx"), 3)
 
 
 def test_a_topic_that_is_gone_is_not_remembered():
