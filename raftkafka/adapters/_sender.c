@@ -1,5 +1,5 @@
 /*
- * Turns the parts of frames into a job for the workers (_sending.h). sender.py uses it.
+ * Turns frames into jobs for the workers (_sending.h and _send_group.h). sender.py uses it.
  *
  * Layer 4, optional, Linux only. Invariant: a job owns all that its thread uses. It has its own descriptor of the socket,
  * because a transport closes the original as soon as a read fails, and it refers to its buffers and regions.
@@ -9,6 +9,7 @@
 #include <Python.h>
 #include <fcntl.h>
 
+#include "_send_group.h"
 #include "_sending.h"
 
 typedef struct {
@@ -158,7 +159,78 @@ static PyObject *interrupt(PyObject *Py_UNUSED(module), PyObject *capsule)
     Py_RETURN_NONE;
 }
 
+/* ---- Groups ---- */
+
+typedef struct {
+    Group group;
+    PyObject *owners[GROUP_MAX]; /* bytes */
+} OwnedGroup;
+
+static void release_group(PyObject *capsule)
+{
+    OwnedGroup *owned = PyCapsule_GetPointer(capsule, JOB_CAPSULE);
+    for (int at = 0; at < owned->group.count; at++) {
+        group_close(&owned->group.messages[at]);
+        Py_DECREF(owned->owners[at]);
+    }
+    PyMem_Free(owned);
+}
+
+static PyObject *new_group(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(none))
+{
+    OwnedGroup *owned = PyMem_Calloc(1, sizeof *owned);
+    if (owned == NULL)
+        return PyErr_NoMemory();
+    owned->group.job.run = group_run;
+    PyObject *capsule = PyCapsule_New(owned, JOB_CAPSULE, release_group);
+    if (capsule == NULL)
+        PyMem_Free(owned);
+    return capsule;
+}
+
+static OwnedGroup *group_of(PyObject *capsule)
+{
+    Job *job = PyCapsule_GetPointer(capsule, JOB_CAPSULE);
+    if (job != NULL && (job->run != group_run || job->capsule != NULL)) {
+        PyErr_SetString(PyExc_TypeError, "the job is no group, or it is running");
+        return NULL;
+    }
+    return (OwnedGroup *)job;
+}
+
+static PyObject *add(PyObject *Py_UNUSED(module), PyObject *arguments)
+{
+    PyObject *capsule, *content;
+    int socket;
+    OwnedGroup *owned;
+    if (!PyArg_ParseTuple(arguments, "OiS", &capsule, &socket, &content) || (owned = group_of(capsule)) == NULL)
+        return NULL;
+    if (owned->group.count == GROUP_MAX)
+        return PyErr_Format(PyExc_ValueError, "the group is full");
+    if ((socket = fcntl(socket, F_DUPFD_CLOEXEC, 3)) < 0)
+        return PyErr_SetFromErrno(PyExc_OSError);
+    owned->owners[owned->group.count] = Py_NewRef(content);
+    owned->group.messages[owned->group.count++] = (Message){socket, PyBytes_AsString(content), PyBytes_Size(content)};
+    Py_RETURN_NONE;
+}
+
+static PyObject *rests(PyObject *Py_UNUSED(module), PyObject *capsule)
+{
+    OwnedGroup *owned = group_of(capsule);
+    PyObject *list = owned == NULL ? NULL : PyList_New(owned->group.count);
+    for (int at = 0; list != NULL && at < owned->group.count; at++) {
+        Message *message = &owned->group.messages[at];
+        PyObject *rest = PyBytes_FromStringAndSize(message->unsent, message->size);
+        if (rest == NULL || PyList_SetItem(list, at, rest) < 0)
+            Py_CLEAR(list);
+    }
+    return list;
+}
+
 static PyMethodDef methods[] = {
+    {"new_group", new_group, METH_NOARGS, "A job that sends one message to each of several sockets."},
+    {"add", add, METH_VARARGS, "add(group, socket, content)"},
+    {"rests", rests, METH_O, "Return the unsent bytes of each message of a group that is not running."},
     {"prepare", prepare, METH_VARARGS, "prepare(socket, parts, trusted_s): a job that sends the buffers and regions."},
     {"outcome", outcome, METH_O, "Return (unsent bytes, error, index among the parts that are not empty) of a job that has ended."},
     {"interrupt", interrupt, METH_O, "Shut the socket down, which makes the job fail."},

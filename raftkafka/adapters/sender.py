@@ -1,18 +1,19 @@
 """Implements `ports.sender` with `sendfile` and `sendmsg` in the workers. Layer 4.
 
-`SENDER` is None without the compiled modules. The connections then read their regions and write to their transports.
+`SENDER` and `NEW_GROUP` are None without the compiled modules. The transports then send everything.
 """
 
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Final
 
 from raftkafka.adapters.workers import IS_COMPILED, workers
 from raftkafka.model.errors import StorageError
 from raftkafka.model.file_region import TRUSTED_S, FileRegion
-from raftkafka.ports.sender import FramePart, Progress, Sender
+from raftkafka.ports.sender import FramePart, Progress, Sender, SendGroup
 
 try:
     from raftkafka.adapters import _sender
@@ -55,4 +56,22 @@ class WorkerSending:
         return StorageError(f"{region.path} was {what} before its records were sent")
 
 
+class WorkerGroup:
+    __slots__ = ("_job", "add")
+
+    def __init__(self) -> None:
+        self._job = _sender.new_group()
+        self.add = partial(_sender.add, self._job)
+
+    def start(self, done: Callable[[list[bytes]], None]) -> None:
+        def returned() -> None:
+            done(_sender.rests(self._job))
+
+        try:
+            workers(is_quick=True).submit(self._job, returned)
+        except OSError:  # no thread, so all messages are unsent
+            returned()
+
+
+NEW_GROUP: Final[Callable[[], SendGroup] | None] = WorkerGroup if _IS_USABLE else None
 SENDER: Final[Sender | None] = WorkerSending if _IS_USABLE else None

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from typing import Final
 from weakref import WeakValueDictionary
 
+from raftkafka._cores import usable_cores
 from raftkafka.model.interpreter import require_suitable
 
 try:
@@ -30,9 +31,9 @@ THREADS_MAX: Final = 8
 class Workers:
     """A pool whose threads start on demand. Call it only on the loop's thread."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(self, loop: asyncio.AbstractEventLoop, threads: int) -> None:
         self._loop = loop
-        self._threads = Threads(min(max(len(os.sched_getaffinity(0)), THREADS_MIN), THREADS_MAX))
+        self._threads = Threads(threads)
         loop.add_reader(self._threads.fileno(), self._collect)
 
     def submit(self, job: object, callback: Callable[[], None]) -> None:
@@ -52,19 +53,21 @@ class Workers:
             ended[0]()
 
 
-_pools: WeakValueDictionary[int, Workers] = WeakValueDictionary()
-"""By the id of the loop, which the pool keeps alive."""
+_pools: WeakValueDictionary[tuple[int, bool], Workers] = WeakValueDictionary()
+"""By the id of the loop, which the pool keeps alive, and by `is_quick`."""
 os.register_at_fork(after_in_child=_pools.clear)
 
 
-def workers() -> Workers:
-    """The pool of the running loop. It needs IS_COMPILED.
+def workers(*, is_quick: bool = False) -> Workers:
+    """The pool of the running loop. It needs IS_COMPILED. Quick jobs never read a file, and have a thread of their own,
+    so that they do not wait for a device.
 
     Raises:
         OSError: the process has no descriptors left for a new pool.
     """
     loop = asyncio.get_running_loop()
-    pool = _pools.get(id(loop))
+    pool = _pools.get((id(loop), is_quick))
     if pool is None:
-        pool = _pools[id(loop)] = Workers(loop)
+        threads = 1 if is_quick else min(max(usable_cores(), THREADS_MIN), THREADS_MAX)
+        pool = _pools[id(loop), is_quick] = Workers(loop, threads)
     return pool

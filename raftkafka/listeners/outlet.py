@@ -1,8 +1,8 @@
 """Sends the responses of one connection, and closes its transport. Layer 4.
 
-The transport writes small responses at once. Large ones and regions of files go to the sender's threads (ADR 41).
-Invariants: only one of the two has unsent bytes at any time, so the bytes leave in order. While either is busy, responses
-stay in the queue, where they count against the budget.
+The transport writes small responses at once, unless the loop is so busy that they join a group. Large ones and regions
+of files go to the sender (ADR 41). Invariants: only one of the three has unsent bytes at any time, so the bytes leave in
+order. While one is busy, responses stay in the queue, where they count against the budget.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from typing import Any, Final
 
 from raftkafka.listeners.held_bytes import LIGHT_BYTES
 from raftkafka.listeners.responses import ResponseQueue, Slot, copy_tail
+from raftkafka.listeners.send_groups import SendGroups
 from raftkafka.model.errors import StorageError
 from raftkafka.model.fetch_memory import Reserved
 from raftkafka.model.file_region import FileRegion
@@ -35,8 +36,19 @@ class Outlet:
     """`wake` asks the connection to call `send` again. The public attributes are read-only."""
 
     __slots__ = (
-        "_has_regions", "_is_tls", "_responses", "_sender", "_sending", "_transport", "_transport_max_bytes", "_wake",
-        "backlog_bytes", "is_closed",
+        "_groups",
+        "_has_regions",
+        "_is_grouped",
+        "_is_tls",
+        "_responses",
+        "_sender",
+        "_sending",
+        "_socket",
+        "_transport",
+        "_transport_max_bytes",
+        "_wake",
+        "backlog_bytes",
+        "is_closed",
     )  # fmt: skip
 
     def __init__(
@@ -47,12 +59,16 @@ class Outlet:
         unsent_max_bytes: int,
         wake: Callable[[], None],
         sender: Sender | None,
+        groups: SendGroups | None = None,
     ) -> None:
         self._responses = responses
         self._is_tls = is_tls
         self._wake = wake
         self._sender = sender
         self._sending: Sending | None = None
+        self._groups = groups
+        self._is_grouped = False  # a group has unsent bytes of this connection
+        self._socket = -1  # the transport's descriptor, valid while the transport is not closing
         self._transport: asyncio.Transport | None = None
         self._has_regions = False  # the queue may hold some
         self._transport_max_bytes = max(1, min(TRANSPORT_MAX_BYTES, unsent_max_bytes))
@@ -63,6 +79,8 @@ class Outlet:
 
     def attach(self, transport: asyncio.Transport) -> None:
         self._transport = transport
+        if self._sender is not None and (socket := transport.get_extra_info("socket")) is not None:
+            self._socket = socket.fileno()
         transport.set_write_buffer_limits(high=self._transport_max_bytes)
 
     def detach(self) -> None:
@@ -77,7 +95,7 @@ class Outlet:
         """The bytes that have left the queue, but not the process."""
         if self._transport is None:
             return 0
-        return self._transport.get_write_buffer_size() if self._sending is None else self.backlog_bytes
+        return self._transport.get_write_buffer_size() or self.backlog_bytes
 
     def add_fetched(self, incoming: Incoming, frame: list[Any], reserved: Reserved | None, slot: Slot | None) -> None:
         """Put the response to a fetch into its slot, or else at the end of the queue. No other frame has regions."""
@@ -106,10 +124,29 @@ class Outlet:
             self._send_in_steps()
             return
         out: list[Any] = responses.take_all()
-        if len(out) == 1:
-            transport.write(out[0])
-        elif out:
-            transport.writelines(out)
+        content, groups = b"".join(out), self._groups
+        if (
+            groups is not None
+            and groups.waiting
+            and content
+            and not transport.get_write_buffer_size()
+            and groups.add(self, self._socket, content)
+        ):
+            self._is_grouped, self.backlog_bytes = True, len(content)
+        else:
+            transport.write(content)
+
+    def on_group_sent(self, rest: bytes) -> None:
+        # The connection may have stopped for this backlog. If so, it has more responses or the backlog was at its limit.
+        must_wake = self._responses.bytes or self.backlog_bytes >= self._transport_max_bytes
+        self._is_grouped, self.backlog_bytes = False, 0
+        transport = self._transport
+        if rest and transport is not None and not transport.is_closing():
+            transport.write(rest)
+        if self.is_closed and transport is not None:
+            transport.close()
+        elif must_wake:
+            self._wake()
 
     def _send_in_steps(self) -> None:
         responses = self._responses
@@ -141,7 +178,7 @@ class Outlet:
             return True
         responses = self._responses
         try:
-            self._sending = self._sender(transport.get_extra_info("socket").fileno(), responses.sendable, self._on_sent)
+            self._sending = self._sender(self._socket, responses.sendable, self._on_sent)
         except OSError:
             return False  # out of descriptors or threads; the transport needs neither
         self.backlog_bytes = responses.sendable_bytes
@@ -191,7 +228,7 @@ class Outlet:
         """Close once the bytes that have left the queue are sent."""
         if not self.is_closed and self._transport is not None:
             self.is_closed = True
-            if self._sending is None:
+            if self._sending is None and not self._is_grouped:
                 self._transport.close()
 
     def abort(self) -> None:

@@ -18,13 +18,14 @@ from raftkafka.listeners.listening_socket import ListeningSocket
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.listeners.read_budget import ReadBudget
 from raftkafka.listeners.receive_ring import SpareBuffers
+from raftkafka.listeners.send_groups import SendGroups
 from raftkafka.listeners.surroundings import ConnectionSurroundings, Dispatch
 from raftkafka.model.context import RequestContext
 from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import Listener, NetworkSettings
 from raftkafka.ports.logins import Logins
 from raftkafka.ports.probe import Probe
-from raftkafka.ports.sender import Sender
+from raftkafka.ports.sender import Sender, SendGroup
 from raftkafka.ports.tls import Tls
 from raftkafka.wire.busy_poll import BusyPoll
 from raftkafka.wire.kafka.api import TopicNames
@@ -57,6 +58,7 @@ class BrokerServer:
         merges_produce: bool = False,
         gate: Gate | None = None,
         sender: Sender | None = None,
+        new_group: Callable[[], SendGroup] | None = None,
     ) -> None:
         self._arrivals = arrivals
         self._tls = tls
@@ -89,6 +91,7 @@ class BrokerServer:
             merges_produce=merges_produce,
             gate=gate,
             sender=sender if tls is None else None,
+            groups=SendGroups(new_group) if new_group is not None and sender is not None and tls is None else None,
             # With TLS the rate limit delays the handshake, which is the expensive step.
             arrivals=arrivals if tls is None else None,
         )

@@ -14,6 +14,7 @@ from raftkafka.listeners.hold import Gate
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.listeners.read_budget import ReadBudget
 from raftkafka.listeners.receive_ring import SpareBuffers
+from raftkafka.listeners.send_groups import SendGroups
 from raftkafka.model.api import Request
 from raftkafka.model.context import RequestContext
 from raftkafka.model.frozen import frozen
@@ -72,6 +73,8 @@ class ConnectionSurroundings:
     """None where no request waits for the node."""
     sender: Sender | None
     """None where the transports send all responses."""
+    groups: SendGroups | None
+    """None without a sender, or without a second core."""
 
     @property
     def first_request_max_bytes(self) -> int:

@@ -1,4 +1,4 @@
-"""The interface to threads that send large responses, so that the event loop does not copy them (ADR 41). Layer 1."""
+"""The interface to threads that send responses, so that the event loop does not wait for the kernel (ADR 41). Layer 1."""
 
 from __future__ import annotations
 
@@ -28,4 +28,17 @@ class Sender(Protocol):
         Raises:
             OSError: no descriptor or thread is available, and nothing is sent.
         """
+        ...
+
+
+class SendGroup(Protocol):
+    """Up to 64 small messages, each for another socket. A thread tries each socket once."""
+
+    @property
+    def add(self) -> Callable[[int, bytes], None]:
+        """Takes a socket's descriptor and its message. Raises `OSError` if no descriptor is available."""
+        ...
+
+    def start(self, done: Callable[[list[bytes]], None]) -> None:
+        """`done` gets the unsent rest of each message, on the loop. Until then, the sockets must not be written to."""
         ...

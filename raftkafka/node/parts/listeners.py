@@ -7,7 +7,8 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from raftkafka.adapters.sender import SENDER
+from raftkafka._cores import usable_cores
+from raftkafka.adapters.sender import NEW_GROUP, SENDER
 from raftkafka.adapters.tracing import Tracing
 from raftkafka.broker.handlers import all_routes
 from raftkafka.broker.requests.client_quotas import ClientQuotas
@@ -93,6 +94,7 @@ def build_listeners(
                 merges_produce=interceptor is None and tracing is None,
                 gate=gate,
                 sender=SENDER,
+                new_group=NEW_GROUP if usable_cores() > 1 else None,
                 **more,
             )
             for listener in settings.listeners

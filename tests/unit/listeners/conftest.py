@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 import pytest
 import uvloop
 
-from raftkafka.adapters.sender import SENDER
+from raftkafka.adapters.sender import NEW_GROUP, SENDER
 from raftkafka.broker.requests.pending import adapted
 from raftkafka.listeners.server import BrokerServer
 from raftkafka.model.ids import NodeId
@@ -20,6 +20,7 @@ BOTH_LOOPS = {
     "test_busy_polling",
     "test_connection",
     "test_authentication",
+    "test_send_groups",
     "test_sender",
     "test_server",
     "test_zookeeper_connection",
@@ -81,6 +82,7 @@ async def serve(probe) -> AsyncIterator[Callable[..., Awaitable[BrokerServer]]]:
         names=None,
         gate=None,
         sender=SENDER,
+        new_group=NEW_GROUP,
         **settings: int,
     ):
         server = BrokerServer(
@@ -96,6 +98,7 @@ async def serve(probe) -> AsyncIterator[Callable[..., Awaitable[BrokerServer]]]:
             names=names,
             gate=gate,
             sender=sender,
+            new_group=new_group,
         )
         await server.start()
         servers.append(server)

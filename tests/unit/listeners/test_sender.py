@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import errno
+import gc
 import os
 import random
 import socket
@@ -182,6 +183,7 @@ async def test_a_slow_reader_keeps_its_memory_and_counts_as_moving(serve, scene,
 async def test_an_end_in_the_middle_of_a_region_releases_everything(serve, scene, until, end):
     server = await serve(scene.dispatch)
     workers()
+    gc.collect()  # the garbage of earlier tests may hold descriptors
     before = descriptors()
     reader, writer = await scene.ask(server, scene.regions(), scene.regions())
     await reader.readexactly(150_000)
@@ -253,6 +255,7 @@ async def test_a_file_that_another_process_has_shortened_ends_the_connection(ser
 async def test_the_sender_refuses_what_is_neither_a_buffer_nor_a_region():
     one, other = socket.socketpair()
     with one, other:
+        gc.collect()
         before = descriptors()
         with pytest.raises(AttributeError):
             SENDER(one.fileno(), [b"a", "b"], print)
