@@ -50,6 +50,7 @@ class ServerConnection(asyncio.BufferedProtocol):
             unsent_max_bytes=settings.unsent_max_bytes,
             wake=self.wake,
             sender=surroundings.sender,
+            groups=surroundings.groups,
         )
         self._context.takes_regions = surroundings.sender is not None
         self._exchange = Exchange(
