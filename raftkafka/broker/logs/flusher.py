@@ -1,7 +1,8 @@
-"""Group commit of one log directory: one sync, off the loop, serves every append that waits for it.
+"""Group commit of one log directory: one sync of a log, off the loop, serves every append that waits for it.
 
-Layer 3. The next sync starts as soon as the last one ends, with the appends that arrived meanwhile. A failed sync is
-never retried: the data may be gone although a second try succeeds, so the whole directory goes offline (I1, I15).
+Layer 3. A few syncs run at once, each for a group of partitions. The next one starts as soon as one ends, with the appends
+that arrived meanwhile. Invariants: a partition is in at most one sync. A failed sync is never retried: the data may be
+gone although a second try succeeds, so the whole directory goes offline (I1, I15).
 """
 
 from __future__ import annotations
@@ -21,7 +22,9 @@ from raftkafka.ports.probe import Probe
 _log = logging.getLogger("raftkafka.log")
 
 SHARE: Final = 32
-"""Maximum partitions per sync. Larger groups use parallel syncs; this also bounds the descriptors needed."""
+"""Maximum partitions per sync. This also bounds the descriptors needed."""
+SHARE_MIN: Final = 4
+"""Fewer waiting partitions are not divided among the threads."""
 SYNCS_AT_ONCE: Final = 4
 RETRY_S: Final = 0.05
 """Retry delay when the process is out of file descriptors."""
@@ -38,6 +41,17 @@ class Flushable(Protocol):
 _Parts = list[tuple[Flushable, list[File], Offset]]
 
 
+class _Waiter:
+    """A caller of `next_sync`: the partitions whose sync has yet to begin, and those whose sync has yet to end."""
+
+    __slots__ = ("done", "syncing", "waiting")
+
+    def __init__(self, done: asyncio.Future[None], waiting: set[Flushable], syncing: set[Flushable]) -> None:
+        self.done = done
+        self.waiting = waiting
+        self.syncing = syncing
+
+
 class Flusher:
     """Syncs the partitions of one log directory. `on_failure` is called once, with the error."""
 
@@ -46,57 +60,66 @@ class Flusher:
         self._probe = probe
         self._on_failure = on_failure
         self._loop = asyncio.get_running_loop()
-        self._dirty: dict[Flushable, None] = {}
-        self._next_sync: asyncio.Future[None] | None = None
-        self._waiter: asyncio.Future[None] | None = None
-        self._group: dict[Flushable, None] = {}
-        """Partitions of the current group whose sync has not started. `_waiter` waits for the whole group."""
+        self._ready: dict[Flushable, None] = {}
+        """Partitions that wait for a sync and are in none, oldest first."""
+        self._syncing: dict[Flushable, bool] = {}
+        """Partitions in a sync, and whether each needs another one."""
+        self._waiters: list[_Waiter] = []
         self._share = SHARE
         self._under_way = 0
-        self._retry: asyncio.TimerHandle | None = None
-        self._busy = False
+        self._is_scheduled = False
         self._failed: StorageError | None = None
 
     def request(self, partition: Flushable) -> None:
-        """Sync `partition` with the next group, then call its `on_flushed`. Appends of this loop turn share one sync."""
-        if self._failed is not None:
-            return
-        self._dirty[partition] = None
-        if not self._busy:
-            self._busy = True
-            self._loop.call_soon(self._begin)
+        """Sync `partition` soon, then call its `on_flushed`. Appends of this loop turn share one sync."""
+        if partition in self._syncing:
+            self._syncing[partition] = True
+        elif self._failed is None:
+            self._ready[partition] = None
+            if not self._is_scheduled and self._under_way < SYNCS_AT_ONCE:
+                self._is_scheduled = True
+                self._loop.call_soon(self._on_schedule)
 
     def forget(self, partition: Flushable) -> None:
         """The partition's files are about to be closed."""
-        self._dirty.pop(partition, None)
-        self._group.pop(partition, None)
+        self._ready.pop(partition, None)
+        if partition in self._syncing:
+            self._syncing[partition] = False
+        for waiter in self._waiters:
+            waiter.waiting.discard(partition)
 
     async def next_sync(self) -> None:
         """Wait until everything requested so far has been synced (or has failed: then the partitions are offline)."""
-        if not self._busy:
-            return
-        if self._next_sync is None:
-            self._next_sync = self._loop.create_future()
-        await asyncio.shield(self._next_sync)
+        syncing = self._syncing
+        if self._ready or syncing:
+            waiting = {*self._ready, *filter(syncing.get, syncing)}
+            self._waiters.append(_Waiter(done := self._loop.create_future(), waiting, set(syncing)))
+            await done
 
     # Use callbacks: a task and its extra loop iterations would cost as much as the sync.
 
-    def _begin(self) -> None:
-        self._group, self._dirty = self._dirty, {}
-        self._waiter, self._next_sync = self._next_sync, None
-        self._share = SHARE
-        self._sync_group()
+    def _on_schedule(self) -> None:
+        self._is_scheduled = False
+        self._go_on()
 
-    def _sync_group(self) -> None:
-        """Sync the rest of the group: usually at once, in steps if it is very large."""
-        self._retry = None
-        while self._group and self._under_way < SYNCS_AT_ONCE and self._retry is None:
-            some = list(islice(self._group, self._share))
-            for partition in some:
-                del self._group[partition]
-            self._sync(some)
-        if not self._group and not self._under_way and self._busy:
-            self._go_on()
+    def _go_on(self) -> None:
+        ready, budget = self._ready, SYNCS_AT_ONCE
+        try:
+            while ready and self._under_way < SYNCS_AT_ONCE and not self._is_scheduled:
+                if not budget:
+                    # Partitions without unsynced files take no thread, and there may be thousands of them.
+                    self._is_scheduled = True
+                    self._loop.call_soon(self._on_schedule)
+                    break
+                budget -= 1
+                even_share = -(-len(ready) // (SYNCS_AT_ONCE - self._under_way))
+                self._sync(list(islice(ready, min(self._share, max(SHARE_MIN, even_share)))))
+        except BaseException as error:  # noqa: BLE001 - `_stop` raises what is no failure of the disk
+            self._stop(error)
+        if not ready:
+            self._share = SHARE
+        if self._waiters:
+            self._release()
 
     def _sync(self, some: list[Flushable]) -> None:
         try:
@@ -104,66 +127,71 @@ class Flusher:
             files = [file for _, some_files, _ in parts for file in some_files]
             if files:
                 self._disk.sync_then(files, partial(self._synced, parts, len(files), self._loop.time()))
-                self._under_way += 1
-            else:
-                _tell(parts)
         except NoDescriptorError:
             # No sync started. Retry with fewer partitions, which need fewer descriptors; those with open files go
             # first.
-            self._group.update(dict.fromkeys(some))
+            for partition in some:
+                self._ready[partition] = self._ready.pop(partition)
             self._share = max(1, len(some) // 2)
-            self._retry = self._loop.call_later(RETRY_S, self._sync_group)
-        except StorageError as error:
-            self._fail(error)
-        except BaseException:
-            self._end()
-            raise
+            self._is_scheduled = True
+            self._loop.call_later(RETRY_S, self._on_schedule)
+            return
+        for partition in some:
+            del self._ready[partition]
+            self._syncing[partition] = False
+        for waiter in self._waiters:
+            waiter.syncing |= waiter.waiting.intersection(some)
+            waiter.waiting.difference_update(some)
+        if files:
+            self._under_way += 1
+        else:
+            self._tell(parts)
 
     def _synced(self, parts: _Parts, files: int, began: float, failure: BaseException | None) -> None:
         self._under_way -= 1
-        if isinstance(failure, asyncio.CancelledError) or self._failed is not None:
-            self._end()  # the loop is closing, or another sync of the group has failed
+        if self._failed is not None:
             return
         try:
             if failure is not None:
                 raise failure
             self._probe.log_sync(self._loop.time() - began, files)
-            _tell(parts)
-        except StorageError as error:
-            self._fail(error)
-        except BaseException:
+            self._tell(parts)
+        except asyncio.CancelledError:
+            self._end()  # the loop is closing
+        except BaseException as error:  # noqa: BLE001 - as in `_go_on`
+            self._stop(error)
+        else:
+            self._go_on()
+
+    def _tell(self, parts: _Parts) -> None:
+        for partition, some, end in parts:
+            partition.on_flushed(end, some)
+            if self._syncing.pop(partition, False):
+                self._ready[partition] = None
+            for waiter in self._waiters:
+                waiter.syncing.discard(partition)
+
+    def _release(self) -> None:
+        waiters, self._waiters = self._waiters, []
+        for waiter in waiters:
+            if waiter.waiting or waiter.syncing:
+                self._waiters.append(waiter)
+            elif not waiter.done.done():
+                waiter.done.set_result(None)
+
+    def _stop(self, error: BaseException) -> None:
+        if not isinstance(error, StorageError):
             self._end()
-            raise
-        else:
-            if self._retry is None:
-                self._sync_group()
-
-    def _go_on(self) -> None:
-        _release(self._waiter)
-        if self._dirty or self._next_sync is not None:
-            self._begin()
-        else:
-            self._busy = False
-
-    def _fail(self, error: StorageError) -> None:
+            raise error
         self._failed = error
         _log.error("a sync failed, the log directory goes offline: %s", error)
         self._on_failure(error)
         self._end()
 
     def _end(self) -> None:
-        self._busy = False
-        self._group = {}
-        _release(self._waiter)
-        _release(self._next_sync)
-        self._next_sync = None
-
-
-def _tell(parts: _Parts) -> None:
-    for partition, some, end in parts:
-        partition.on_flushed(end, some)
-
-
-def _release(waiter: asyncio.Future[None] | None) -> None:
-    if waiter is not None and not waiter.done():
-        waiter.set_result(None)
+        self._ready.clear()
+        self._syncing.clear()
+        for waiter in self._waiters:
+            waiter.waiting.clear()
+            waiter.syncing.clear()
+        self._release()

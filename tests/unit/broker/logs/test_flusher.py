@@ -202,3 +202,22 @@ async def test_without_descriptors_fewer_partitions_are_synced_at_a_time_and_non
         await (disk.finish() if disk.gates else asyncio.sleep(0.01))
     assert [log.flushed for log in logs] == [1] * 40
     assert failures == []
+
+
+async def test_a_partition_does_not_wait_for_the_sync_of_another_but_for_its_own(flusher, disk):
+    slow, other = Log("slow"), Log("other")
+    append(flusher, slow)
+    await asyncio.sleep(0)
+    append(flusher, slow)
+    append(flusher, other)
+    await asyncio.sleep(0.01)
+    assert disk.synced == [["slow"], ["other"]]
+    waiting = asyncio.ensure_future(flusher.next_sync())
+    disk.gates.reverse()
+    await disk.finish()
+    assert (slow.flushed, other.flushed, len(disk.synced)) == (0, 1, 2)
+    await disk.finish()
+    assert (slow.flushed, waiting.done()) == (1, False)
+    await disk.finish()
+    await waiting
+    assert slow.flushed == 2
