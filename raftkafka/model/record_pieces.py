@@ -1,6 +1,4 @@
-"""Records that a node has read in several buffers. The codecs send them as they are, because joining them would take
-longer than reading them. Layer 0.
-"""
+"""Records for a follower in several buffers. The native codec sends them as they are, which saves a copy. Layer 0."""
 
 from __future__ import annotations
 

@@ -152,7 +152,7 @@ class LeaderState:
 
     # Progress
 
-    def on_local(self, *, log_end_offset: Offset, counted_offset: Offset) -> bool:
+    def on_local(self, log_end_offset: Offset, counted_offset: Offset) -> bool:
         """The leader's own log has grown or was synced. True when the high watermark moved."""
         self.log_end_offset = log_end_offset
         if counted_offset > self._counted:  # noqa: PLR1730 - max() takes five times as long

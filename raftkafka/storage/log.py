@@ -56,6 +56,7 @@ from raftkafka.storage.recovery import (
 from raftkafka.storage.segment import Segment
 from raftkafka.storage.segments import Segments
 from raftkafka.storage.steps import RunsSteps, at_once
+from raftkafka.storage.tail import LogTail
 
 __all__ = ["Appended", "Log", "LogChangedError", "ReadResult"]
 
@@ -98,6 +99,8 @@ class Log:
         """The offset of the next record. Read-only. It is an attribute because every request reads it several times."""
         self.wants_sync = self._segments.wants_sync
         """True if, as of the last append or sync, the log should be synced even though no request waits for it."""
+        self.tail: LogTail | None = None
+        """It gets a copy of each append. The partition sets it while it leads followers, so it never sees a truncation."""
         self._sync_limit = _NO_LIMIT
         self._has_recovery_limit = recovered.has_recovery_limit
         self._epoch_file = EpochFile(disk, directory, recovered.epochs, unsaved_from=recovered.epochs_unsaved_from)
@@ -245,6 +248,8 @@ class Log:
                 raise
             if appended is not None:
                 self.log_end_offset = segments.active.next_offset  # type: ignore[assignment]
+                if self.tail is not None:
+                    self.tail.add(records, appended.first_offset, self.log_end_offset)
                 return appended
         records, headers = (
             (records, headers_of(records)) if is_checked else check_produced(records, self.config, now_ms)
@@ -397,6 +402,8 @@ class Log:
         if left := note(self.producers, records):
             self._producers.note(memoryview(records)[-left:], note)
         self.log_end_offset = appended.last_offset + 1  # type: ignore[assignment]
+        if self.tail is not None:
+            self.tail.add(records, appended.first_offset, self.log_end_offset)
         return appended
 
     def _note_failed_write(self, error: StorageError) -> None:

@@ -18,6 +18,7 @@ from raftkafka.broker.fetch.reader import FetchReader, aborted_in, diverging, re
 from raftkafka.broker.fetch.records import GROUP_READS, Deferred, keep_freed_buffers, read_group, trimmed
 from raftkafka.broker.fetch.session import FetchRow, FetchSession
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.replication.tails import serve_tails
 from raftkafka.broker.replication.throttle import ReplicaThrottle
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartition, FetchPartitionResponse, FetchResponse
@@ -120,7 +121,12 @@ class FetchRequest:
         due = session.due
         is_temporary = self.is_whole and not session.is_kept
         may_stop = len(due) > ROWS_MAX and not self.is_whole
-        for count, row in enumerate(sliced_sparsely(list(due))):
+        rows = list(due)
+        if self._replica and may_read and request.min_bytes <= 1 and not self.is_whole and self._throttle is None:
+            rows[:ROWS_MAX], self._found_bytes = serve_tails(session, rows[:ROWS_MAX], answers, limit)
+            self._left_bytes -= self._found_bytes
+            urgent = session.hurries and bool(answers)
+        for count, row in enumerate(sliced_sparsely(rows), len(answers)):
             if may_stop and count >= ROWS_MAX and self._has_enough_rows():
                 urgent = True
                 break

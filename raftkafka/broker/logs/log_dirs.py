@@ -48,6 +48,7 @@ from raftkafka.storage.config import LogConfig, log_config
 from raftkafka.storage.directory import LogDirectory, write_identity
 from raftkafka.storage.log import Log
 from raftkafka.storage.open_segments import OpenSegments
+from raftkafka.storage.tail import TailMemory
 
 _log = logging.getLogger("raftkafka.log")
 
@@ -90,6 +91,7 @@ class LogDirs:
         self._on_all_failed = on_all_failed
         self._dirs: list[OpenLogDir] = []
         self._open_segments = OpenSegments(settings.log.open_segments_max)
+        self._tail_memory = TailMemory()
         self._dir_of: dict[TopicIdPartition, OpenLogDir] = {}
         self.found = FoundLogs(node_id=settings.node_id, dirs=self._dirs, dir_of=self._dir_of, new_id=new_id)
         self._broker_epoch = NO_BROKER_EPOCH
@@ -254,6 +256,7 @@ class LogDirs:
             went_offline=self._went_offline,
             device_failed=self.device_failed,
             space=opened.space,
+            tail_memory=self._tail_memory,
         )
         opened.partitions[key] = partition
         opened.drop_offsets([name])

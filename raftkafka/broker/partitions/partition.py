@@ -36,6 +36,7 @@ from raftkafka.record.layout import RecordFields
 from raftkafka.record.markers import Marker
 from raftkafka.replica.leader import LeaderState
 from raftkafka.storage.log import Appended, Log
+from raftkafka.storage.tail import LogTail, TailMemory
 
 _log = logging.getLogger("raftkafka.partition")
 
@@ -73,6 +74,7 @@ class Partition:
         went_offline: Callable[[], None],
         device_failed: Callable[[Partition, StorageError], None],
         space: DiskSpace,
+        tail_memory: TailMemory,
     ) -> None:
         self.log = log
         self.topic = topic
@@ -101,6 +103,7 @@ class Partition:
         self._went_offline = went_offline
         self._device_failed = device_failed
         self.space = space
+        self._tail_memory = tail_memory
         self._refusal: DiskFullError | None = None
         self._follower_starts: dict[NodeId, Offset] = {}
         self._starts_moved: asyncio.Event | None = None
@@ -153,6 +156,7 @@ class Partition:
             self.state = state
             if self.leader.replicas != state.replicas:
                 self.leader.set_replicas(state.replicas)
+                self._renew_tail(len(state.replicas) > 1)
             if self.leader.on_isr_committed(state.isr, state.partition_epoch, state.elr):
                 self._watermark_moved()
             self._isr_may_change(self)
@@ -164,6 +168,7 @@ class Partition:
         self.leader_id = self._node_id
         self.leader_epoch = state.leader_epoch
         self.log.begin_epoch(state.leader_epoch)
+        self._renew_tail(len(state.replicas) > 1)
         self.leader = LeaderState(
             node_id=self._node_id,
             leader_epoch=state.leader_epoch,
@@ -216,6 +221,7 @@ class Partition:
         if self.leader is not None:
             self._high_watermark = self.leader.high_watermark
         self.leader = None
+        self._renew_tail(False)
         self.waiting_commits.fail(code)
         self.waiting_fetches.role_changed()
 
@@ -247,7 +253,13 @@ class Partition:
             self._refusal = self.space.refusal
             self._went_offline()
 
+    def _renew_tail(self, has_followers: bool) -> None:
+        if self.log.tail is not None:
+            self.log.tail.clear()
+        self.log.tail = LogTail(self._tail_memory) if has_followers else None
+
     def _leave_role(self, *, keep_commits: bool = False) -> None:
+        self._renew_tail(False)
         if not keep_commits:
             self.waiting_commits.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         self.waiting_fetches.role_changed()
@@ -403,7 +415,7 @@ class Partition:
         moved = self.leader.on_fetch(
             node_id,
             fetch_offset=fetch_offset,
-            counted_offset=min(flushed_offset, fetch_offset) if self._counts_flushed else fetch_offset,
+            counted_offset=flushed_offset if self._counts_flushed else fetch_offset,
             broker_epoch=broker_epoch,
             now=self._now(),
         )
@@ -482,17 +494,20 @@ class Partition:
             self._watermark_moved()
 
     def _watermark_moved(self) -> None:
-        if self.waiting_commits:
-            self.waiting_commits.complete(self.high_watermark)
+        high_watermark = self.high_watermark
+        if self.log.tail is not None:
+            self.log.tail.drop_below(high_watermark)
+        self.waiting_commits.complete(high_watermark)
         self.waiting_fetches.watermark_moved()
 
     # Following
 
     def set_follower_watermark(self, leader_watermark: Offset) -> None:
         """Adopt the leader's high watermark, capped at the log end. It never decreases (I7)."""
-        reachable = min(leader_watermark, self.log.log_end_offset)
+        end = self.log.log_end_offset
+        reachable = min(end, leader_watermark)
         if reachable > self._high_watermark:
-            self._high_watermark = Offset(reachable)
+            self._high_watermark = reachable
             self.log.producers.forget_below(reachable)
             self.waiting_fetches.watermark_moved()
 

@@ -18,6 +18,7 @@ from raftkafka.model.api.fetch import EpochEndOffset, FetchPartition, FetchParti
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, ErrorCode, StorageError
 from raftkafka.model.ids import Offset, TimestampMs, TopicIdPartition
 from raftkafka.model.slices import pause, sliced
+from raftkafka.record.compiled import COMPILED, IS_COMPILED
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.replica import follower
 from raftkafka.storage.batches import walk
@@ -27,8 +28,6 @@ _log = logging.getLogger("raftkafka.fetcher")
 APPEND_BYTES: Final = 1 << 20
 APPEND_BATCHES: Final = 1_000
 """Large records of a partition are appended in pieces that end at one of these limits."""
-WHOLE_BYTES: Final = APPEND_BATCHES * HEADER_BYTES
-"""Records up to this size are appended without counting their batches."""
 
 
 class Answers:
@@ -41,6 +40,8 @@ class Answers:
         self._flusher_of = flusher_of
         self._now_ms = now_ms
         self._truncations = Truncations()
+        self._whole_bytes = APPEND_BYTES if IS_COMPILED and COMPILED.get() else APPEND_BATCHES * HEADER_BYTES
+        """Records up to this size are appended without counting their batches. Compiled code needs little time for each."""
 
     def stop(self) -> None:
         self._truncations.stop()
@@ -72,7 +73,7 @@ class Answers:
         followed, log, records = self._followed, partition.log, response.records
         appended, size = 0, len(records)
         if size:
-            for piece in (records,) if size <= WHOLE_BYTES else _pieces(records):
+            for piece in (records,) if size <= self._whole_bytes else _pieces(records):
                 if appended and not self._is_same_after_pause(partition):
                     return appended
                 try:

@@ -45,7 +45,8 @@ def _note(row: FetchRow, partition: Partition, request: Fetch) -> None:
         or wanted.current_leader_epoch != partition.leader_epoch
         or request.replica_id not in leader.replicas
         or wanted.fetch_offset > partition.log.log_end_offset
-        or diverging(partition, wanted) is not None
+        # Only this node has written the records of its own epoch, so a log that ends in it does not diverge.
+        or (wanted.last_fetched_epoch != partition.leader_epoch and diverging(partition, wanted) is not None)
     ):
         return
     row.noted_epoch = partition.leader_epoch
