@@ -120,6 +120,9 @@ class Reading:
                 return late
             for lane in lanes[at : at + _ROUND]:
                 merge.note(lane)
+            if len(lanes) > _ROUND and not self._budget.scanned:
+                # There is no result before every partition is read once, so that goes on while it makes progress.
+                self._budget.until = max(self._budget.until, asyncio.get_running_loop().time() + TIME_MAX_S / 2)
         return None
 
     async def _fill_some(self, lanes: Sequence[Lane]) -> TopicPartition | None:

@@ -148,3 +148,21 @@ def test_a_partition_that_does_not_answer_is_an_error_not_a_gap(monkeypatch: pyt
 
     with pytest.raises(ApiError, match="t-1"):
         asyncio.run(read())
+
+
+async def test_the_first_pass_over_many_partitions_goes_on_while_it_makes_progress(monkeypatch):
+    monkeypatch.setattr(reading, "_ROUND", 2)
+    loop, logs = asyncio.get_running_loop(), logs_of([[(0, 1)]] * 7)
+    consumer, now_s = Consumer(logs, Random(0)), [loop.time()]
+    poll = consumer.poll
+
+    async def slow_poll(*given):
+        now_s[0] += reading.TIME_MAX_S / 4
+        return await poll(*given)
+
+    monkeypatch.setattr(consumer, "poll", slow_poll)
+    monkeypatch.setattr(loop, "time", lambda: now_s[0])
+    budget = Budget(records=7, answer_bytes=1 << 20, until=now_s[0] + reading.TIME_MAX_S / 2)
+    starts, ends = ({TopicPartition("t", at): offset for at in range(7)} for offset in (4, 5))
+    await Reading(consumer, wanted=ALL, budget=budget, starts=starts, ends=ends, backward=False).read()
+    assert [each.partition for each in budget.found] == list(range(7))
