@@ -25,6 +25,8 @@ from raftkafka.storage.batches import walk
 
 _log = logging.getLogger("raftkafka.fetcher")
 
+SEGMENTS_AT_ONCE: Final = 16
+"""The most segments that one response removes from a log."""
 APPEND_BYTES: Final = 1 << 20
 APPEND_BATCHES: Final = 1_000
 """Large records of a partition are appended in pieces that end at one of these limits."""
@@ -128,6 +130,8 @@ class Answers:
     def _truncate(self, partition: Partition, diverging: EpochEndOffset) -> None:
         log = partition.log
         cut = follower.truncation_offset(epochs=log.epochs, log_end_offset=log.log_end_offset, diverging=diverging)
+        # After a partial truncation the logs still diverge, so the leader's next response leads here again.
+        cut = log.step_towards(cut, most=SEGMENTS_AT_ONCE)
         if not self._truncations.is_ready(partition, cut):
             self._followed.back_off(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER)  # asks again soon, then less often
             return
@@ -137,6 +141,7 @@ class Answers:
         else:
             log.truncate_to(cut)
         partition.truncated()
+        self._followed.refusals.pop(partition.topic_partition, None)
 
     def _start_again(self, partition: Partition, response: FetchPartitionResponse) -> None:
         log = partition.log
@@ -147,6 +152,11 @@ class Answers:
         )
         if start is None:
             self._followed.back_off(partition, ErrorCode.OFFSET_OUT_OF_RANGE)
+            return
+        if start > log.log_end_offset and log.discard_oldest(now_ms=self._now_ms(), most=SEGMENTS_AT_ONCE):
+            partition.truncated()
+            self._followed.refusals.pop(partition.topic_partition, None)
+            self._followed.back_off(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER)  # asks again soon
             return
         _log.warning(
             "%s: the leader no longer has offset %d, starting again at %d", partition, log.log_end_offset, start

@@ -209,6 +209,35 @@ async def test_behind_the_leaders_log_start_it_begins_again_there(world, leader,
     assert (orders.log.log_start_offset, orders.high_watermark) == (100, 100)
 
 
+@pytest.mark.parametrize(
+    ("answer", "end"),
+    [
+        ({"diverging_epoch": EpochEndOffset(epoch=0, end_offset=2)}, 2),
+        ({"diverging_epoch": EpochEndOffset(epoch=-1, end_offset=-1)}, 0),
+        ({"error_code": ErrorCode.OFFSET_OUT_OF_RANGE, "log_start_offset": 100}, 100),
+    ],
+    ids=["diverges", "no common epoch", "behind the start"],
+)
+async def test_many_segments_are_removed_a_few_per_response(world, leader, orders, monkeypatch, answer, end):
+    monkeypatch.setattr("raftkafka.broker.replication.answers.SEGMENTS_AT_ONCE", 3)
+    topic_id, counts = orders.topic_partition.topic_id, []
+    for offset in range(12):
+        leader.append(orders, epoch=0)
+        await world.until(lambda offset=offset: orders.log.log_end_offset > offset)
+        orders.log._segments.roll()
+
+    def row(wanted):
+        counts.append(orders.log.segment_count)
+        return answer if wanted.fetch_offset != end else {}
+
+    leader.rows[topic_id] = row
+    await world.until(lambda: orders.log.log_end_offset == end)
+    counts.append(orders.log.segment_count)
+    assert (counts[0], orders.offline, orders.log.producers.end) == (13, None, end)
+    assert max(before - after for before, after in pairwise(counts)) <= 3
+    assert orders.log.log_start_offset <= orders.high_watermark <= end
+
+
 async def test_an_empty_log_begins_with_the_batch_that_has_the_leaders_log_start(world, leader, orders):
     batch = bytearray(encode_values([b"value"] * 5, timestamp_ms=1))
     stamp(batch, 0, 97, 0)
