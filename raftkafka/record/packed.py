@@ -11,7 +11,7 @@ from typing import Final
 from raftkafka.model.errors import CorruptionError
 from raftkafka.model.interpreter import require_suitable
 from raftkafka.record.codecs import UnfoldsTooFarError, stream_into
-from raftkafka.record.header import GZIP, HEADER_BYTES, ZSTD
+from raftkafka.record.header import GZIP, HEADER_BYTES, LZ4, SNAPPY, ZSTD
 from raftkafka.record.produced import Rules
 
 try:
@@ -22,13 +22,20 @@ try:
 except ImportError:  # not compiled for this interpreter
     IS_COMPILED: Final = False  # type: ignore[misc]
 
+    def ordinary_size(*_: object) -> int:  # type: ignore[misc]
+        return DECLINED
+
+
+__all__ = ["DECLINED", "FULL", "IS_COMPILED", "OWN_CODECS", "ordinary_size", "unfolded_size"]
+
 FULL: Final = -1
 """The records do not fit into the room."""
 DECLINED: Final = -2
+OWN_CODECS: Final = (SNAPPY, LZ4)
+"""The compiled module decompresses these itself: the library takes several times as long for a small batch."""
 
 _LARGEST_TIME_AT: Final = 35
 _BY_LIBRARY: Final = {GZIP: "gzip", ZSTD: "zstd"}
-"""The compiled module decompresses lz4 and snappy itself: the library takes ten times as long for a small batch."""
 
 
 def unfolded_size(batch: memoryview, codec: int, rules: Rules, now_ms: int, room: memoryview) -> int:

@@ -7,12 +7,15 @@ import time
 from random import Random
 
 import pytest
+from crc32c import crc32c
 
 from raftkafka.broker.handlers import produce_checks as checking
 from raftkafka.client.connection.connection import Connection
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.errors import ErrorCode
+from raftkafka.record import packed
+from raftkafka.record.header import TRANSACTIONAL
 from raftkafka.testing import BlockingCluster
 from tests.odd_batches import GZIP, LZ4, ZSTD, batch, record
 from tests.odd_produce import linked, produce_frame, unexpected_codes
@@ -62,7 +65,7 @@ def test_records_are_found_by_time_although_the_header_has_no_largest_timestamp(
 def test_pipelined_requests_keep_their_order_and_their_bytes(node, link):
     link.create("order", {})
     random = Random(1)
-    large, inflating = [random.randbytes(300_000) for _ in range(4)], [bytes([n]) * 600_000 for n in range(4)]
+    large, inflating = [random.randbytes(600_000) for _ in range(4)], [bytes([n]) * 600_000 for n in range(4)]
     sent = [(large[0], LZ4), (b"a", 0), (inflating[0], ZSTD), (b"b", GZIP), (inflating[1], ZSTD), (inflating[2], ZSTD)]
     sent += [(large[1], ZSTD), (large[2], 0), (large[3], LZ4), (inflating[3], GZIP)]
     link.send(b"".join([produce_frame("order", of(*each), acks=1, number=at) for at, each in enumerate(sent)]))
@@ -99,6 +102,37 @@ def test_other_connections_are_served_while_a_batch_is_checked(node, link, monke
     finally:
         may_end.set()
     assert [link.produced(), link.produced()] == [[(0, 1)], [(0, 2)]]
+
+
+@pytest.mark.parametrize(
+    ("codec", "sizes", "in_thread"),
+    [
+        (LZ4, [900_000], False),
+        (LZ4, [1_100_000], True),
+        (LZ4, [600_000, 600_000], True),
+        (ZSTD, [200_000], False),
+        (ZSTD, [200_000, 200_000], True),
+    ],
+)
+@pytest.mark.skipif(not packed.IS_COMPILED, reason="the module is not compiled")
+def test_the_allowance_of_the_event_loop_depends_on_the_codec(link, monkeypatch, codec, sizes, in_thread):
+    slices, run_slice, topic = [], checking._run_slice, f"allowance-{codec}-{sum(sizes)}"
+    monkeypatch.setattr(checking, "_run_slice", lambda *given: slices.append(1) or run_slice(*given))
+    link.create(topic, {}, partitions=len(sizes))
+    link.send(produce_frame(topic, *[of(bytes(size), codec) for size in sizes]))
+    assert link.produced() == [(0, 0)] * len(sizes)
+    assert bool(slices) == in_thread
+
+
+@pytest.mark.parametrize("codec", [LZ4, ZSTD])
+def test_a_compressed_transactional_batch_needs_a_transactional_id(link, codec):
+    link.create(f"no-id-{codec}", {}, partitions=2)
+    content = bytearray(of(b"value", codec))
+    content[22] |= TRANSACTIONAL
+    content[43:57] = bytes(14)  # producer id, epoch and sequence
+    content[17:21] = crc32c(content[21:]).to_bytes(4)
+    link.send(produce_frame(f"no-id-{codec}", of(b"ordinary", codec), bytes(content)))
+    assert link.produced() == [(0, 0), (ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, -1)]
 
 
 def test_a_producer_without_acknowledgements_may_close_at_once(node, link):

@@ -2,7 +2,8 @@
 
 Layer 3. The log checks an ordinary uncompressed batch itself, which takes about as long as its checksum. Invariants:
 
-- A request decompresses at most `ON_LOOP_BYTES` on the event loop. The rest of it is copied and checked in a thread.
+- A request decompresses at most `ON_LOOP_BYTES` on the event loop, or `QUICK_TIMES` as much of lz4 and snappy.
+  The rest of it is copied and checked in a thread.
 - Until all of it is appended, `context.appending` is set and the connection dispatches no later request.
 - At most one batch per core is decompressed in threads. A request gives up its thread after `SLICE_BYTES` and appends
   what it has, so that it neither starves other clients nor piles up recompressed batches.
@@ -38,6 +39,8 @@ ON_LOOP_BYTES: Final = 256 << 10
 """This takes less than a millisecond with gzip. For less work, handing it to a thread is a large part of the cost."""
 HEAVY_BYTES: Final = ON_LOOP_BYTES // 4
 """A batch of this size is not tried on the event loop if it has to be decompressed or compressed."""
+QUICK_TIMES: Final = 4
+"""The compiled check of lz4 and snappy may decompress this many times `ON_LOOP_BYTES`, in about the same time."""
 THREADS_MAX: Final = 4
 """Each thread may hold the records of one batch, which can inflate to hundreds of megabytes."""
 SLICE_BYTES: Final = 4 << 20
@@ -60,6 +63,7 @@ class CheckingProduce:
         self._plain_rows = kernels.chosen().plain_rows
         self._is_compiled = packed.IS_COMPILED and COMPILED.get()
         self._on_loop = Workspace(ON_LOOP_BYTES, grows=False)
+        self._quick_room = Workspace(QUICK_TIMES * ON_LOOP_BYTES).room
         # The checks in Python hold the GIL, so more cores would not help them.
         threads = min(usable_cores(), THREADS_MAX) if self._is_compiled else 2
         self._idle = [Workspace(SLICE_BYTES) for _ in range(threads)]
@@ -93,9 +97,11 @@ class CheckingProduce:
         has_id = request.transactional_id is not None
         checks = RowChecks(self._clock.now_ms(), context.kafka_version >= 0, has_id, self._is_compiled)
         workspace = self._on_loop
-        spent_bytes = 0
-        rows: list[ProducePartition] = []
-        for row in sliced_rows(request.partitions):
+        rows, spent_bytes = (
+            checks.run_quick(request.partitions, self._find, self._quick_room) if self._is_compiled else ([], 0)
+        )
+        spent_bytes //= QUICK_TIMES
+        for row in sliced_rows(request.partitions[len(rows) :]):
             if (rules := self._rules(row)) is None:
                 rows.append(row)
                 continue
@@ -164,7 +170,12 @@ async def _answer(appending: asyncio.Future[list[Any]]) -> ProduceResponse:
 
 
 def _copied(row: ProducePartition) -> ProducePartition:
-    return replace(row, records=memoryview(bytearray(row.records)))
+    records = memoryview(bytearray(row.records))
+    if type(row) is not ProducePartition:
+        return replace(row, records=records)  # slow, but it keeps the verdict
+    return ProducePartition(
+        topic_id=row.topic_id, partition=row.partition, leader_epoch=row.leader_epoch, records=records
+    )
 
 
 def _with_rows(request: Produce, rows: Sequence[ProducePartition]) -> Produce:
