@@ -21,6 +21,9 @@ from raftkafka.storage.segment import Segment
 
 HINTS_MAX: Final = 64
 
+Place = tuple[Segment, int, int]
+"""A segment, the position of a batch in it, and the offset at which that batch begins unless it follows a gap."""
+
 
 @frozen
 class ReadResult:
@@ -37,8 +40,8 @@ class ReadResult:
 
 
 class Hints:
-    """What the reads of one log share. `places` maps the offset at which a read has ended to its segment, its position
-    and the offset itself, so that sequential and tail reads need no index.
+    """What the reads of one log share. `places` has the offsets at which reads have begun or ended, so that sequential
+    and tail reads need no index. It says where batches are, never that they are sound.
     """
 
     __slots__ = ("changes", "disk", "places", "sound_run")
@@ -46,8 +49,15 @@ class Hints:
     def __init__(self, disk: Disk, sound_run: Callable[[Bytes, bytes], Run]) -> None:
         self.disk = disk
         self.sound_run = sound_run
-        self.places: dict[int, tuple[Segment, int, int]] = {}
+        self.places: dict[int, Place] = {}
         self.changes = 0
+
+    def remember(self, offset: int, place: Place) -> Place:
+        places = self.places
+        places[offset] = place
+        if len(places) > HINTS_MAX:
+            del places[next(iter(places))]
+        return place
 
     def damaged(self, segment: Segment, position: int) -> CorruptionError:
         self.places.clear()
@@ -126,10 +136,8 @@ class PlannedRead:
             if following == DAMAGED or could_fit or following > min(self.available_bytes, BATCH_BYTES_MAX):
                 raise self.hints.damaged(self._segment, self._position)
             return self._nothing(following)
-        places, segment, stop = self.hints.places, self._segment, self._position + size
-        places[next_offset] = (segment, stop, next_offset)
-        if len(places) > HINTS_MAX:
-            del places[next(iter(places))]
+        segment, stop = self._segment, self._position + size
+        self.hints.remember(next_offset, (segment, stop, next_offset))
         if type(records) is not FileRegion and size != len(records):
             records = memoryview(records)[:size]
         return ReadResult(

@@ -17,7 +17,7 @@ from raftkafka.record.header import HEADER_BYTES
 from raftkafka.replica.epochs import EpochHistory
 from raftkafka.storage.batches import shape_at, walk
 from raftkafka.storage.lookup import load_indexes
-from raftkafka.storage.planned_read import Hints, PlannedRead, ReadResult, read_off_loop
+from raftkafka.storage.planned_read import Hints, Place, PlannedRead, ReadResult, read_off_loop
 from raftkafka.storage.runs import rules_of, sound_run, sound_run_in_python
 from raftkafka.storage.segment import Segment
 from raftkafka.storage.segments import Segments
@@ -39,10 +39,6 @@ class _Indexes(NamedTuple):
 
     segment: Segment
     damaged: bool
-
-
-_Place = tuple[Segment, int, int]
-"""A segment, the position of a batch in it, and the offset at which that batch begins unless it follows a gap."""
 
 
 class LogReader:
@@ -90,10 +86,10 @@ class LogReader:
             raise read
         return read
 
-    def _end_of_log(self, offset: int) -> _Place:
+    def _end_of_log(self, offset: int) -> Place:
         return self._segments.active, self._segments.active.size, offset
 
-    def _plan(self, offset: int, place: _Place, end: int) -> PlannedRead:
+    def _plan(self, offset: int, place: Place, end: int) -> PlannedRead:
         segments = self._segments
         segment, position, base_offset = place
         if segment is not segments.active:
@@ -114,7 +110,7 @@ class LogReader:
             place = self._hints.places.get(end) or self._search_cached(end)
         return place[1] if place is not None and place[0] is segment and place[1] > start else segment.size
 
-    def _search_cached(self, offset: int) -> _Place | None:
+    def _search_cached(self, offset: int) -> Place | None:
         search = self._search(offset)
         try:
             wish = next(search)
@@ -124,7 +120,7 @@ class LogReader:
             return done.value  # type: ignore[no-any-return]
         return None
 
-    async def _search_cold(self, offset: int) -> _Place:
+    async def _search_cold(self, offset: int) -> Place:
         search = self._search(offset)
         try:
             wish = next(search)
@@ -137,8 +133,8 @@ class LogReader:
         except StopIteration as done:
             return done.value  # type: ignore[no-any-return]
 
-    def _search(self, offset: int) -> Generator[_Bytes | _Indexes, bytes | memoryview, _Place]:
-        segment = self._segments.covering(offset)
+    def _search(self, offset: int) -> Generator[_Bytes | _Indexes, bytes | memoryview, Place]:
+        segment, changes = self._segments.covering(offset), self.changes
         while (found := segment.position_for(offset)) is None:
             yield _Indexes(segment, False)
         position, indexed = found
@@ -160,7 +156,8 @@ class LogReader:
                 if expected >= 0 and batch.base_offset != expected and not (sparse and batch.base_offset > expected):
                     raise self._hints.damaged(segment, position + batch.position)
                 if batch.last_offset >= offset:
-                    return segment, position + batch.position, min(batch.base_offset, offset)
+                    place = segment, position + batch.position, min(batch.base_offset, offset)
+                    return self._hints.remember(offset, place) if changes == self.changes else place
                 expected = batch.last_offset + 1
                 behind = batch.position + batch.size
             if behind == 0:
