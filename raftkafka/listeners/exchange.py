@@ -92,7 +92,7 @@ class Exchange:
         self._owner = owner
         self._around = around
         self._settings = around.settings
-        self._dispatch = around.dispatch
+        self._dispatch = around.dispatch.__call__  # CPython calls a bound method faster than a callable object
         self._gate = around.gate
         self._context = context
         self._ring = ring

@@ -27,6 +27,8 @@ from raftkafka.wire.kafka.produce import Asked
 
 MERGED_BYTES_MAX: Final = 16 << 10
 """Kafka's default `batch.size`, so merged requests exceed a quota by no more than an ordinary batch does."""
+SMALL_BYTES: Final = MERGED_BYTES_MAX // 2
+"""A larger request begins no merge, because a second one of its size would not fit."""
 
 _HEAD: Final = Struct(">ihhih")  # size, API key, version, correlation id, length of the client id
 

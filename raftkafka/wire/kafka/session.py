@@ -74,7 +74,7 @@ class KafkaSession:
             found = self._read_produce(view, self._names, self.rows_max, self.request_max_bytes)
             if found is not None:
                 correlation_id, version, client_id, request, topics, end = found
-                if end == len(view) or self.merge_max < 2:
+                if end == len(view) or end > produce_frames.SMALL_BYTES or self.merge_max < 2:
                     return Received(
                         [KafkaIncoming(correlation_id, PRODUCE, version, client_id, request, topics)], end, 0
                     )
