@@ -95,7 +95,6 @@ class OsFile:
         "_closed",
         "_cuts",
         "_disk",
-        "_fd",
         "_in_use",
         "_inode",
         "_new",
@@ -103,6 +102,7 @@ class OsFile:
         "_path",
         "_reserved",
         "_synced",
+        "descriptor",
         "size",
         "truncated",
     )
@@ -110,7 +110,7 @@ class OsFile:
     def __init__(self, disk: OsDisk, path: str, fd: int, status: os.stat_result, *, new: bool) -> None:
         self._disk = disk
         self._path = path
-        self._fd = fd  # -1 while the idle file has no descriptor
+        self.descriptor = fd  # -1 while the idle file has no descriptor
         self._inode = (status.st_dev, status.st_ino)
         self.size = self._reserved = status.st_size
         self._cuts = 0
@@ -133,8 +133,8 @@ class OsFile:
 
     def rest(self) -> None:
         """Close the descriptor until the file is used again."""
-        os.close(self._fd)
-        self._fd = -1
+        os.close(self.descriptor)
+        self.descriptor = -1
 
     def _opened(self) -> int:
         """Reopen an idle file and return its descriptor.
@@ -151,12 +151,12 @@ class OsFile:
         if (status.st_dev, status.st_ino) != self._inode:
             os.close(fd)
             raise StorageError(f"{self._path} was replaced by another file")
-        self._fd = fd
+        self.descriptor = fd
         self._disk.open_files.opened(self)
         return fd
 
     def append(self, buffers: Sequence[Bytes]) -> None:
-        fd = self._fd if self._fd >= 0 else self._opened()
+        fd = self.descriptor if self.descriptor >= 0 else self._opened()
         try:
             if len(buffers) == 1:
                 wanted = len(buffers[0])
@@ -167,27 +167,39 @@ class OsFile:
             if written != wanted:
                 self._append_rest(b"".join(buffers), written)
         except OSError as error:
-            self._cut_partial_write(error)
-            kind = DiskFullError if error.errno in _FULL else StorageError
-            raise kind(f"cannot write to {self._path}: {error.strerror or error}") from error
+            raise self._failed_write(error) from error
         self.size += wanted
 
-    def _append_rest(self, whole: bytes, written: int) -> None:
+    def append_rest(self, whole: Bytes, written: int) -> None:
+        if self.descriptor < 0:
+            self._opened()
+        try:
+            self._append_rest(whole, written)
+        except OSError as error:
+            raise self._failed_write(error) from error
+        self.size += len(whole)
+
+    def _failed_write(self, error: OSError) -> StorageError:
+        self._cut_partial_write(error)
+        kind = DiskFullError if error.errno in _FULL else StorageError
+        return kind(f"cannot write to {self._path}: {error.strerror or error}")
+
+    def _append_rest(self, whole: Bytes, written: int) -> None:
         """Complete a short write. If the disk is full, the next write raises the error."""
         rest = memoryview(whole)[written:]
         while rest:
-            rest = rest[os.write(self._fd, rest) :]
+            rest = rest[os.write(self.descriptor, rest) :]
 
     def _cut_partial_write(self, cause: OSError) -> None:
         try:
-            os.ftruncate(self._fd, self.size)
+            os.ftruncate(self.descriptor, self.size)
         except OSError as error:
             raise StorageError(
                 f"cannot write to {self._path} ({cause.strerror or cause}), and cannot truncate the partial write: {error}"
             ) from error
 
     def read(self, position: int, count: int) -> bytes:
-        fd = self._fd if self._fd >= 0 else self._opened()
+        fd = self.descriptor if self.descriptor >= 0 else self._opened()
         with _failures("read", self._path):
             chunk = os.pread(fd, count, position)
             if len(chunk) == count or not chunk:
@@ -209,7 +221,7 @@ class OsFile:
         if not self._nowait_works:
             return self.read(position, count)
         buffer = bytearray(count)
-        fd = self._fd if self._fd >= 0 else self._opened()
+        fd = self.descriptor if self.descriptor >= 0 else self._opened()
         try:
             got = os.preadv(fd, (buffer,), position, os.RWF_NOWAIT)
         except BlockingIOError:
@@ -222,7 +234,7 @@ class OsFile:
         return memoryview(buffer).toreadonly() if got == count else None
 
     def truncate(self, size: int) -> None:
-        fd = self._fd if self._fd >= 0 else self._opened()
+        fd = self.descriptor if self.descriptor >= 0 else self._opened()
         with _failures("truncate", self._path):
             before = os.fstat(fd)
             if size < before.st_size:
@@ -238,7 +250,7 @@ class OsFile:
     def preallocate(self, size: int) -> None:
         if size <= self._reserved or _fallocate is None:
             return
-        fd = self._fd if self._fd >= 0 else self._opened()
+        fd = self.descriptor if self.descriptor >= 0 else self._opened()
         # Ignore a failure (no space, not supported): the next call requests this range again.
         if _fallocate(fd, _FALLOC_FL_KEEP_SIZE, self._reserved, size - self._reserved) == 0:
             self._reserved = size
@@ -250,16 +262,16 @@ class OsFile:
                 self._let_go_for_good()
 
     def _let_go_for_good(self) -> None:
-        if self._fd >= 0:
+        if self.descriptor >= 0:
             self._disk.open_files.closed(self)
-            fd, self._fd = self._fd, -1
+            fd, self.descriptor = self.descriptor, -1
             self._disk.close_descriptor(fd, self.size)
 
     def hold(self) -> int:
         """Return the descriptor and keep it open until `let_go`. Call only on the loop's thread."""
         if self._closed and not self._in_use:
             raise StorageError(f"{self._path} is closed")
-        fd = self._fd if self._fd >= 0 else self._opened()
+        fd = self.descriptor if self.descriptor >= 0 else self._opened()
         self._in_use += 1
         return fd
 
@@ -292,12 +304,12 @@ class OsLock:
     """A file locked with flock. The kernel releases the lock when the process exits."""
 
     def __init__(self, fd: int) -> None:
-        self._fd = fd
+        self.descriptor = fd
 
     def release(self) -> None:
-        if self._fd >= 0:
-            os.close(self._fd)
-            self._fd = -1
+        if self.descriptor >= 0:
+            os.close(self.descriptor)
+            self.descriptor = -1
 
 
 class OsDisk:

@@ -7,20 +7,23 @@
 
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
+#include <unistd.h>
 
 #include "../model/_objects.h"
 #include "_appending.h"
 
-#define UNLOCKED_FROM_BYTES (256 << 10) /* a shorter pass costs less than handing over the GIL */
+#define UNLOCKED_FROM_BYTES (64 << 10) /* a shorter pass costs less than handing over the GIL */
 
 enum { FIRST_OFFSET, LAST_OFFSET, APPEND_TIME, MAX_TIMESTAMP, RECORDS, BYTES, APPENDED_FIELDS,
        SIZE = APPENDED_FIELDS, NEXT_OFFSET, MAX_TIMESTAMP_OFFSET, UNTIL_INDEX_BYTES, ADD_INDEX_ENTRY, SEGMENT_FILE, LAST_APPEND,
+       DESCRIPTOR, APPEND_REST,
        PACKED, UNDO, UNTIL_CHECKPOINT, END, APPEND, NAMES };
 static const char *const texts[NAMES] = {
     "first_offset", "last_offset", "log_append_time_ms", "max_timestamp", "records", "bytes",
     "size", "next_offset", "max_timestamp_offset", "until_index_bytes", "add_index_entry", "file", "last_append_ms",
+    "descriptor", "append_rest",
     "packed", "undo", "until_checkpoint", "end", "append"};
-static PyObject *names[NAMES];
+static Name names[NAMES];
 
 static inline PyThreadState *unlock_for(const Py_buffer *bytes)
 {
@@ -54,24 +57,32 @@ static PyObject *find_producer(PyObject *packed, PyObject *id, Producer *produce
     return NULL;
 }
 
+static int check_run(const Py_buffer *records, int64_t offset, int64_t epoch, Fetched *run)
+{
+    PyThreadState *unlocked = unlock_for(records);
+    int is_valid;
+
+    *run = (Fetched){offset, epoch, 0, -1};
+    is_valid = continues_log(records->buf, records->len, run);
+    relock(unlocked);
+    return is_valid;
+}
+
 PyDoc_STRVAR(admit_fetched_doc, "admit_fetched(Appended, records, offset, leader_epoch) -> Appended | None");
 
 static PyObject *admit_fetched(PyObject *module, PyObject *const *arguments, Py_ssize_t given)
 {
-    Fetched run = {.largest_ms = -1};
-    PyThreadState *unlocked;
+    int64_t offset, epoch;
     PyObject *appended;
     Py_buffer records;
-    int is_sound;
+    Fetched run;
 
     (void)module;
-    if (!has_arguments(given, 4) || !as_number(arguments[2], &run.next_offset) || !as_number(arguments[3], &run.epoch) ||
+    if (!has_arguments(given, 4) || !as_number(arguments[2], &offset) || !as_number(arguments[3], &epoch) ||
         PyObject_GetBuffer(arguments[1], &records, PyBUF_SIMPLE) < 0)
         return NULL;
-    unlocked = unlock_for(&records);
-    is_sound = continues_log(records.buf, records.len, &run);
-    relock(unlocked);
-    appended = is_sound ? new_appended(arguments[0], arguments[2], &run, records.len) : Py_NewRef(Py_None);
+    appended = check_run(&records, offset, epoch, &run) ? new_appended(arguments[0], arguments[2], &run, records.len)
+                                                        : Py_NewRef(Py_None);
     PyBuffer_Release(&records);
     return appended;
 }
@@ -82,7 +93,7 @@ static int add_index_entry(PyObject *segment, int64_t last_offset, int64_t posit
     int is_added;
 
     if (call[1] != NULL && call[2] != NULL)
-        result = PyObject_VectorcallMethod(names[ADD_INDEX_ENTRY], call, 3, NULL);
+        result = PyObject_VectorcallMethod(names[ADD_INDEX_ENTRY].text, call, 3, NULL);
     is_added = result != NULL && as_number(result, interval_bytes);
     Py_XDECREF(call[1]);
     Py_XDECREF(call[2]);
@@ -96,8 +107,8 @@ static int index_batches(PyObject *segment, int64_t size, const uint8_t *at, int
     int64_t until_bytes, largest_ms, largest_at = -1, next_offset = -1;
     Batch batch;
 
-    if (!get_number(segment, names[UNTIL_INDEX_BYTES], &until_bytes) ||
-        !get_number(segment, names[MAX_TIMESTAMP], &largest_ms))
+    if (!get_number(segment, &names[UNTIL_INDEX_BYTES], &until_bytes) ||
+        !get_number(segment, &names[MAX_TIMESTAMP], &largest_ms))
         return 0;
     for (; read_batch(at, left, &batch); at += batch.size, left -= batch.size) {
         if (batch.fields[LARGEST_TIME] > largest_ms && batch.size > HEADER_BYTES) {
@@ -106,8 +117,8 @@ static int index_batches(PyObject *segment, int64_t size, const uint8_t *at, int
         }
         /* The segment needs its largest timestamp for an index entry, and at the end. */
         if (largest_at >= 0 && (until_bytes <= 0 || batch.size == left)) {
-            if (!set_number(segment, names[MAX_TIMESTAMP], largest_ms) ||
-                !set_number(segment, names[MAX_TIMESTAMP_OFFSET], largest_at))
+            if (!set_number(segment, &names[MAX_TIMESTAMP], largest_ms) ||
+                !set_number(segment, &names[MAX_TIMESTAMP_OFFSET], largest_at))
                 return 0;
             largest_at = -1;
         }
@@ -121,8 +132,8 @@ static int index_batches(PyObject *segment, int64_t size, const uint8_t *at, int
         PyErr_SetString(PyExc_ValueError, "expected whole batches");
         return 0;
     }
-    return set_number(segment, names[SIZE], size) && set_number(segment, names[UNTIL_INDEX_BYTES], until_bytes) &&
-           set_number(segment, names[NEXT_OFFSET], next_offset);
+    return set_number(segment, &names[SIZE], size) && set_number(segment, &names[UNTIL_INDEX_BYTES], until_bytes) &&
+           set_number(segment, &names[NEXT_OFFSET], next_offset);
 }
 
 PyDoc_STRVAR(index_doc, "index(segment, records) -> None");
@@ -134,7 +145,7 @@ static PyObject *index_records(PyObject *module, PyObject *const *arguments, Py_
     int is_done;
 
     (void)module;
-    if (!has_arguments(given, 2) || !get_number(arguments[0], names[SIZE], &size) ||
+    if (!has_arguments(given, 2) || !get_number(arguments[0], &names[SIZE], &size) ||
         PyObject_GetBuffer(arguments[1], &records, PyBUF_SIMPLE) < 0)
         return NULL;
     is_done = index_batches(arguments[0], size, records.buf, records.len);
@@ -157,7 +168,7 @@ static int note_batch(PyObject *packed, PyObject *undo, const Batch *batch)
     /* Deleting the entry first keeps the most recent producers last. */
     if (step != NULL && after != NULL && PyDict_DelItem(packed, id) == 0 && PyDict_SetItem(packed, id, after) == 0) {
         PyObject_GC_UnTrack(step); /* numbers and bytes form no cycle */
-        added = PyObject_CallMethodOneArg(undo, names[APPEND], step);
+        added = PyObject_CallMethodOneArg(undo, names[APPEND].text, step);
     }
     is_noted = added != NULL;
     Py_XDECREF(id);
@@ -176,9 +187,9 @@ typedef struct {
 static int open_table(PyObject *owner, Table *table)
 {
     *table = (Table){.owner = owner};
-    return (table->packed = PyObject_GetAttr(owner, names[PACKED])) != NULL &&
-           (table->undo = PyObject_GetAttr(owner, names[UNDO])) != NULL &&
-           get_number(owner, names[UNTIL_CHECKPOINT], &table->until_checkpoint);
+    return (table->packed = get_attribute(owner, &names[PACKED])) != NULL &&
+           (table->undo = get_attribute(owner, &names[UNDO])) != NULL &&
+           get_number(owner, &names[UNTIL_CHECKPOINT], &table->until_checkpoint);
 }
 
 static void close_table(Table *table)
@@ -192,7 +203,9 @@ static int64_t note_batches(Table *table, int64_t end, const uint8_t *at, int64_
 {
     Batch batch;
 
-    for (; read_batch(at, left, &batch) && batch.fields[BASE_OFFSET] >= end; at += batch.size, left -= batch.size) {
+    for (; read_batch(at, left, &batch); at += batch.size, left -= batch.size) {
+        if (batch.fields[BASE_OFFSET] < end)
+            continue; /* already applied */
         if (batch.fields[PRODUCER_ID] >= 0) {
             if (batch.fields[SEQUENCE] < 0 || table->until_checkpoint <= 0 || !note_batch(table->packed, table->undo, &batch))
                 break;
@@ -200,8 +213,8 @@ static int64_t note_batches(Table *table, int64_t end, const uint8_t *at, int64_
         }
         end = batch.last_offset + 1;
     }
-    if (PyErr_Occurred() || !set_number(table->owner, names[END], end) ||
-        !set_number(table->owner, names[UNTIL_CHECKPOINT], table->until_checkpoint))
+    if (PyErr_Occurred() || !set_number(table->owner, &names[END], end) ||
+        !set_number(table->owner, &names[UNTIL_CHECKPOINT], table->until_checkpoint))
         return -1;
     return left;
 }
@@ -217,16 +230,16 @@ static PyObject *note(PyObject *module, PyObject *const *arguments, Py_ssize_t g
     (void)module;
     if (!has_arguments(given, 2) || PyObject_GetBuffer(arguments[1], &records, PyBUF_SIMPLE) < 0)
         return NULL;
-    if (open_table(arguments[0], &table) && get_number(arguments[0], names[END], &end))
+    if (open_table(arguments[0], &table) && get_number(arguments[0], &names[END], &end))
         left = note_batches(&table, end, records.buf, records.len);
     close_table(&table);
     PyBuffer_Release(&records);
     return left < 0 ? NULL : PyLong_FromLongLong(left);
 }
 
-/* ---- A leader's append of one batch. False without an exception leaves the batch to the Python code. ---- */
+/* ---- Whole appends. False without an exception leaves the append to the Python code. ---- */
 
-enum { RESULT_TYPE, SEGMENT, ROOM, TABLE, BATCH, IS_CHECKED, NOW_MS, OFFSET, EPOCH, APPEND_ARGUMENTS };
+enum { RESULT_TYPE, SEGMENT, ROOM, TABLE, BATCHES, NOW_MS, OFFSET, EPOCH, IS_CHECKED, APPEND_ARGUMENTS };
 enum { SEGMENT_MAX_BYTES, TIMESTAMP_MAX, OFFSET_MAX, BATCH_MAX_BYTES, BEFORE_MAX_MS, AFTER_MAX_MS, NEEDS_KEYS, ROOM_FIELDS };
 
 static int is_in_sequence(const Table *table, const int64_t *fields)
@@ -253,74 +266,122 @@ static int is_sound(const Py_buffer *batch, const int64_t *room, int64_t now_ms,
     return sound;
 }
 
-/* Stamps the batch and writes it, if the segment's file is open and has the expected size. */
-static int write_batch(PyObject *const *arguments, const Py_buffer *batch, int64_t size, int64_t offset, int64_t epoch)
+/* Writes at the end of a file of `size` bytes. The file itself completes a write that does not succeed at once. */
+static int write_file(PyObject *file, int64_t size, PyObject *records, const Py_buffer *bytes)
 {
-    PyObject *file = PyObject_GetAttr(arguments[SEGMENT], names[SEGMENT_FILE]), *buffers = NULL, *result = NULL;
-    int64_t file_size;
+    PyObject *call[] = {file, records, NULL}, *result = NULL;
+    int64_t descriptor, written = -1;
     int is_written;
 
-    if (file != NULL && file != Py_None && get_number(file, names[SIZE], &file_size) && file_size == size &&
-        (buffers = PyTuple_Pack(1, arguments[BATCH])) != NULL) {
-        stamp(batch->buf, offset, epoch);
-        result = PyObject_CallMethodOneArg(file, names[APPEND], buffers);
+    if (!get_number(file, &names[DESCRIPTOR], &descriptor))
+        return 0;
+    if (descriptor >= 0) {
+        PyThreadState *unlocked = unlock_for(bytes);
+        written = write((int)descriptor, bytes->buf, (size_t)bytes->len);
+        relock(unlocked);
     }
+    if (written == bytes->len)
+        return set_number(file, &names[SIZE], size + written);
+    if ((call[2] = PyLong_FromLongLong(Py_MAX(written, 0))) != NULL)
+        result = PyObject_VectorcallMethod(names[APPEND_REST].text, call, 3, NULL);
     is_written = result != NULL;
+    Py_XDECREF(call[2]);
     Py_XDECREF(result);
-    Py_XDECREF(buffers);
-    Py_XDECREF(file);
     return is_written;
 }
 
-static PyObject *append_batch(PyObject *const *arguments, const Py_buffer *batch, const int64_t *room, Table *table)
-{
-    int64_t fields[HEADER_FIELDS], size, now_ms, offset, epoch, left;
-    int is_checked = arguments[IS_CHECKED] == Py_True;
-    PyObject *segment = arguments[SEGMENT];
+/* The arguments of an append, and the state that it starts from. */
+typedef struct {
+    PyObject *const *arguments;
+    int64_t room[ROOM_FIELDS], size, now_ms, offset, epoch;
+    Py_buffer bytes;
+    PyObject *file;
+    Table table;
+} Append;
 
-    if (!as_number(arguments[NOW_MS], &now_ms) || !as_number(arguments[OFFSET], &offset) ||
-        !as_number(arguments[EPOCH], &epoch) || !get_number(segment, names[SIZE], &size))
-        return NULL;
-    if (batch->readonly || batch->len > room[BATCH_MAX_BYTES] || batch->len > room[SEGMENT_MAX_BYTES] - size ||
-        !is_one_produced(batch->buf, batch->len, TRANSACTIONAL | (is_checked ? COMPRESSION_MASK : 0), fields) ||
-        fields[LARGEST_TIME] > room[TIMESTAMP_MAX] || fields[LAST_DELTA] > room[OFFSET_MAX] - offset ||
-        !is_in_sequence(table, fields) || !(is_checked || is_sound(batch, room, now_ms, fields)))
-        return NULL;
-    /* Nothing has changed before the write, so a failed one leaves the log as it was. */
-    if (!write_batch(arguments, batch, size, offset, epoch) ||
-        PyObject_SetAttr(segment, names[LAST_APPEND], arguments[NOW_MS]) < 0 ||
-        !index_batches(segment, size, batch->buf, batch->len) ||
-        (left = note_batches(table, offset, batch->buf, batch->len)) < 0)
-        return NULL;
-    if (left > 0)
-        return PyErr_Format(PyExc_RuntimeError, "the producer table has changed during an append");
-    return new_appended(arguments[RESULT_TYPE], arguments[OFFSET],
-                        &(Fetched){offset + fields[COUNT], epoch, fields[COUNT], Py_MAX(fields[LARGEST_TIME], -1)}, batch->len);
+/* Whether the bytes fit the room, and the segment's file is open and has the expected size. */
+static int begin_append(Append *append)
+{
+    PyObject *const *arguments = append->arguments;
+    int64_t file_size;
+
+    if (!is_tuple_of(arguments[ROOM], ROOM_FIELDS))
+        return 0;
+    for (int at = 0; at < ROOM_FIELDS; at++)
+        if (!as_number(PyTuple_GET_ITEM(arguments[ROOM], at), &append->room[at]))
+            return 0;
+    return as_number(arguments[NOW_MS], &append->now_ms) && as_number(arguments[OFFSET], &append->offset) &&
+           as_number(arguments[EPOCH], &append->epoch) && get_number(arguments[SEGMENT], &names[SIZE], &append->size) &&
+           PyObject_GetBuffer(arguments[BATCHES], &append->bytes, PyBUF_SIMPLE) == 0 &&
+           append->bytes.len <= append->room[SEGMENT_MAX_BYTES] - append->size &&
+           (append->file = get_attribute(arguments[SEGMENT], &names[SEGMENT_FILE])) != NULL && append->file != Py_None &&
+           get_number(append->file, &names[SIZE], &file_size) && file_size == append->size &&
+           open_table(arguments[TABLE], &append->table);
 }
 
-PyDoc_STRVAR(append_doc,
-             "append(Appended, segment, room, table, batch, is_checked, now_ms, offset, leader_epoch) -> Appended | None");
-
-static PyObject *append(PyObject *module, PyObject *const *arguments, Py_ssize_t given)
+/* Writes, indexes and notes checked batches. Nothing has changed before the write, so a failed one changes nothing. */
+static PyObject *store(Append *append, const Fetched *run)
 {
-    int64_t room[ROOM_FIELDS];
-    PyObject *appended = NULL;
-    Py_buffer batch;
-    Table table;
+    PyObject *const *arguments = append->arguments;
+    const Py_buffer *bytes = &append->bytes;
+
+    if (!write_file(append->file, append->size, arguments[BATCHES], bytes) ||
+        !set_attribute(arguments[SEGMENT], &names[LAST_APPEND], arguments[NOW_MS]) ||
+        !index_batches(arguments[SEGMENT], append->size, bytes->buf, bytes->len) ||
+        note_batches(&append->table, append->offset, bytes->buf, bytes->len) < 0)
+        return NULL;
+    return new_appended(arguments[RESULT_TYPE], arguments[OFFSET], run, bytes->len);
+}
+
+static PyObject *end_append(Append *append, PyObject *appended)
+{
+    close_table(&append->table);
+    Py_XDECREF(append->file);
+    PyBuffer_Release(&append->bytes);
+    return appended != NULL || PyErr_Occurred() ? appended : Py_NewRef(Py_None);
+}
+
+PyDoc_STRVAR(append_produced_doc, "append_produced(Appended, segment, room, table, batch, now_ms, offset, leader_epoch,"
+                                  " is_checked) -> Appended | None");
+
+static PyObject *append_produced(PyObject *module, PyObject *const *arguments, Py_ssize_t given)
+{
+    Append append = {.arguments = arguments};
+    const Py_buffer *batch = &append.bytes;
+    const int64_t *room = append.room;
+    int64_t fields[HEADER_FIELDS];
+    int is_checked;
 
     (void)module;
-    if (!has_arguments(given, APPEND_ARGUMENTS) || !is_tuple_of(arguments[ROOM], ROOM_FIELDS))
+    if (!has_arguments(given, APPEND_ARGUMENTS))
         return NULL;
-    for (int at = 0; at < ROOM_FIELDS; at++)
-        if (!as_number(PyTuple_GET_ITEM(arguments[ROOM], at), &room[at]))
-            return NULL;
-    if (PyObject_GetBuffer(arguments[BATCH], &batch, PyBUF_SIMPLE) < 0)
+    is_checked = arguments[IS_CHECKED] == Py_True;
+    if (!begin_append(&append) || batch->readonly || batch->len > room[BATCH_MAX_BYTES] ||
+        !is_one_produced(batch->buf, batch->len, TRANSACTIONAL | (is_checked ? COMPRESSION_MASK : 0), fields) ||
+        fields[LARGEST_TIME] > room[TIMESTAMP_MAX] || fields[LAST_DELTA] > room[OFFSET_MAX] - append.offset ||
+        !is_in_sequence(&append.table, fields) || !(is_checked || is_sound(batch, room, append.now_ms, fields)))
+        return end_append(&append, NULL);
+    stamp(batch->buf, append.offset, append.epoch);
+    return end_append(&append, store(&append, &(Fetched){append.offset + fields[COUNT], append.epoch, fields[COUNT],
+                                                         Py_MAX(fields[LARGEST_TIME], -1)}));
+}
+
+PyDoc_STRVAR(append_fetched_doc,
+             "append_fetched(Appended, segment, room, table, records, now_ms, offset, leader_epoch) -> Appended | None");
+
+static PyObject *append_fetched(PyObject *module, PyObject *const *arguments, Py_ssize_t given)
+{
+    Append append = {.arguments = arguments};
+    Fetched run;
+
+    (void)module;
+    if (!has_arguments(given, APPEND_ARGUMENTS - 1))
         return NULL;
-    if (open_table(arguments[TABLE], &table))
-        appended = append_batch(arguments, &batch, room, &table);
-    close_table(&table);
-    PyBuffer_Release(&batch);
-    return appended != NULL || PyErr_Occurred() ? appended : Py_NewRef(Py_None);
+    if (!begin_append(&append) || !check_run(&append.bytes, append.offset, append.epoch, &run) ||
+        run.records != run.next_offset - append.offset || run.largest_ms > append.room[TIMESTAMP_MAX] ||
+        run.next_offset - 1 > append.room[OFFSET_MAX])
+        return end_append(&append, NULL);
+    return end_append(&append, store(&append, &run));
 }
 
 /* ---- Sorting out the rows of a request ---- */
@@ -337,7 +398,7 @@ static PyObject *plain_rows(PyObject *module, PyObject *const *arguments, Py_ssi
         (count = PyTuple_Size(arguments[0])) < 0)
         return NULL;
     for (at = 0; at < count; at++) {
-        PyObject *records = PyObject_GetAttr(PyTuple_GET_ITEM(arguments[0], at), names[RECORDS]);
+        PyObject *records = get_attribute(PyTuple_GET_ITEM(arguments[0], at), &names[RECORDS]);
         Py_buffer batch;
         int is_plain = records != NULL && PyObject_GetBuffer(records, &batch, PyBUF_SIMPLE) == 0;
 
@@ -353,7 +414,8 @@ static PyObject *plain_rows(PyObject *module, PyObject *const *arguments, Py_ssi
 }
 
 static PyMethodDef functions[] = {
-    {"append", (PyCFunction)(void (*)(void))append, METH_FASTCALL, append_doc},
+    {"append_produced", (PyCFunction)(void (*)(void))append_produced, METH_FASTCALL, append_produced_doc},
+    {"append_fetched", (PyCFunction)(void (*)(void))append_fetched, METH_FASTCALL, append_fetched_doc},
     {"admit_fetched", (PyCFunction)(void (*)(void))admit_fetched, METH_FASTCALL, admit_fetched_doc},
     {"index", (PyCFunction)(void (*)(void))index_records, METH_FASTCALL, index_doc},
     {"note", (PyCFunction)(void (*)(void))note, METH_FASTCALL, note_doc},

@@ -4,13 +4,24 @@ from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.appending import Appended, Room
 from raftkafka.storage.segment import Segment
 
-def append(
+def append_produced(
     result_type: type[Appended],
     segment: Segment,
     room: Room,
     table: ProducerTable,
     batch: memoryview,
+    now_ms: int,
+    offset: int,
+    leader_epoch: int,
     is_checked: bool,
+    /,
+) -> Appended | None: ...
+def append_fetched(
+    result_type: type[Appended],
+    segment: Segment,
+    room: Room,
+    table: ProducerTable,
+    records: Bytes,
     now_ms: int,
     offset: int,
     leader_epoch: int,

@@ -27,11 +27,13 @@ if TYPE_CHECKING:
 class Kernels:
     """The functions that a log calls for an append."""
 
-    append: Callable[[Segment, Room, ProducerTable, memoryview, bool, int, int, int], Appended | None]
-    """(segment, room, table, batch, is_checked, now_ms, offset, leader_epoch): check, stamp, write, `index` and `note` one
+    append_produced: Callable[[Segment, Room, ProducerTable, memoryview, int, int, int, bool], Appended | None]
+    """(segment, room, table, batch, now_ms, offset, leader_epoch, is_checked): check, stamp, write, `index` and `note` one
     batch that needs no correction, fits the room, and is the next of its producer if it has one. None changes nothing,
     and neither does an error of the write.
     """
+    append_fetched: Callable[[Segment, Room, ProducerTable, Bytes, int, int, int], Appended | None]
+    """The same for batches that pass `admit_fetched` and have no gaps. The table's end shows how far `note` has come."""
     admit_fetched: Callable[[Bytes, int, int], Appended | None]
     """(records, offset, leader_epoch): as `check_fetched`, or None unless all batches are valid and have this epoch."""
     index: Callable[[Segment, Bytes], None]
@@ -50,7 +52,8 @@ def _index(segment: Segment, records: Bytes) -> None:
 
 
 IN_PYTHON: Final = Kernels(
-    append=lambda *_: None,
+    append_produced=lambda *_: None,
+    append_fetched=lambda *_: None,
     admit_fetched=lambda *_: None,
     index=_index,
     note=lambda _, records: len(records),
@@ -62,7 +65,8 @@ try:
     from raftkafka.storage import _appending
 
     FASTEST = Kernels(
-        append=partial(_appending.append, Appended),
+        append_produced=partial(_appending.append_produced, Appended),
+        append_fetched=partial(_appending.append_fetched, Appended),
         admit_fetched=partial(_appending.admit_fetched, Appended),
         index=_appending.index,
         note=_appending.note,

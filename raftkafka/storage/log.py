@@ -231,17 +231,10 @@ class Log:
             StorageError: the disk failed, now or before; the log takes no more appends.
         """
         if leader_epoch == self.epochs.latest and self._failure is None and self.corruption is None:
-            segments, append = self._segments, self._kernels.append
+            segments, offset, append = self._segments, self.log_end_offset, self._kernels.append_produced
             try:
                 appended = append(
-                    segments.active,
-                    segments.room,
-                    self.producers,
-                    records,
-                    is_checked,
-                    now_ms,
-                    self.log_end_offset,
-                    leader_epoch,
+                    segments.active, segments.room, self.producers, records, now_ms, offset, leader_epoch, is_checked
                 )
             except StorageError as error:
                 self._note_failed_write(error)
@@ -249,7 +242,7 @@ class Log:
             if appended is not None:
                 self.log_end_offset = segments.active.next_offset  # type: ignore[assignment]
                 if self.tail is not None:
-                    self.tail.add(records, appended.first_offset, self.log_end_offset)
+                    self.tail.add(records, offset, self.log_end_offset)
                 return appended
         records, headers = (
             (records, headers_of(records)) if is_checked else check_produced(records, self.config, now_ms)
@@ -355,6 +348,22 @@ class Log:
         """
         if self._failure is not None or self.corruption is not None:
             raise self._refusal()
+        segments, offset = self._segments, self.log_end_offset
+        try:
+            appended = self._kernels.append_fetched(
+                segments.active, segments.room, self.producers, records, now_ms, offset, self.epochs.latest
+            )
+        except StorageError as error:
+            self._note_failed_write(error)
+            raise
+        if appended is None:
+            return self._append_fetched(records, now_ms)
+        self.log_end_offset = segments.active.next_offset  # type: ignore[assignment]
+        if self.producers.end < self.log_end_offset:
+            self._producers.note(records, self._kernels.note)
+        return appended
+
+    def _append_fetched(self, records: memoryview | bytes, now_ms: int) -> Appended:
         # Compare with the epoch of the last record. This replica may have led a newer epoch without writing anything.
         offset = self.log_end_offset
         epoch = self.epochs.epoch_at(Offset(offset - 1))
@@ -398,9 +407,7 @@ class Log:
             self._note_failed_write(error)
             raise
         self.wants_sync = segments.wants_sync
-        note = self._kernels.note
-        if left := note(self.producers, records):
-            self._producers.note(memoryview(records)[-left:], note)
+        self._producers.note(records, self._kernels.note)
         self.log_end_offset = appended.last_offset + 1  # type: ignore[assignment]
         if self.tail is not None:
             self.tail.add(records, appended.first_offset, self.log_end_offset)

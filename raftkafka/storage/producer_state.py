@@ -160,16 +160,17 @@ class ProducerState:
         self._syncing: dict[int, File] = {}
         """Files are open only during a sync, because many segments may roll between two syncs."""
 
-    def note(self, records: memoryview, note_ordinary: Callable[[ProducerTable, Buffer], int]) -> None:
-        """Apply appended batches. `note_ordinary` is `Kernels.note`, which has stopped at the first of them."""
-        table = self.table
-        while records:
-            batch = shape_at(records, 0)
+    def note(self, records: Buffer, note_ordinary: Callable[[ProducerTable, Buffer], int]) -> None:
+        """Apply appended batches. `note_ordinary` is `Kernels.note`, and those that it leaves are applied here."""
+        table, rest = self.table, memoryview(records)
+        while left := note_ordinary(table, rest):
+            rest = rest[-left:]
+            batch = shape_at(rest, 0)
             assert batch is not None
-            if batch.producer_id >= 0 and (aborted := note_batch(table, batch, records)) is not None:
+            if batch.producer_id >= 0 and (aborted := note_batch(table, batch, rest)) is not None:
                 self.aborted.add(aborted)
             table.end = batch.last_offset + 1
-            records = records[len(records) - note_ordinary(table, records[batch.size :]) :]
+            rest = rest[batch.size :]
 
     # Snapshots
 

@@ -63,7 +63,9 @@ class Segments:
         """Compaction may have removed batches: offsets increase from batch to batch but need not be consecutive."""
         self._index = kernels.chosen().index
         self.room = NO_ROOM
-        """It is computed for an append that lacks it, and given up when the active segment or the settings change."""
+        """What the kernels may append without this class. It is computed by `append`, and given up when the active
+        segment or the settings change.
+        """
 
     def reconfigure(self, config: LogConfig) -> None:
         """Use `config` for new segments."""
@@ -117,14 +119,8 @@ class Segments:
         Raises:
             DiskFullError, StorageError: nothing was appended.
         """
-        active, room = self.active, self.room
-        if (
-            active.size + batches.bytes > room.size_max_bytes
-            or batches.max_timestamp > room.timestamp_max_ms
-            or batches.last_offset > room.offset_max
-        ):
-            active = self._make_room(batches, now_ms)
-        file = active.file or active.opened()
+        active = self._make_room(batches, now_ms)
+        file = active.opened()
         if file.size != active.size:
             raise InvariantViolationError(f"{active.path} has {file.size} bytes, its log counts {active.size}")
         file.append((records,))
@@ -136,7 +132,7 @@ class Segments:
         self._list_active()
 
     def _list_active(self) -> None:
-        """List the active segment as unsynced. `Kernels.append` writes to it without doing so."""
+        """List the active segment as unsynced. The kernels write to it without doing so."""
         if not self._dirty or self._dirty[-1] is not self.active:
             self._dirty.append(self.active)
 

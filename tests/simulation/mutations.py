@@ -333,10 +333,10 @@ def let_waits_pile_up() -> contextlib.AbstractContextManager[None]:
             self.watcher.news(urgent=urgent)
 
     def join(self: FetchWaiters, watcher: Any, *, follower: bool) -> None:
-        (self._followers if follower else self._consumers)[Again(watcher)] = None
+        (self.followers if follower else self.consumers)[Again(watcher)] = None
 
     def tell_all(self: FetchWaiters) -> None:
-        for watcher in [*self._followers, *self._consumers]:
+        for watcher in [*self.followers, *self.consumers]:
             watcher.news(urgent=True)
 
     @contextlib.contextmanager

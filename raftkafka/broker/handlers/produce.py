@@ -98,7 +98,7 @@ class ProduceHandler:
                 responses.append(self._refusal(TopicIdPartition(wanted.topic_id, wanted.partition), error))
                 continue
             log = partition.log
-            if needs_isr and partition.high_watermark < log.log_end_offset:
+            if needs_isr and (partition.leader or partition).high_watermark < log.log_end_offset:
                 # Before the next mark: during a pause the batch may be committed, or truncated by a new leader.
                 pending = pending or PendingProduce(responses, self._waiting)
                 pending.await_commit(partition, len(responses), log.log_end_offset)

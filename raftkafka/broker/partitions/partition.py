@@ -388,13 +388,21 @@ class Partition:
         """Tell the flusher, the followers and the high watermark about an append."""
         if not appended.bytes:
             return appended
-        counters = self.counters
+        counters, log, watchers = self.counters, self.log, self.waiting_fetches
         counters.bytes_in += appended.bytes
         counters.records_in += appended.records
-        if self._counts_flushed or self.log.wants_sync:
+        if self._counts_flushed or log.wants_sync:
             self._flusher.request(self)
-        self.waiting_fetches.log_end_moved()
-        self._local_progress()
+        # This runs for every batch, so it makes no call that would find nothing to do.
+        if watchers.followers:
+            watchers.log_end_moved()
+        leader, end = self.leader, log.log_end_offset
+        if (
+            leader is not None
+            and leader.on_local(end, log.flushed_offset if self._counts_flushed else end)
+            and (watchers.consumers or watchers.followers or self.waiting_commits.waits or log.tail is not None)
+        ):
+            self._watermark_moved()
         return appended
 
     def on_replica_fetch(
@@ -494,6 +502,7 @@ class Partition:
             self._watermark_moved()
 
     def _watermark_moved(self) -> None:
+        """`_announce` skips this if none of these three has anything to do."""
         high_watermark = self.high_watermark
         if self.log.tail is not None:
             self.log.tail.drop_below(high_watermark)

@@ -29,38 +29,38 @@ _NONE: Final = ErrorCode.NONE
 class CommitQueue:
     """The batches of one partition that wait, in offset order: appends come in that order, so completion is a pop."""
 
-    __slots__ = ("_queue",)
+    __slots__ = ("waits",)
 
     def __init__(self) -> None:
-        self._queue = _NEVER_USED
+        self.waits = _NEVER_USED
 
     def __len__(self) -> int:
-        return len(self._queue)
+        return len(self.waits)
 
     def add(self, last_offset: int, on_done: Callable[[_T, ErrorCode], None], token: _T) -> None:
         """Call `on_done(token, code)` when the high watermark has passed `last_offset`, or the wait has failed."""
-        if self._queue is _NEVER_USED:
-            self._queue = deque()
-        self._queue.append((last_offset, on_done, token))
+        if self.waits is _NEVER_USED:
+            self.waits = deque()
+        self.waits.append((last_offset, on_done, token))
 
     def complete(self, high_watermark: Offset) -> None:
         """Answer every batch that lies wholly below the high watermark."""
-        queue = self._queue
+        queue = self.waits
         while queue and queue[0][0] < high_watermark:
             _, on_done, token = queue.popleft()
             on_done(token, _NONE)
 
     def fail(self, code: ErrorCode) -> None:
         """Answer every batch with `code`."""
-        queue, self._queue = self._queue, _NEVER_USED
+        queue, self.waits = self.waits, _NEVER_USED
         for _, on_done, token in queue:
             on_done(token, code)
 
     def discard(self, on_done: Callable[[_T, ErrorCode], None], token: _T) -> None:
         """Remove a wait that has timed out."""
-        for at, wait in enumerate(self._queue):
+        for at, wait in enumerate(self.waits):
             if wait[2] == token and wait[1] == on_done:
-                del self._queue[at]
+                del self.waits[at]
                 return
 
 
@@ -81,38 +81,38 @@ class FetchWaiters:
     therefore costs one call, not one per append.
     """
 
-    __slots__ = ("_consumers", "_followers")
+    __slots__ = ("consumers", "followers")
 
     def __init__(self) -> None:
-        self._followers: dict[Watcher, None] = {}  # ordered, for deterministic simulation
-        self._consumers: dict[Watcher, None] = {}  # ordered, for deterministic simulation
+        self.followers: dict[Watcher, None] = {}  # ordered, for deterministic simulation
+        self.consumers: dict[Watcher, None] = {}  # ordered, for deterministic simulation
 
     def __len__(self) -> int:
-        return len(self._followers) + len(self._consumers)
+        return len(self.followers) + len(self.consumers)
 
     def join(self, watcher: Watcher, *, follower: bool) -> None:
-        (self._followers if follower else self._consumers)[watcher] = None
+        (self.followers if follower else self.consumers)[watcher] = None
 
     def leave(self, watcher: Watcher) -> None:
-        self._followers.pop(watcher, None)
-        self._consumers.pop(watcher, None)
+        self.followers.pop(watcher, None)
+        self.consumers.pop(watcher, None)
 
     def log_end_moved(self) -> None:
-        if self._followers:
-            watchers, self._followers = self._followers, {}
+        if self.followers:
+            watchers, self.followers = self.followers, {}
             for watcher in watchers:
                 watcher.news(urgent=True)
 
     def watermark_moved(self) -> None:
-        if self._consumers:
-            watchers, self._consumers = self._consumers, {}
+        if self.consumers:
+            watchers, self.consumers = self.consumers, {}
             for watcher in watchers:
                 watcher.news(urgent=True)
-        for watcher in self._followers:
+        for watcher in self.followers:
             watcher.news(urgent=False)
 
     def role_changed(self) -> None:
         self.log_end_moved()
-        watchers, self._consumers = self._consumers, {}
+        watchers, self.consumers = self.consumers, {}
         for watcher in watchers:
             watcher.news(urgent=True)

@@ -6,13 +6,16 @@ Layer 3.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, cast
+from typing import Any, Final, cast
 
 from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import PartitionIndex, TopicId, TopicIdPartition
-from raftkafka.model.slices import sliced_rows
+from raftkafka.model.slices import sliced
+
+_ROWS_AT_ONCE: Final = 1_000
+"""A mark costs more than the look-up of a row."""
 
 
 class ReplicaTable:
@@ -52,7 +55,7 @@ class ReplicaTable:
     def leads_all(self, rows: Sequence[Any]) -> bool:
         """Whether this node leads the partition of each row of a request. May pause."""
         partitions = self._partitions
-        for row in sliced_rows(rows):
+        for row in rows if len(rows) <= _ROWS_AT_ONCE else sliced(rows):
             partition = partitions.get((row.topic_id, row.partition))
             if partition is None or partition.leader is None:
                 return False

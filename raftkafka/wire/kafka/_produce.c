@@ -23,7 +23,7 @@ static const char *const texts[NAMES] = {
     "topic_id", "partition", "leader_epoch", "records", "acks", "timeout_ms", "partitions", "transactional_id",
     "adds_partitions", "topic_name", "error_code", "base_offset", "log_append_time_ms", "log_start_offset",
     "throttle_time_ms"};
-static PyObject *names[NAMES];
+static Name names[NAMES];
 
 enum { PRODUCE_TYPE, ROW_TYPE, ASKED_TYPE, NOTHING_REFUSED, NO_ERROR, MODELS };
 enum { ASKED_KEY, ASKED_TOPIC_ID, ASKED_PARTITIONS, ASKED_REFUSED, ASKED_MISSING, ASKED_FIELDS };
@@ -57,7 +57,7 @@ static PyObject *find_topic(const Reading *reading, Span name)
 
     if (asked == NULL)
         return NULL;
-    found = PyObject_CallMethodOneArg(reading->topic_names, names[by_id ? TOPIC_NAME : TOPIC_ID], asked);
+    found = PyObject_CallMethodOneArg(reading->topic_names, names[by_id ? TOPIC_NAME : TOPIC_ID].text, asked);
     if (found != NULL && found != Py_None)
         topic_id = Py_NewRef(by_id ? asked : found);
     Py_XDECREF(found);
@@ -195,9 +195,9 @@ static uint8_t *put_count(uint8_t *to, int64_t version, int64_t count)
 
 static uint8_t *put_no_tags(uint8_t *to, int64_t version) { return put_number(to, version >= FLEXIBLE, 0); }
 
-static int has_equal(PyObject *owner, PyObject *name, PyObject *expected)
+static int has_equal(PyObject *owner, Name *name, PyObject *expected)
 {
-    PyObject *value = PyObject_GetAttr(owner, name);
+    PyObject *value = get_attribute(owner, name);
     int is_equal = value != NULL && PyObject_RichCompareBool(value, expected, Py_EQ) == 1;
 
     Py_XDECREF(value);
@@ -209,10 +209,10 @@ static uint8_t *put_row(uint8_t *to, int64_t version, PyObject *row, PyObject *t
 {
     int64_t partition, code, base_offset, time_ms, start_offset;
 
-    if (!has_equal(row, names[TOPIC_ID], topic_id) || !has_equal(row, names[PARTITION], index) ||
-        !as_number(index, &partition) || !get_number(row, names[ERROR_CODE], &code) || code != 0 ||
-        !get_number(row, names[BASE_OFFSET], &base_offset) || !get_number(row, names[APPEND_TIME], &time_ms) ||
-        !get_number(row, names[LOG_START_OFFSET], &start_offset))
+    if (!has_equal(row, &names[TOPIC_ID], topic_id) || !has_equal(row, &names[PARTITION], index) ||
+        !as_number(index, &partition) || !get_number(row, &names[ERROR_CODE], &code) || code != 0 ||
+        !get_number(row, &names[BASE_OFFSET], &base_offset) || !get_number(row, &names[APPEND_TIME], &time_ms) ||
+        !get_number(row, &names[LOG_START_OFFSET], &start_offset))
         return NULL;
     to = put_number(put_number(put_number(put_number(to, 4, partition), 2, 0), 8, base_offset), 8, time_ms);
     if (version >= START_FROM)
@@ -287,9 +287,9 @@ static PyObject *write_frame(PyObject *module, PyObject *const *arguments, Py_ss
 
     (void)module;
     if (!has_arguments(given, 4) || !as_number(arguments[0], &correlation_id) || !as_number(arguments[1], &version) ||
-        !get_number(arguments[3], names[THROTTLE_TIME], &throttle_ms) || (topics = PySequence_Tuple(arguments[2])) == NULL)
+        !get_number(arguments[3], &names[THROTTLE_TIME], &throttle_ms) || (topics = PySequence_Tuple(arguments[2])) == NULL)
         return NULL;
-    if ((rows = PyObject_GetAttr(arguments[3], names[PARTITIONS])) != NULL && PyTuple_Check(rows))
+    if ((rows = get_attribute(arguments[3], &names[PARTITIONS])) != NULL && PyTuple_Check(rows))
         frame = write_response(correlation_id, version, topics, rows, throttle_ms);
     Py_XDECREF(rows);
     Py_DECREF(topics);

@@ -2,6 +2,8 @@
 
 import asyncio
 import contextvars
+import resource
+from pathlib import Path
 from random import Random
 
 import pytest
@@ -9,8 +11,9 @@ from crc32c import crc32c
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from raftkafka.adapters.disk import OsDisk
 from raftkafka.model.api.produce import ProducePartition
-from raftkafka.model.errors import ApiError
+from raftkafka.model.errors import ApiError, StorageError
 from raftkafka.record.build import encode_records
 from raftkafka.record.compiled import COMPILED
 from raftkafka.record.header import CRC_START, TRANSACTIONAL, set_attributes, stamp
@@ -18,7 +21,6 @@ from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.record.produced import check_produced
 from raftkafka.replica import producers
 from raftkafka.replica.producers import SEQUENCE_MAX
-from raftkafka.storage.appending import NO_ROOM
 from raftkafka.storage.kernels import FASTEST, IN_PYTHON
 from tests.example_counts import examples
 
@@ -144,7 +146,6 @@ def test_both_logs_answer_and_store_the_same(logs, config, seed):
         assert (compiled._kernels, plain._kernels) == (FASTEST, IN_PYTHON)
         one, other = Random(seed), Random(seed)
         for _ in range(50):
-            plain._segments.room = NO_ROOM  # this log also examines every append for a roll
             assert outcome(one, compiled) == outcome(other, plain)
 
 
@@ -156,11 +157,30 @@ async def test_ordinary_batches_need_no_python_code(logs, disk):
     for sequence in (0, 1):
         log.append_as_leader(memoryview(numbered(sequence)), 0, NOW_MS)
     batch, following, segments = memoryview(numbered(2)), numbered(3), log._segments
-    appended = FASTEST.append(segments.active, segments.room, log.producers, batch, False, NOW_MS, 2, 0)
+    appended = FASTEST.append_produced(segments.active, segments.room, log.producers, batch, NOW_MS, 2, 0, False)
     assert (appended.first_offset, appended.bytes) == (2, len(batch))
     assert FASTEST.admit_fetched(batch, 2, 0) == appended
     stamp(following, 0, 3, 0)
-    assert FASTEST.note(log.producers, following) == 0
+    assert FASTEST.append_fetched(segments.active, segments.room, log.producers, following, NOW_MS, 3, 0) is not None
+    assert log.producers.end == 4
+
+
+async def test_a_short_write_of_a_kernel_is_undone_if_the_rest_fails(logs, tmp_path):
+    disk = OsDisk()
+    log = await logs.open(disk, str(tmp_path))
+    stored = [logs.append(log, b"v") for _ in range(3)]
+    before, limits = state(log), resource.getrlimit(resource.RLIMIT_FSIZE)
+    resource.setrlimit(resource.RLIMIT_FSIZE, (log.size_bytes + 10, limits[1]))  # Python ignores SIGXFSZ
+    try:
+        with pytest.raises(StorageError, match="cannot write"):
+            logs.append(log, b"v")
+    finally:
+        resource.setrlimit(resource.RLIMIT_FSIZE, limits)
+    assert state(log) == before
+    assert log.offline is not None
+    assert Path(log._segments.active.path).read_bytes() == b"".join(stored)
+    log.close()
+    disk.close()
 
 
 async def test_a_follower_refuses_offsets_that_no_segment_can_index(logs, disk):

@@ -32,7 +32,7 @@ def only(answer):
 
 
 def waiters(partition) -> int:
-    return len(partition.waiting_fetches._consumers) + len(partition.waiting_fetches._followers)
+    return len(partition.waiting_fetches.consumers) + len(partition.waiting_fetches.followers)
 
 
 async def test_a_consumer_reads_below_the_watermark_only(world, orders, shared):

@@ -125,7 +125,7 @@ def frames(draw):
         REQUESTS[0],
         draw(st.integers(3, 13)),
         transactional_id=draw(st.sampled_from([None, "", "zahlungsläufe"])),
-        acks=draw(st.integers(-1, 2)),
+        acks=draw(st.integers(-1, 2 if any(topic["partition_data"] for topic in topics) else 1)),
         timeout_ms=draw(st.integers(-5, 5_000)),
         topic_data=topics,
     )
