@@ -283,9 +283,27 @@ class TransactionShard:
         try:
             due = self._deadlines.due()
             for start in range(0, len(due), ABORTS_MAX):
-                await asyncio.gather(*[self._abort(name) for name in due[start : start + ABORTS_MAX]])
+                stored, exhausted = await in_slices(self._begin_aborts, due[start : start + ABORTS_MAX])
+                await asyncio.gather(*map(self._abort, exhausted))
+                if stored:
+                    await asyncio.wait(stored, timeout=STORE_TIMEOUT_S)
         finally:
             self._is_aborting = False
+
+    def _begin_aborts(self, names: list[str]) -> tuple[list[asyncio.Future[ErrorCode]], list[str]]:
+        """Return the appends, and the ids that need a new producer id first.
+
+        This has marks, because the deadlines of all shards may pass at the same moment.
+        """
+        stored, exhausted = [], []
+        for name in sliced(names):
+            if name not in self._underway and self.log.is_led and not self._closed:
+                decision = self._time_out(self._transactions.get(name), None)
+                if decision.needs_id:
+                    exhausted.append(name)
+                elif decision.store is not None:
+                    stored.append(self._store(decision.store))
+        return stored, exhausted
 
     async def _abort(self, name: str) -> None:
         if name not in self._underway and self.log.is_led:
