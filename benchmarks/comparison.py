@@ -20,7 +20,7 @@ from benchmarks.load.brokers import Brokers, apache_kafka, raftkafka
 from benchmarks.load.control import Control
 from benchmarks.load.generator import Load
 from benchmarks.load.workloads import SHAPES, Variant
-from benchmarks.processes import compiler_s, cpu_s
+from benchmarks.processes import compiler_s, compilers_first, cpu_s
 from benchmarks.warming import WarmUp, warm
 
 ROOT: Final = Path(__file__).parents[1]
@@ -71,8 +71,9 @@ def _broker(brokers: Brokers) -> Broker:
     return Broker(f"127.0.0.1:{brokers.ports[0]}", brokers.pids[0], client)
 
 
-def compare(sides: Sequence[Callable[[], Run]], *, runs: int) -> list[Side]:
-    warm_ups = [warm(lambda side=side: side().compiler_cores, now=time.monotonic) for side in sides]
+def compare(sides: Sequence[Callable[[], Run]], brokers: Sequence[Broker], runs: int) -> list[Side]:
+    with compilers_first([each.pid for each in brokers]):
+        warm_ups = [warm(lambda side=side: side().compiler_cores, now=time.monotonic) for side in sides]
     turns = [[side() for side in sides] for _ in range(runs)]
     return [Side(warm_up, [turn[at] for turn in turns]) for at, warm_up in enumerate(warm_ups)]
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Mapping, Sequence
 from typing import Final
 
@@ -18,6 +19,12 @@ _COLUMNS: Final = (
     "client's cores",
     "share of limit",
 )
+
+
+def shown(figure: Figure) -> Figure:
+    """Print a comparison at once, so that a run of many minutes shows its progress."""
+    print(" ", " | ".join(_row(figure)), file=sys.stderr, flush=True)
+    return figure
 
 
 def comparisons(figures: Sequence[Figure]) -> str:

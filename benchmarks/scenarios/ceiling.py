@@ -7,8 +7,6 @@ client used, and raftkafka's share of the machine's limit.
 from __future__ import annotations
 
 import asyncio
-import sys
-import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
 from itertools import groupby
@@ -22,6 +20,7 @@ from benchmarks.load.control import Control
 from benchmarks.load.generator import Load, Sample
 from benchmarks.load.workloads import VARIANTS, Shape, Variant, shape_of
 from benchmarks.scenarios.plan import Plan
+from benchmarks.table import shown
 from benchmarks.warming import WarmUp
 
 PLAIN_TARGETS: Final = {
@@ -52,7 +51,7 @@ def _one_variant(plan: Plan, name: str, kafka: KafkaCluster) -> Iterator[Figure]
     with raftkafka(variant, plan.directory, {}) as ours:
         sides = ours, kafka.for_variant(variant)
         for shape_name in plan.shapes or variant.shapes:
-            began, shape = time.monotonic(), shape_of(shape_name)
+            shape = shape_of(shape_name)
             warm_up, turns = _take_turns(plan, sides, variant, shape)
             for api in turns[0][0]:
                 figure = _figure(plan, variant, shape, api, [[each[api] for each in side] for side in turns])
@@ -60,8 +59,7 @@ def _one_variant(plan: Plan, name: str, kafka: KafkaCluster) -> Iterator[Figure]
                 figure.target = PLAIN_TARGETS[api].get(shape_name) if name == "plain" else VARIANT_TARGETS.get(name)
                 figure.remarks |= {"warm_up_runs": warm_up.runs, "settled": warm_up.settled}
                 figure.remarks |= {"variant": name, "workload": f"{api}, {shape.description(api)}"}
-                yield figure
-            print(f"  {name} {shape_name}: {time.monotonic() - began:.0f} s, {warm_up}", file=sys.stderr, flush=True)
+                yield shown(figure)
         memory = [[side.resident_mb()] for side in sides]
         yield quotient(
             f"ceiling: {name}, memory after the load", "MB", memory, target=MEMORY_TARGET, lower_is_better=True

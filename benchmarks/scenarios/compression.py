@@ -29,7 +29,7 @@ def _measure(plan: Plan) -> list[Figure]:
             for size, batch_bytes in BATCH_BYTES.items():
                 clients = [each._replace(client={"compression.type": codec}) for each in brokers]
                 runs = [partial(program, each, "documents", "compressed", count, batch_bytes) for each in clients]
-                sides = compare(runs, runs=plan.runs)
+                sides = compare(runs, brokers, plan.runs)
                 spent = [[run.cpu_s * MILLION / count for run in side.runs] for side in sides]
                 name = f"compression: processor time per million records, {codec}, batches of {size}"
                 figures.append(quotient(name, "s", spent, target=1.0, lower_is_better=True, sides=sides))

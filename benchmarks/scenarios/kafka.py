@@ -16,6 +16,7 @@ from benchmarks.comparison import Broker, both_brokers, compare, program, quotie
 from benchmarks.figures import Figure
 from benchmarks.processes import resident_mb
 from benchmarks.scenarios.plan import Plan
+from benchmarks.table import shown
 
 PARTITIONS = 1_000
 MILLION = 1_000_000
@@ -71,14 +72,13 @@ def measure(plan: Plan, brokers: tuple[Broker, Broker], measures: Sequence[Measu
         if each.action != "consume":  # a consumer reads what the last producer wrote
             topic = _next_topic(brokers, topic, f"t{at}", PARTITIONS if each.action == "spread" else 1)
         runs = [partial(program, broker, each.action, topic, *each.numbers) for broker in brokers]
-        sides = compare(runs, runs=plan.runs)
+        sides = compare(runs, brokers, plan.runs)
         compared.append(sides)
         name = f"{scenario}: {each.name}"
-        figures.append(
-            quotient(
-                name, each.unit, results(sides), target=each.target, lower_is_better=each.lower_is_better, sides=sides
-            )
+        figure = quotient(
+            name, each.unit, results(sides), target=each.target, lower_is_better=each.lower_is_better, sides=sides
         )
+        figures.append(shown(figure))
     spent = [
         [
             (one.cpu_s + other.cpu_s) * MILLION / measures[0].numbers[0]
@@ -92,21 +92,17 @@ def measure(plan: Plan, brokers: tuple[Broker, Broker], measures: Sequence[Measu
 
 
 def _perf_tools(plan: Plan, brokers: tuple[Broker, Broker]) -> Iterator[Figure]:
-    topic = ""
-    for size, count in ((100, plan.number(500_000)), (1_024, plan.number(100_000))):
-        topic = _next_topic(brokers, topic, f"tools-{size}", 1)
-        sides = compare([partial(perf_tools.produce, each, topic, count, size) for each in brokers], runs=plan.runs)
-        name = f"kafka: kafka-producer-perf-test, {size:,} B"
-        yield quotient(name, "records/s", results(sides), target=1.0, sides=sides)
-        # The tool prints whole milliseconds.
-        p99_ms = [[max(1.0, run.p99_ms) for run in side.runs] for side in sides]
-        yield quotient(f"{name}, p99", "ms", p99_ms, target=0.5, lower_is_better=True, sides=sides)
-        stored = count * min(side.warm_up.runs + len(side.runs) for side in sides)
-        sides = compare([partial(perf_tools.consume, each, topic, stored) for each in brokers], runs=plan.runs)
-        yield quotient(
-            f"kafka: kafka-consumer-perf-test, {size:,} B", "records/s", results(sides), target=1.0, sides=sides
-        )
-    _next_topic(brokers, topic, "", 0)
+    topic, count = _next_topic(brokers, "", "tools", 1), plan.number(100_000)
+    sides = compare([partial(perf_tools.produce, each, topic, count, 1_024) for each in brokers], brokers, plan.runs)
+    name = "kafka: kafka-producer-perf-test, 1 KiB"
+    yield shown(quotient(name, "records/s", results(sides), target=1.0, sides=sides))
+    p99_ms = [[max(1.0, run.p99_ms) for run in side.runs] for side in sides]  # the tool prints whole milliseconds
+    yield shown(quotient(f"{name}, p99", "ms", p99_ms, target=0.5, lower_is_better=True, sides=sides))
+    stored = count * min(side.warm_up.runs + len(side.runs) for side in sides)
+    sides = compare([partial(perf_tools.consume, each, topic, stored) for each in brokers], brokers, plan.runs)
+    yield shown(
+        quotient("kafka: kafka-consumer-perf-test, 1 KiB", "records/s", results(sides), target=1.0, sides=sides)
+    )
 
 
 def _next_topic(brokers: Sequence[Broker], old: str, new: str, partitions: int) -> str:

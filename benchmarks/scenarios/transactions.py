@@ -33,13 +33,15 @@ def _measure(plan: Plan, brokers: tuple[Broker, Broker]) -> list[Figure]:
     for topic, name, numbers in (("one", "one record", (small, 1)), ("many", f"{RECORDS:,} records", (large, RECORDS))):
         for broker in brokers:
             program(broker, "create", topic, 1)
-        sides = compare([partial(program, each, "transactions", topic, *numbers) for each in brokers], runs=plan.runs)
+        sides = compare(
+            [partial(program, each, "transactions", topic, *numbers) for each in brokers], brokers, plan.runs
+        )
         figures.append(
             quotient(f"transactions: {name} each", "transactions/s", results(sides), target=1.0, sides=sides)
         )
     readers = [
         partial(program, brokers[0], "consume_all", "many", 2 * large * RECORDS, committed) for committed in (1, 0)
     ]
-    sides = compare(readers, runs=plan.runs)
+    sides = compare(readers, brokers, plan.runs)
     name, levels = "transactions: read_committed beside read_uncommitted", ("read_committed", "read_uncommitted")
     return [*figures, quotient(name, "records/s", results(sides), target=0.95, sides=sides, names=levels)]
