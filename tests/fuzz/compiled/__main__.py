@@ -50,6 +50,7 @@ class Fuzzer:
     executions: int = 0
     used_s: float = 0.0
     coverage: str = ""
+    has_failed: bool = False
 
     def __str__(self) -> str:
         return (
@@ -57,7 +58,7 @@ class Fuzzer:
         )
 
     def run(self, seconds: float, seed: int) -> None:
-        """Fuzz for so many seconds of processor time. A finding ends the program."""
+        """Fuzz for so many seconds of processor time."""
         log, findings = building.OUTPUT / f"{self.name}.log", building.OUTPUT / f"{self.name}-"
         command = [self.program, _corpus(self.target), *_OPTIONS, f"-seed={seed}", f"-artifact_prefix={findings}"]
         with (
@@ -71,7 +72,9 @@ class Fuzzer:
                 raise
         said = log.read_text(errors="replace")
         if process.returncode:
-            raise SystemExit(f"{said[-6_000:]}\n{self.name} has failed; repeat it with --replay {self.target} FILE")
+            self.has_failed = True
+            print(f"{said[-8_000:]}\n{self.name} has failed; repeat it with --replay {self.target} FILE")
+            return
         self.executions += int(re.findall(r"number_of_executed_units: (\d+)", said)[-1])
         reached, edges = re.findall(r"cov: (\d+)", said)[-1], re.findall(r"(\d+) inline 8-bit counters", said)[0]
         self.coverage = f"{reached} of {edges} edges"
@@ -139,12 +142,14 @@ def main() -> int:
     turns = ceil(share_s / TURN_S_MAX)
     for turn in range(1, turns + 1):
         print(f"turn {turn} of {turns}", flush=True)
-        for fuzzer in fuzzers:
+        for fuzzer in [each for each in fuzzers if not each.has_failed]:
             fuzzer.run(max(0, share_s * turn / turns - fuzzer.used_s), arguments.seed + turn)
             print(fuzzer, flush=True)
     executions, used_s = sum(each.executions for each in fuzzers), sum(each.used_s for each in fuzzers)
-    print(f"no findings in {executions:,} executions and {used_s:.0f} s of processor time")
-    return 0
+    failed = [each.name for each in fuzzers if each.has_failed]
+    verdict = f"FINDINGS by {', '.join(failed)}" if failed else "no findings"
+    print(f"{verdict} in {executions:,} executions and {used_s:.0f} s of processor time")
+    return int(bool(failed))
 
 
 if __name__ == "__main__":
