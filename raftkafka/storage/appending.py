@@ -6,14 +6,15 @@ Layer 2, pure. This module never touches the log, so one invalid batch rejects t
 from __future__ import annotations
 
 from struct import Struct
-from typing import Final, NamedTuple
+from typing import Final, NewType
 
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_TIMESTAMP, Offset, TimestampMs
 from raftkafka.model.settings.values import INT64_MAX
 from raftkafka.record.header import HEADER, LENGTH_OVERHEAD, BatchHeader, set_log_append_time
-from raftkafka.storage.batches import content_ok, walk
+from raftkafka.storage.batches import BATCH_BYTES_MAX, content_ok, walk
+from raftkafka.storage.config import LogConfig
 
 NO_TIME: Final = int(NO_TIMESTAMP)
 _stamp: Final = Struct(">qii").pack_into  # base offset, length and leader epoch: the checksum does not cover them
@@ -35,21 +36,29 @@ class Appended:
     bytes: int
 
 
-class Room(NamedTuple):
-    """The limits within which an append needs no roll, no more disk space and no change to its records."""
+Room = NewType("Room", bytes)
+"""The limits within which an append needs no roll, no more disk space and no change to its records. They are packed,
+because with many partitions each object that an append reads is a cache miss.
+"""
 
-    size_max_bytes: int = 0
-    """Of the active segment after the append."""
-    timestamp_max_ms: int = 0
-    offset_max: int = 0
-    batch_max_bytes: int = 0
-    """0 if the broker rewrites the topic's batches."""
-    before_max_ms: int = 0
-    after_max_ms: int = 0
-    needs_keys: bool = False
+_ROOM: Final = Struct("=7q")
+NO_ROOM: Final = Room(bytes(_ROOM.size))
 
 
-NO_ROOM: Final = Room()
+def room_of(config: LogConfig, *, size_max_bytes: int, timestamp_max_ms: int, offset_max: int) -> Room:
+    """The room of an active segment that may grow up to this size, timestamp and offset."""
+    is_rewritten = config.stamps_append_time or config.repacks_by
+    return Room(
+        _ROOM.pack(
+            size_max_bytes,
+            min(timestamp_max_ms, INT64_MAX),
+            min(offset_max, INT64_MAX - 1),
+            0 if is_rewritten else min(config.message_max_bytes, BATCH_BYTES_MAX),
+            config.timestamp_before_max_ms,
+            config.timestamp_after_max_ms,
+            config.compacts,
+        )
+    )
 
 
 def headers_of(records: memoryview) -> list[BatchHeader]:

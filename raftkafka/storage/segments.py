@@ -17,12 +17,10 @@ from typing import Final
 from crc32c import crc32c
 
 from raftkafka.model.errors import DiskFullError, InvariantViolationError
-from raftkafka.model.settings.values import INT64_MAX
 from raftkafka.ports.disk import Bytes, Disk, File
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.storage import kernels, lookup, swap
-from raftkafka.storage.appending import NO_ROOM, Appended, Room
-from raftkafka.storage.batches import BATCH_BYTES_MAX
+from raftkafka.storage.appending import NO_ROOM, Appended, room_of
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.index import RELATIVE_MAX
 from raftkafka.storage.open_segments import OpenSegments
@@ -145,15 +143,11 @@ class Segments:
         reserved = active.reserve(batches.bytes, config.preallocate_bytes)
         if active.size and active.first_timestamp is not None and active.first_timestamp >= 0:
             indexed = active.size + active.index_room_bytes(config.index_size_max_bytes)
-            is_rewritten = config.stamps_append_time or config.repacks_by
-            self.room = Room(
+            self.room = room_of(
+                config,
                 size_max_bytes=min(config.segment_bytes, reserved, indexed),
-                timestamp_max_ms=min(active.first_timestamp + config.roll_ms - self._jitter_ms(active), INT64_MAX),
-                offset_max=min(active.base_offset + RELATIVE_MAX, INT64_MAX - 1),
-                batch_max_bytes=0 if is_rewritten else min(config.message_max_bytes, BATCH_BYTES_MAX),
-                before_max_ms=config.timestamp_before_max_ms,
-                after_max_ms=config.timestamp_after_max_ms,
-                needs_keys=config.compacts,
+                timestamp_max_ms=active.first_timestamp + config.roll_ms - self._jitter_ms(active),
+                offset_max=active.base_offset + RELATIVE_MAX,
             )
         return active
 
