@@ -126,7 +126,7 @@ class TlsStream:
     def send_now(self, plain: Buffer) -> bool:
         """Send a few bytes, if nothing is unsent. Return False if the socket is full."""
         self.tls.write(plain)
-        return self.flush()
+        return self._offer(self._outgoing.read())
 
     def send(self, piece_bytes: int, pieces_max: int) -> bool:
         """Encrypt and send queued bytes, in pieces. Return False if the socket is full.
@@ -163,17 +163,21 @@ class TlsStream:
 
     def flush(self) -> bool:
         """Send what is encrypted. Return False if the socket is full."""
-        while self._outgoing.pending or self._sealed:
-            sealed = self._sealed or self._outgoing.read()
-            try:
-                count = self.socket.send(sealed)
-            except BlockingIOError:
-                count = 0
-            if count < len(sealed):
-                self._sealed = memoryview(sealed)[count:]
+        if self._sealed:
+            if not self._offer(self._sealed):
                 return False
             self._sealed = _NOTHING
-        return True
+        return not self._outgoing.pending or self._offer(self._outgoing.read())
+
+    def _offer(self, sealed: bytes | memoryview) -> bool:
+        try:
+            count = self.socket.send(sealed)
+        except BlockingIOError:
+            count = 0
+        if count == len(sealed):
+            return True
+        self._sealed = memoryview(sealed)[count:]
+        return False
 
     def say_goodbye(self) -> None:
         """Write the alert close_notify, after all queued bytes have been encrypted. The caller then calls `flush`."""

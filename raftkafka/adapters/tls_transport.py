@@ -146,7 +146,7 @@ class TlsTransport(asyncio.Transport):
         return False
 
     def write(self, data: Buffer) -> None:
-        if self._is_lent or self._is_waiting or not 0 < len(data) <= PIECE_MIN_BYTES or self.is_closing():
+        if self._is_lent or self._is_waiting or not 0 < len(data) <= PIECE_MIN_BYTES or self._closing or self._is_ended:
             self.writelines((data,))
             return
         try:

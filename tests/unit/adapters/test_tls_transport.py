@@ -135,8 +135,8 @@ async def test_bytes_of_any_size_pass_in_both_directions_at_once(version, seed):
 
 
 async def test_only_large_writes_leave_the_event_loop(monkeypatch):
-    threads, send_now = [], TlsStream.send_now
-    monkeypatch.setattr(TlsStream, "send_now", lambda *given: threads.append(threading.get_ident()) or send_now(*given))
+    threads, write = [], ssl.SSLObject.write
+    monkeypatch.setattr(ssl.SSLObject, "write", lambda *given: threads.append(threading.get_ident()) or write(*given))
     async with connected() as (server, client):
         server.transport.write(b"small")
         server.transport.writelines([b"also", b"small"])
