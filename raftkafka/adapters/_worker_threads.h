@@ -123,8 +123,8 @@ static void *pool_work(void *argument)
             }
             continue;
         }
-        struct epoll_event writable = {EPOLLOUT | EPOLLONESHOT, {.ptr = job}};
-        if (state == JOB_WHEN_WRITABLE && epoll_ctl(pool->poller, EPOLL_CTL_ADD, job->descriptor, &writable) != 0) {
+        struct epoll_event awaited = {(state == JOB_WHEN_READABLE ? EPOLLIN : EPOLLOUT) | EPOLLONESHOT, {.ptr = job}};
+        if (state != JOB_DONE && epoll_ctl(pool->poller, EPOLL_CTL_ADD, job->descriptor, &awaited) != 0) {
             job->error = errno;
             state = JOB_DONE;
         }

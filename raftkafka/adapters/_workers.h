@@ -18,6 +18,7 @@ typedef enum {
     JOB_DONE,
     JOB_AGAIN,         /* run again after the jobs that are ready */
     JOB_WHEN_WRITABLE, /* run again when `descriptor` is writable or has failed */
+    JOB_WHEN_READABLE,
 } JobState;
 
 typedef struct Job {

@@ -14,8 +14,9 @@ from typing import Final, cast
 from raftkafka.broker.turns import turns
 from raftkafka.listeners.exchange import APPENDING, CLOSING, MUTED, Exchange
 from raftkafka.listeners.held_bytes import LIGHT_BYTES
+from raftkafka.listeners.inlet import Inlet
 from raftkafka.listeners.outlet import Outlet
-from raftkafka.listeners.read_budget import READ_MIN_BYTES
+from raftkafka.listeners.read_budget import HEAD_ONLY, READ_MIN_BYTES, HeadOnly, ReadBudget
 from raftkafka.listeners.receive_ring import ReceiveRing
 from raftkafka.listeners.responses import ResponseQueue
 from raftkafka.listeners.surroundings import ConnectionSurroundings
@@ -29,9 +30,9 @@ class ServerConnection(asyncio.BufferedProtocol):
     """Implements `exchange.Owner` and `held_bytes.Holder`."""
 
     __slots__ = (
-        "_admitted", "_around", "_busy_poll", "_complaint", "_context", "_exchange", "_has_ended", "_is_changing",
-        "_is_lost", "_job", "_loop", "_muted", "_muted_until", "_outlet", "_read_ahead_bytes", "_reads", "_responses",
-        "_ring", "_stalled", "_timer", "_transport", "_turns", "_waits",
+        "_admitted", "_around", "_busy_poll", "_complaint", "_context", "_exchange", "_has_ended", "_inlet",
+        "_is_changing", "_is_lost", "_job", "_loop", "_muted", "_muted_until", "_outlet", "_read_ahead_bytes",
+        "_reads", "_responses", "_ring", "_stalled", "_timer", "_transport", "_turns", "_waits",
     )  # fmt: skip
 
     def __init__(self, surroundings: ConnectionSurroundings) -> None:
@@ -39,7 +40,8 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._around = surroundings
         self._loop = asyncio.get_running_loop()
         self._busy_poll = surroundings.busy_poll
-        self._reads = surroundings.reads
+        self._reads: ReadBudget | HeadOnly = surroundings.reads
+        self._inlet: Inlet | None = None
         self._read_ahead_bytes = min(LIGHT_BYTES, settings.receive_ring_bytes // 2)
         self._context = RequestContext(listener=surroundings.listener, client_address="", cut=self.cut)
         self._ring = ReceiveRing(settings.receive_ring_bytes, surroundings.spare)
@@ -97,6 +99,14 @@ class ServerConnection(asyncio.BufferedProtocol):
         else:
             self._transport.resume_reading()
 
+    def _read_on(self) -> None:
+        inlet, transport = self._inlet, self._transport
+        if inlet is not None and transport is not None and not transport.is_closing() and CLOSING not in self._waits:
+            if inlet.takes_over():
+                return
+            self._reads = HEAD_ONLY if inlet.expects_large else self._around.reads
+        self._set_stalled(False)
+
     def mute(self) -> None:
         """Stop reading for the throttle time. Requests in flight are still answered."""
         seconds, self._context.throttled_s = self._context.throttled_s, 0.0
@@ -153,7 +163,7 @@ class ServerConnection(asyncio.BufferedProtocol):
             else:
                 self.wake()
         elif self._stalled and not self._job.is_woken:
-            self._set_stalled(False)
+            self._read_on()
             self.report_held()
         if self._is_changing and not self._job.is_woken:
             self._change(bool(has_requests_left))
@@ -191,6 +201,8 @@ class ServerConnection(asyncio.BufferedProtocol):
             return
         around.probe.connection_opened(around.listener)
         self._outlet.attach(transport)
+        if around.large_frames is not None and (socket := transport.get_extra_info("socket")) is not None:
+            self._inlet = Inlet(around.large_frames, self._ring, socket.fileno(), self.buffer_updated)
         self._timer = self._loop.call_later(around.settings.handshake_timeout_ms / 1000, self._on_timer)
         if around.arrivals is not None:
             context.throttled_s = around.arrivals.delay_s(context.client_host)
@@ -241,6 +253,9 @@ class ServerConnection(asyncio.BufferedProtocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._outlet.detach()
+        if self._inlet is not None:
+            self._inlet.detach()
+            self._inlet = None
         self._transport = None
         self._is_lost = self._is_changing = True
         self._on_last_request()

@@ -45,10 +45,10 @@ class SpareBuffers:
 class ReceiveRing:
     """`unread()` is valid until the next `writable()`, which may move the tail to the front unless it is pinned.
 
-    `unread_bytes` is read-only. It is a plain attribute because every request reads it several times.
+    The attributes are read-only. They are plain attributes because every request reads `unread_bytes` several times.
     """
 
-    __slots__ = ("_borrowed", "_ring", "_spare", "_start", "_view", "unread_bytes")
+    __slots__ = ("_borrowed", "_ring", "_spare", "_start", "_view", "frame_bytes", "unread_bytes")
 
     def __init__(self, ring_bytes: int, spare: SpareBuffers | None = None) -> None:
         self._view = self._ring = memoryview(_mapping(ring_bytes))
@@ -56,6 +56,8 @@ class ReceiveRing:
         self._borrowed: mmap.mmap | None = None  # behind `_view`, unless that is the ring
         self._start = 0
         self.unread_bytes = 0
+        self.frame_bytes = 0
+        """After `reserve`, the size of the incomplete frame. In an empty ring, the size of the last frame."""
 
     def unread(self) -> memoryview:
         start = self._start
@@ -84,15 +86,17 @@ class ReceiveRing:
             self.unread_bytes -= count
             return
         self._start = self.unread_bytes = 0  # so small requests stay in the first page
+        self.frame_bytes = count
         if self._borrowed is not None:
             self._spare.give(self._borrowed)
             self._view, self._borrowed = self._ring, None
 
     def reserve(self, frame_bytes: int) -> None:
         """Make room for a frame that begins with the unread bytes; its length has been checked against the limit."""
+        self.frame_bytes = frame_bytes
         if frame_bytes > len(self._view):
             self._move_to_new(frame_bytes)
-        elif frame_bytes > len(self._view) - self._start:
+        elif self._start and (self.unread_bytes <= mmap.PAGESIZE or frame_bytes > len(self._view) - self._start):
             self._to_front()
 
     def _move_to_new(self, size: int) -> None:

@@ -14,6 +14,7 @@ from raftkafka.listeners.arrivals import Arrivals
 from raftkafka.listeners.connection import ServerConnection
 from raftkafka.listeners.held_bytes import HELD_MAX_BYTES, HeldBytes
 from raftkafka.listeners.hold import Gate
+from raftkafka.listeners.inlet import LargeFrames
 from raftkafka.listeners.listening_socket import ListeningSocket
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.listeners.read_budget import ReadBudget
@@ -25,6 +26,7 @@ from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import Listener, NetworkSettings
 from raftkafka.ports.logins import Logins
 from raftkafka.ports.probe import Probe
+from raftkafka.ports.receiver import Receiver
 from raftkafka.ports.sender import Sender, SendGroup
 from raftkafka.ports.tls import Tls
 from raftkafka.wire.busy_poll import BusyPoll
@@ -59,6 +61,7 @@ class BrokerServer:
         gate: Gate | None = None,
         sender: Sender | None = None,
         new_group: Callable[[], SendGroup] | None = None,
+        receiver: Receiver | None = None,
     ) -> None:
         self._arrivals = arrivals
         self._tls = tls
@@ -91,6 +94,7 @@ class BrokerServer:
             merges_produce=merges_produce,
             gate=gate,
             sender=sender if tls is None else None,
+            large_frames=LargeFrames(receiver) if receiver is not None and tls is None else None,
             groups=SendGroups(new_group) if new_group is not None and sender is not None and tls is None else None,
             # With TLS the rate limit delays the handshake, which is the expensive step.
             arrivals=arrivals if tls is None else None,

@@ -11,6 +11,7 @@ from raftkafka.broker.requests.pending import Outcome
 from raftkafka.listeners.arrivals import Arrivals
 from raftkafka.listeners.held_bytes import HeldBytes
 from raftkafka.listeners.hold import Gate
+from raftkafka.listeners.inlet import LargeFrames
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.listeners.read_budget import ReadBudget
 from raftkafka.listeners.receive_ring import SpareBuffers
@@ -75,6 +76,8 @@ class ConnectionSurroundings:
     """None where the transports send all responses."""
     groups: SendGroups | None
     """None without a sender, or without a second core."""
+    large_frames: LargeFrames | None
+    """None where the transports receive all requests."""
 
     @property
     def first_request_max_bytes(self) -> int:

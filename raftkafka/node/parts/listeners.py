@@ -8,6 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from raftkafka._cores import usable_cores
+from raftkafka.adapters.receiver import RECEIVER
 from raftkafka.adapters.sender import NEW_GROUP, SENDER
 from raftkafka.adapters.tracing import Tracing
 from raftkafka.broker.handlers import all_routes
@@ -94,6 +95,7 @@ def build_listeners(
                 merges_produce=interceptor is None and tracing is None,
                 gate=gate,
                 sender=SENDER,
+                receiver=RECEIVER if usable_cores() > 1 else None,
                 new_group=NEW_GROUP if usable_cores() > 1 else None,
                 **more,
             )

@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 import pytest
 import uvloop
 
+from raftkafka.adapters.receiver import RECEIVER
 from raftkafka.adapters.sender import NEW_GROUP, SENDER
 from raftkafka.broker.requests.pending import adapted
 from raftkafka.listeners.server import BrokerServer
@@ -20,6 +21,7 @@ BOTH_LOOPS = {
     "test_busy_polling",
     "test_connection",
     "test_authentication",
+    "test_inlet",
     "test_send_groups",
     "test_sender",
     "test_server",
@@ -82,6 +84,7 @@ async def serve(probe) -> AsyncIterator[Callable[..., Awaitable[BrokerServer]]]:
         names=None,
         gate=None,
         sender=SENDER,
+        receiver=RECEIVER,
         new_group=NEW_GROUP,
         **settings: int,
     ):
@@ -98,6 +101,7 @@ async def serve(probe) -> AsyncIterator[Callable[..., Awaitable[BrokerServer]]]:
             names=names,
             gate=gate,
             sender=sender,
+            receiver=receiver,
             new_group=new_group,
         )
         await server.start()

@@ -1,0 +1,101 @@
+/*
+ * Makes the jobs of _receiving.h for the workers. receiver.py uses it.
+ *
+ * Layer 4, optional, Linux only. Invariant: a job owns all that its thread uses, as in _sender.c.
+ */
+
+#define PY_SSIZE_T_CLEAN
+#include <Python.h>
+#include <fcntl.h>
+
+#include "_receiving.h"
+
+typedef struct {
+    Receiving receiving;
+    Py_buffer view;
+    pid_t process;
+} Owned;
+
+static void release(Owned *owned)
+{
+    if (owned->receiving.job.descriptor >= 0)
+        close(owned->receiving.job.descriptor);
+    PyBuffer_Release(&owned->view);
+    PyMem_Free(owned);
+}
+
+static void release_capsule(PyObject *capsule)
+{
+    release(PyCapsule_GetPointer(capsule, JOB_CAPSULE));
+}
+
+static PyObject *prepare(PyObject *Py_UNUSED(module), PyObject *arguments)
+{
+    int socket;
+    Py_ssize_t needed;
+    PyObject *capsule = NULL;
+    Owned *owned = PyMem_Calloc(1, sizeof *owned);
+    if (owned == NULL)
+        return PyErr_NoMemory();
+    if (!PyArg_ParseTuple(arguments, "iw*n", &socket, &owned->view, &needed)) {
+        PyMem_Free(owned);
+        return NULL;
+    }
+    owned->process = getpid();
+    owned->receiving = (Receiving){{.run = receive_run, .descriptor = -1}, owned->view.buf, owned->view.len, needed, 0};
+    if (needed < 1 || needed > owned->view.len)
+        PyErr_SetString(PyExc_ValueError, "the needed bytes do not fit into the buffer");
+    else if ((owned->receiving.job.descriptor = fcntl(socket, F_DUPFD_CLOEXEC, 3)) < 0)
+        PyErr_SetFromErrno(PyExc_OSError);
+    else
+        capsule = PyCapsule_New(owned, JOB_CAPSULE, release_capsule);
+    if (capsule == NULL)
+        release(owned);
+    return capsule;
+}
+
+static Owned *owned_of(PyObject *capsule)
+{
+    Job *job = PyCapsule_GetPointer(capsule, JOB_CAPSULE);
+    if (job != NULL && job->run != receive_run) {
+        PyErr_SetString(PyExc_TypeError, "the job belongs to another module");
+        return NULL;
+    }
+    return (Owned *)job;
+}
+
+static PyObject *received(PyObject *Py_UNUSED(module), PyObject *capsule)
+{
+    Owned *owned = owned_of(capsule);
+    return owned == NULL ? NULL : PyLong_FromSsize_t(owned->receiving.received);
+}
+
+static PyObject *interrupt(PyObject *Py_UNUSED(module), PyObject *capsule)
+{
+    Owned *owned = owned_of(capsule);
+    if (owned == NULL)
+        return NULL;
+    if (owned->process == getpid()) /* a forked child shares the socket with its parent */
+        shutdown(owned->receiving.job.descriptor, SHUT_RD);
+    Py_RETURN_NONE;
+}
+
+static PyMethodDef methods[] = {
+    {"prepare", prepare, METH_VARARGS, "prepare(socket, buffer, needed): a job that receives at least `needed` bytes."},
+    {"received", received, METH_O, "Return the number of bytes that a job has received when it has ended."},
+    {"interrupt", interrupt, METH_O, "End the incoming stream of the socket, and so the job."},
+    {NULL, NULL, 0, NULL},
+};
+
+static struct PyModuleDef definition = {
+    PyModuleDef_HEAD_INIT,
+    .m_name = "raftkafka.adapters._receiver",
+    .m_doc = "Jobs that receive large frames; see receiver.py.",
+    .m_size = -1,
+    .m_methods = methods,
+};
+
+PyMODINIT_FUNC PyInit__receiver(void)
+{
+    return PyModule_Create(&definition);
+}
