@@ -23,10 +23,12 @@ COMPILED = (
     "adapters._syncs",
     "adapters._workers",
     "adapters._sender",
+    "adapters._receiver",
     "model._frozen",
 )
 HEADERS = sorted(str(path) for path in Path("raftkafka").rglob("_*.h"))
-LINUX_ONLY = ("adapters._syncs", "adapters._workers", "adapters._sender")  # they need eventfd, epoll or fdatasync
+# These need eventfd, epoll or fdatasync.
+LINUX_ONLY = ("adapters._syncs", "adapters._workers", "adapters._sender", "adapters._receiver")
 
 setup(
     ext_modules=[

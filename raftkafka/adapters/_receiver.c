@@ -6,8 +6,8 @@
 
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
-#include <fcntl.h>
 
+#include "_own_socket.h"
 #include "_receiving.h"
 
 typedef struct {
@@ -45,7 +45,7 @@ static PyObject *prepare(PyObject *Py_UNUSED(module), PyObject *arguments)
     owned->receiving = (Receiving){{.run = receive_run, .descriptor = -1}, owned->view.buf, owned->view.len, needed, 0};
     if (needed < 1 || needed > owned->view.len)
         PyErr_SetString(PyExc_ValueError, "the needed bytes do not fit into the buffer");
-    else if ((owned->receiving.job.descriptor = fcntl(socket, F_DUPFD_CLOEXEC, 3)) < 0)
+    else if ((owned->receiving.job.descriptor = own_socket(socket)) < 0)
         PyErr_SetFromErrno(PyExc_OSError);
     else
         capsule = PyCapsule_New(owned, JOB_CAPSULE, release_capsule);

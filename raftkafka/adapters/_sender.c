@@ -2,13 +2,13 @@
  * Turns frames into jobs for the workers (_sending.h and _send_group.h). sender.py uses it.
  *
  * Layer 4, optional, Linux only. Invariant: a job owns all that its thread uses. It has its own descriptor of the socket,
- * because a transport closes the original as soon as a read fails, and it refers to its buffers and regions.
+ * and it refers to its buffers and regions.
  */
 
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
-#include <fcntl.h>
 
+#include "_own_socket.h"
 #include "_send_group.h"
 #include "_sending.h"
 
@@ -122,7 +122,7 @@ static PyObject *prepare(PyObject *Py_UNUSED(module), PyObject *arguments)
     owned->sending.trusted_s = trusted_s;
     owned->sending.report_at = send_now() + SEND_REPORT_S;
     owned->sending.job.run = send_run;
-    if ((owned->sending.job.descriptor = fcntl(socket, F_DUPFD_CLOEXEC, 3)) < 0)
+    if ((owned->sending.job.descriptor = own_socket(socket)) < 0)
         PyErr_SetFromErrno(PyExc_OSError);
     else if ((owned->owners = PySequence_Tuple(parts)) != NULL && read_parts(owned) == 0)
         capsule = PyCapsule_New(owned, JOB_CAPSULE, release_capsule);
@@ -207,7 +207,7 @@ static PyObject *add(PyObject *Py_UNUSED(module), PyObject *arguments)
         return NULL;
     if (owned->group.count == GROUP_MAX)
         return PyErr_Format(PyExc_ValueError, "the group is full");
-    if ((socket = fcntl(socket, F_DUPFD_CLOEXEC, 3)) < 0)
+    if ((socket = own_socket(socket)) < 0)
         return PyErr_SetFromErrno(PyExc_OSError);
     owned->owners[owned->group.count] = Py_NewRef(content);
     owned->group.messages[owned->group.count++] = (Message){socket, PyBytes_AsString(content), PyBytes_Size(content)};

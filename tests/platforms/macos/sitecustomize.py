@@ -79,4 +79,5 @@ setrlimit(resource.RLIMIT_NOFILE, (FILES_SOFT, None))
 sys.modules["raftkafka.adapters._syncs"] = None  # built on Linux only
 sys.modules["raftkafka.adapters._workers"] = None
 sys.modules["raftkafka.adapters._sender"] = None
+sys.modules["raftkafka.adapters._receiver"] = None
 sys.addaudithook(hide_proc)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import gc
 import os
+import resource
 import socket
 import warnings
 
@@ -42,6 +43,22 @@ def test_closing_the_loop_stops_the_threads_and_drops_the_jobs_that_wait(new_loo
         other.settimeout(10)
         while other.recv(1 << 20):
             pass  # the stream ends only when the job's descriptor is closed too
+
+
+async def test_jobs_leave_the_last_descriptors_to_connections_and_files():
+    assert await sent(b"a") == b"a"
+    one, other = socket.socketpair()
+    with one, other:
+        with one.dup() as probe:
+            lowest_free = probe.fileno()
+        limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (lowest_free + 2, limits[1]))
+        try:
+            with pytest.raises(OSError, match="Too many open files"):
+                SENDER(one.fileno(), [b"a"], print)
+            one.dup().close()
+        finally:
+            resource.setrlimit(resource.RLIMIT_NOFILE, limits)
 
 
 async def test_a_forked_child_has_threads_of_its_own_and_leaves_the_sockets_of_its_parent_alone():

@@ -79,6 +79,7 @@ async def test_frames_of_all_sizes_arrive_in_order_before_the_stream_ends(serve,
 @pytest.mark.parametrize("end", ["eof", "reset", "abort", "stop"])
 async def test_an_end_in_the_middle_of_a_frame_releases_everything(serve, scene, until, end):
     workers(is_quick=True)
+    await serve(scene.dispatch)  # uvloop keeps a spare descriptor from its first socket on
     gc.collect()  # the garbage of earlier tests may hold descriptors
     before = len(os.listdir("/proc/self/fd"))
     _, writer = await scene.connect(serve)

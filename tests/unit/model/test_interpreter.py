@@ -51,6 +51,7 @@ def test_the_versions_that_are_supported_have_all(monkeypatch: pytest.MonkeyPatc
         "raftkafka.adapters._syncs",
         "raftkafka.adapters._workers",
         "raftkafka.adapters._sender",
+        "raftkafka.adapters._receiver",
         "raftkafka.model._frozen",
     ]
     monkeypatch.setattr(sys, "platform", "darwin")
