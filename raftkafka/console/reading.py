@@ -74,11 +74,8 @@ class Reading:
         self._budget = budget
         self._step = -1 if backward else 1
         self._starts = starts
-        unfinished = [each for each, start in starts.items() if start != ends[each]]
-        self._lanes = [
-            Lane(each, start=starts[each], end=ends[each], step=self._step, lanes=len(unfinished))
-            for each in unfinished
-        ]
+        self._ends = ends
+        self._lanes: list[Lane] = []
         self.reached_ms: int | None = None
         """The timestamp that the scan has reached; None before the first message."""
 
@@ -93,6 +90,7 @@ class Reading:
         Raises:
             ApiError: REQUEST_TIMED_OUT, a partition could not be read, so nothing can be put in order.
         """
+        await self._open_lanes()
         merge = Merge(step=self._step)
         used = dict.fromkeys(self._lanes)  # the only lanes that can have room
         is_low = bool(used)
@@ -111,6 +109,16 @@ class Reading:
             self._budget.look_at(seen)
             self.reached_ms = seen.due
             used[lane], is_low = None, lane.is_low
+
+    async def _open_lanes(self) -> None:
+        starts, ends = self._starts, self._ends
+        unfinished = [each for each, start in starts.items() if start != ends[each]]
+        for at in range(0, len(unfinished), _ROUND):
+            await asyncio.sleep(0)
+            self._lanes += [
+                Lane(each, start=starts[each], end=ends[each], step=self._step, lanes=len(unfinished))
+                for each in unfinished[at : at + _ROUND]
+            ]
 
     async def _fill(self, lanes: Sequence[Lane], merge: Merge) -> TopicPartition | None:
         """Read each lane's next window. Return a partition that timed out, if any."""

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
-from typing import Annotated, Final, Literal
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from typing import Annotated, Final, Literal, TypeVar
 
 from raftkafka.client.consumer.consumer import Consumer
+from raftkafka.client.offsets import ROWS_MAX
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.contents import Message
 from raftkafka.console.api.errors import bad_request, refused_by
@@ -82,9 +83,10 @@ async def browse_messages(call: Call[MessagesQuery, None]) -> Messages:
         until=asyncio.get_running_loop().time() + TIME_MAX_S,
     )
     async with context.clients.reader(max(1, len(partitions))) as consumer:
-        earliest = await consumer.beginning_offsets(partitions)
-        latest = await consumer.end_offsets(partitions)
+        earliest = await _in_pieces(consumer.beginning_offsets, partitions)
+        latest = await _in_pieces(consumer.end_offsets, partitions)
         ends = earliest if query.backward else latest
+        await asyncio.sleep(0)  # each pass over thousands of partitions gets a turn of its own
         reading = Reading(
             consumer,
             wanted=wanted,
@@ -94,7 +96,9 @@ async def browse_messages(call: Call[MessagesQuery, None]) -> Messages:
             backward=query.backward,
         )
         await reading.read()
-    places = {each.partition: place for each, place in reading.places.items()}
+    reached = reading.places
+    await asyncio.sleep(0)
+    places = {each.partition: place for each, place in reached.items()}
     # A partition that loses its leader between two pages resumes when it has a leader again.
     missing = (
         {number: place for number, place in given.items() if number not in places} if isinstance(given, dict) else {}
@@ -107,7 +111,7 @@ async def browse_messages(call: Call[MessagesQuery, None]) -> Messages:
         ),
         next={str(number): place for number, place in sorted({**missing, **places}.items())},
         scanned=budget.scanned,
-        end_reached=reading.places == ends,
+        end_reached=reached == ends,
         reached_ms=reading.reached_ms,
         without_leader=tuple(
             [each.partition for each in topic.partitions if each.leader_id == NO_NODE]
@@ -117,6 +121,7 @@ async def browse_messages(call: Call[MessagesQuery, None]) -> Messages:
     )
 
 
+_T = TypeVar("_T")
 Given = Literal["earliest", "latest"] | tuple[Literal["offset", "timestamp"], int] | dict[int, int]
 
 
@@ -143,6 +148,17 @@ def _given(text: str) -> Given:
     raise bad_request("query.from: has to be earliest, latest, offset:N, timestamp:MS or next:PARTITION:OFFSET,...")
 
 
+async def _in_pieces(
+    look_up: Callable[[Sequence[TopicPartition]], Awaitable[dict[TopicPartition, _T]]],
+    partitions: Sequence[TopicPartition],
+) -> dict[TopicPartition, _T]:
+    """The client goes through all partitions of a call without yielding, and here it runs on the node's loop."""
+    found: dict[TopicPartition, _T] = {}
+    for at in range(0, len(partitions), ROWS_MAX):
+        found |= await look_up(partitions[at : at + ROWS_MAX])
+    return found
+
+
 async def _starts(
     consumer: Consumer,
     given: Given,
@@ -164,7 +180,7 @@ async def _starts(
         if kind == "offset":
             wanted = dict.fromkeys(earliest, number + 1 if backward else number)
         else:
-            found = await consumer.offsets_for_times(dict.fromkeys(earliest, number))
+            found = await _in_pieces(lambda some: consumer.offsets_for_times(dict.fromkeys(some, number)), [*earliest])
             wanted = {each: latest[each] if place is None else place.offset for each, place in found.items()}
     return {each: min(max(place, earliest[each]), latest[each]) for each, place in wanted.items()}
 
