@@ -31,7 +31,13 @@ UINT32: Final = Piece("xI", b"\x1a" + bytes(4), b"\xff" + bytes(4))
 INT32: Final = Piece("xI", b"\x1a" + bytes(4), b"\xff\x80" + bytes(3))
 INT64: Final = Piece("xQ", b"\x1b" + bytes(8), b"\xff\x80" + bytes(7))
 """Like INT32, it is not negative: CBOR has another type for negative numbers."""
-_ARRAY: Final = Piece("xH", b"\x99" + bytes(2), b"\xff" + bytes(2))
+
+
+def _array_of(count: int) -> bytes:
+    """The start of a CBOR array in its shortest form, as earlier versions write it."""
+    if count < 24:
+        return bytes([0x80 + count])
+    return b"\x98" + count.to_bytes(1) if count < 256 else b"\x99" + count.to_bytes(2)
 
 
 class _Part:
@@ -49,26 +55,31 @@ class FixedWidth:
     __slots__ = ("_head", "_row", "_tail", "pack_row")
 
     def __init__(self, *, head: list[Piece], row: list[Piece], tail: list[Piece]) -> None:
-        self._head, self._row, self._tail = _Part([*head, _ARRAY]), _Part(row), _Part(tail)
+        self._head, self._row, self._tail = _Part(head), _Part(row), _Part(tail)
         self.pack_row = self._row.struct.pack
 
     def pack(self, head_values: tuple[int, ...], rows: list[bytes], tail_values: tuple[int, ...]) -> bytes:
         """The message, with `rows` from `pack_row`."""
         head, tail, count = self._head, self._tail, len(rows)
-        values = head.struct.pack(*head_values, count) + b"".join(rows) + tail.struct.pack(*tail_values)
-        constant = head.constant + self._row.constant * count + tail.constant
+        array = _array_of(count)
+        values = b"".join([head.struct.pack(*head_values), array, *rows, tail.struct.pack(*tail_values)])
+        constant = head.constant + array + self._row.constant * count + tail.constant
         return (int.from_bytes(values) | int.from_bytes(constant)).to_bytes(len(values))
 
-    def unpack(self, view: memoryview) -> tuple[list[int], Iterator[tuple[Any, ...]], tuple[int, ...]] | None:
+    def unpack(self, view: memoryview) -> tuple[tuple[int, ...], Iterator[tuple[Any, ...]], tuple[int, ...]] | None:
         """The values of the head, of each row and of the tail. None if `view` has another layout."""
         head, row, tail = self._head, self._row, self._tail
-        start, stop = len(head.constant), len(view) - len(tail.constant)
-        if stop < start:
+        stop = len(view) - len(tail.constant)
+        count, array_bytes = divmod(stop - len(head.constant), len(row.constant))  # a row is longer than `array`
+        if not 0 <= count <= ROWS_MAX or array_bytes != len(array := _array_of(count)):
             return None
-        *head_values, count = head.struct.unpack_from(view)
-        if count > ROWS_MAX or stop - start != count * len(row.constant):
+        checked = int.from_bytes(head.checked + b"\xff" * array_bytes + row.checked * count + tail.checked)
+        constant = int.from_bytes(head.constant + array + row.constant * count + tail.constant)
+        if int.from_bytes(view) & checked != constant:
             return None
-        checked = int.from_bytes(head.checked + row.checked * count + tail.checked)
-        if int.from_bytes(view) & checked != int.from_bytes(head.constant + row.constant * count + tail.constant):
-            return None
-        return head_values, row.struct.iter_unpack(view[start:stop]), tail.struct.unpack_from(view, stop)
+        start = len(head.constant) + array_bytes
+        return (
+            head.struct.unpack_from(view),
+            row.struct.iter_unpack(view[start:stop]),
+            tail.struct.unpack_from(view, stop),
+        )
