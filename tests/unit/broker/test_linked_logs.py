@@ -20,7 +20,8 @@ async def stop(world) -> None:
 
 async def start(world):
     world.logs = world.open_log_dirs()
-    world.replicas = world.produce._replicas = ReplicaTable()
+    world.replicas = ReplicaTable()
+    world.produce._find = world.replicas.find
     world.reconciler = world.make_reconciler()
     world.run()
 

@@ -229,7 +229,7 @@ async def test_a_large_response_leaves_in_pieces_even_if_the_connection_is_closi
 
 
 async def test_the_bytes_that_one_iteration_reads_are_limited(clock):
-    clients, read = sockets(20, None), 0
+    clients, read = sockets(20, lambda context, request: None), 0
     for each in clients:
         each.receive(struct.pack(">II", 50 << 20, 8))
     for each in clients:
