@@ -360,7 +360,7 @@ class Log:
             return self._append_fetched(records, now_ms)
         self.log_end_offset = segments.active.next_offset  # type: ignore[assignment]
         if self.producers.end < self.log_end_offset:
-            self._producers.note(records, self._kernels.note)
+            self._note_producers(records, offset)
         return appended
 
     def _append_fetched(self, records: memoryview | bytes, now_ms: int) -> Appended:
@@ -407,11 +407,26 @@ class Log:
             self._note_failed_write(error)
             raise
         self.wants_sync = segments.wants_sync
-        self._producers.note(records, self._kernels.note)
         self.log_end_offset = appended.last_offset + 1  # type: ignore[assignment]
+        self._note_producers(records, appended.first_offset)
         if self.tail is not None:
             self.tail.add(records, appended.first_offset, self.log_end_offset)
         return appended
+
+    def _note_producers(self, records: Bytes, first_offset: Offset) -> None:
+        """Apply the newest append. If it has a marker that cannot be decoded, remove it: recovery could not pass it.
+
+        Decoding markers before the write would take a pass in Python over every run of batches.
+        """
+        try:
+            self._producers.note(records, self._kernels.note)
+        except (CorruptionError, ApiError) as error:  # the second: an unknown codec, or too many bytes
+            try:
+                self.truncate_to(first_offset)
+            except StorageError as failure:
+                self._failure = failure
+                raise
+            raise ApiError(ErrorCode.CORRUPT_MESSAGE, f"the leader sent a malformed marker: {error}") from None
 
     def _note_failed_write(self, error: StorageError) -> None:
         if not isinstance(error, DiskFullError):

@@ -10,7 +10,7 @@ from contextvars import copy_context
 from functools import cache
 from types import SimpleNamespace
 
-from raftkafka.model.errors import ApiError, CorruptionError
+from raftkafka.model.errors import ApiError
 from raftkafka.record.compiled import COMPILED
 from raftkafka.record.markers import Marker
 from raftkafka.record.produced import check_produced
@@ -98,7 +98,7 @@ def _append(log, flags, sent):
                 return log.append_as_follower(view, now_ms=NOW_MS)
             with check_produced(view, log.config, NOW_MS)[0][:] if flags & _IS_CHECKED else view[:] as records:
                 return log.append_as_leader(records, EPOCH, NOW_MS, bool(flags & _IS_CHECKED)), bytes(records)
-        except (ApiError, CorruptionError) as error:  # the second: a leader's marker that cannot be decoded
+        except ApiError as error:
             return str(error)
 
 
