@@ -178,26 +178,29 @@ class ProducerState:
         """Write a snapshot if the log has grown since the last one. Remove older snapshots that are not at a segment
         base.
 
-        On a full disk the snapshot is skipped, because the table can be rebuilt from the log.
+        On a full disk the snapshot is skipped, because the table can be rebuilt from the log. Even a removal may need
+        space. It is then left to the next call, because the append that rolled the segment has already been written.
         """
         offset = self.table.end
         if self._offsets and self._offsets[-1] == offset:
             return  # producers that have expired since are recognized by their timestamps
         path = self._path(offset)
-        self._disk.remove(path)
         try:
+            self._disk.remove(path)
             file = self._disk.open(path, create=True)
             try:
                 file.append((encode(self.table),))
             finally:
                 file.close()
         except DiskFullError:
-            self._remove([offset])
+            with suppress(DiskFullError):  # a torn snapshot fails its checksum
+                self._remove([offset])
             return
         self._unsynced.append(offset)
-        keep = {offset, *segment_bases}
-        self._remove([old for old in self._offsets if old not in keep])
         self._offsets.append(offset)
+        keep = {offset, *segment_bases}
+        with suppress(DiskFullError):
+            self._remove([old for old in self._offsets if old not in keep])
 
     def drop_above(self, end: int) -> None:
         """Durably remove the snapshots above `end` before the log is truncated there."""

@@ -75,3 +75,19 @@ async def test_a_log_that_cannot_remove_a_malformed_marker_takes_no_more_appends
     with pytest.raises(StorageError):
         log.append_as_follower(marker(1, is_malformed=True), now_ms=NOW_MS)
     assert log.offline is not None
+
+
+async def test_an_append_that_rolls_succeeds_if_an_old_snapshot_cannot_be_removed(logs, disk, monkeypatch):
+    """A file system that copies on write needs space to remove a file."""
+    log = await logs.open(disk, segment_bytes=200)
+    stored = [logs.append(log, b"a")]
+    await logs.flush(log, disk)
+    log.close()  # its snapshot is not at the base of a segment, so the next roll removes it
+    log = await logs.open(disk, clean=True, recovery_point=1, segment_bytes=200)
+    remove = disk.remove
+    monkeypatch.setattr(disk, "remove", lambda path: full() if path.endswith("1.snapshot") else remove(path))
+    stored += [logs.append(log, value) for value in (b"b", b"c", b"d")]
+    assert log.segment_count == 2
+    assert await logs.read_all(log) == stored
+    log.truncate_to(1)
+    assert not disk.exists(f"{logs.PATH}/{2:020d}.snapshot")
