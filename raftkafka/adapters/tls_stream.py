@@ -73,6 +73,10 @@ class TlsStream:
                     received = self._fill()
                 except BlockingIOError:
                     return filled
+                except OSError:
+                    if not filled:
+                        raise
+                    received = 0  # the bytes before a reset may be requests with acks=0
                 if not received:
                     self.has_ended = True
                     return filled

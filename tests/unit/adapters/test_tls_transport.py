@@ -7,6 +7,7 @@ import contextlib
 import random
 import socket
 import ssl
+import struct
 import threading
 from unittest.mock import Mock
 
@@ -220,6 +221,24 @@ async def test_the_last_bytes_arrive_before_the_end(is_polite):
             client.shutdown(socket.SHUT_WR)
         await server.told("lost")
         assert (server.received, server.events) == (b"last words", ["made", "eof", "lost"])
+
+
+async def test_bytes_that_precede_a_reset_arrive():
+    """A producer with acks=0 resets the connection if it closes with unread bytes, such as session tickets."""
+    async with connected() as (server, client):
+        server.transport.pause_reading()
+        client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        await asyncio.to_thread(client.sendall, CONTENT[:34_000])
+        stream = server.transport._stream
+        while len(stream.socket.recv(1 << 16, socket.MSG_PEEK)) < 34_000:
+            await asyncio.sleep(0.001)
+        while not stream.receive(server.buffer[:1]):  # the rest then waits in the stream
+            pass
+        client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        client.close()
+        server.transport.resume_reading()
+        await server.told("lost")
+        assert server.received == CONTENT[1:34_000]
 
 
 async def test_a_damaged_record_ends_the_connection():
