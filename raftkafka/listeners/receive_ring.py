@@ -30,9 +30,9 @@ class SpareBuffers:
             buffer = self._spare.pop()
             try:
                 buffer.resize(max(size, len(buffer)))
-            except (BufferError, SystemError, OSError):
+            except (BufferError, SystemError, AttributeError, OSError):
                 # Either a view of the old frame still exists, which must never show another client's bytes, or the
-                # system cannot resize mappings.
+                # system cannot resize mappings (AttributeError since Python 3.15).
                 continue
             return buffer
         return _mapping(size)

@@ -60,3 +60,10 @@ def test_spare_buffers_are_bounded():
     for buffer in buffers:
         spare.give(buffer)
     assert spare.take(100) is not buffers[1]
+
+
+def test_a_mapping_without_resize_is_replaced():
+    """Since Python 3.15, mappings have no such method on macOS."""
+    spare = SpareBuffers()
+    spare.give(bytes(100))
+    assert len(spare.take(200)) == 200
