@@ -30,6 +30,7 @@ TRANSPORT_MAX_BYTES: Final = 64 << 10
 """While the transport holds more, responses stay in the queue: what the transport sends later is outside the budget."""
 SENDER_MIN_BYTES: Final = LIGHT_BYTES
 """Writing fewer bytes takes less time than waking a thread and being woken by it."""
+PROGRESS_EVERY_S: Final = 1.0
 
 
 class Outlet:
@@ -40,6 +41,7 @@ class Outlet:
         "_has_regions",
         "_is_grouped",
         "_is_tls",
+        "_progress",
         "_responses",
         "_sender",
         "_sending",
@@ -70,6 +72,7 @@ class Outlet:
         self._is_grouped = False  # a group has unsent bytes of this connection
         self._socket = -1  # the transport's descriptor, valid while the transport is not closing
         self._transport: asyncio.Transport | None = None
+        self._progress: asyncio.TimerHandle | None = None
         self._has_regions = False  # the queue may hold some
         self._transport_max_bytes = max(1, min(TRANSPORT_MAX_BYTES, unsent_max_bytes))
         self.backlog_bytes = 0
@@ -87,6 +90,8 @@ class Outlet:
         """The connection is lost. `send` discards the responses from now on."""
         self.is_closed = True
         self._transport = None
+        if self._progress is not None:
+            self._progress.cancel()
         if self._sending is not None:
             self._sending.interrupt()
 
@@ -216,6 +221,17 @@ class Outlet:
 
     def pause_writing(self) -> None:
         self.backlog_bytes = self._transport_max_bytes
+        if self._is_tls and self._progress is None:
+            self._watch_progress(self.unsent_bytes)
+
+    def _watch_progress(self, before_bytes: int) -> None:
+        """A TLS transport resumes only when a whole write is sent. A slow client must not count as stalled until then."""
+        self._progress = None
+        if self.backlog_bytes and self._responses.reserved:
+            unsent_bytes = self.unsent_bytes
+            if unsent_bytes < before_bytes:
+                self._responses.note_progress()
+            self._progress = asyncio.get_running_loop().call_later(PROGRESS_EVERY_S, self._watch_progress, unsent_bytes)
 
     def resume_writing(self) -> None:
         self.backlog_bytes = 0
