@@ -267,8 +267,7 @@ class FetchRequest:
         """Count `size` bytes as read. `answer_deferred` adds the entry."""
         if planned is not None:
             planned.max_bytes = size
-            # A socket reads a region later, when a new leader may have replaced records that were not committed.
-            planned.keeps = self._replica or not self.context.takes_regions or size <= SMALL_BYTES
+            planned.keeps = size <= SMALL_BYTES or not self._takes_regions()
             if planned.keeps:
                 keep_freed_buffers()
         self._deferred.append(
@@ -294,6 +293,13 @@ class FetchRequest:
             # The read ends with its segment, or the device is slower than any wait for more records.
             self._is_cut_short = True
             self.leaves_backlog = self.leaves_backlog or planned is not None
+
+    def _takes_regions(self) -> bool:
+        # A socket reads a region later, when a new leader may have replaced records that were not committed.
+        if self._replica or not self.context.takes_regions:
+            return False
+        # The native codec removes aborted records, so it needs the bytes.
+        return not self._committed or self.context.kafka_version >= 0
 
     def _entry(self, partition: Partition, wanted: FetchPartition, read: ReadResult) -> FetchPartitionResponse:
         records, held_bytes = trimmed(read.records)

@@ -9,12 +9,14 @@ import pytest
 
 from raftkafka.adapters.disk import OsDisk
 from raftkafka.broker.fetch import request
-from raftkafka.model.api.fetch import Fetch, FetchPartition
+from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartition
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.file_region import FileRegion
 from raftkafka.model.ids import LeaderEpoch, NodeId
+from raftkafka.record.markers import Marker
 from raftkafka.storage import runs
+from raftkafka.wire.native.fetch import encode_fetch_response
 
 
 class Threads:
@@ -75,6 +77,18 @@ async def test_only_committed_records_stay_in_their_file(world, threads, monkeyp
     assert (type(left.records), bytes(left.records)) == (FileRegion if compiled else bytes, stored(shared, 1, 4))
     [encrypted] = (await world.ask(shared, 1)).partitions
     assert (type(encrypted.records), encrypted.records) == (bytes, stored(shared, 1, 4))
+
+
+async def test_aborted_records_are_removed_from_a_large_read_of_a_native_consumer(world, threads):
+    orders = await filled(world, "orders", 1)
+    epoch = orders.leader_epoch
+    orders.log.producers.allow(7, 0)
+    orders.append_in_transaction([(b"key", b"aborted", 1_000, ())], (7, 0), epoch=epoch, now_ms=1_000)
+    orders.append_marker(Marker(False, 0), producer_id=7, producer_epoch=0, epoch=epoch, now_ms=1_000)
+    await world.until(lambda: orders.high_watermark == 8)
+    response = await world.ask(orders, 0, context=plain(), isolation_level=READ_COMMITTED)
+    [sent] = encode_fetch_response(response)[1]
+    assert (sent.startswith(stored(orders)), b"aborted" in sent) == (True, False)
 
 
 async def test_partitions_share_one_switch_and_the_limit_of_the_response(world, threads):
