@@ -272,13 +272,17 @@ class OsFile:
         if self._closed and not self._in_use:
             raise StorageError(f"{self._path} is closed")
         fd = self.descriptor if self.descriptor >= 0 else self._opened()
+        if not self._in_use:
+            self._disk.open_files.hold_began()
         self._in_use += 1
         return fd
 
     def let_go(self) -> None:
         self._in_use -= 1
-        if self._closed and self._in_use == 0:
-            self._let_go_for_good()
+        if not self._in_use:
+            self._disk.open_files.hold_ended()
+            if self._closed:
+                self._let_go_for_good()
 
     def state(self) -> tuple[int, int]:
         """Return the state that a sync started now would cover, to pass to `note_synced`."""
@@ -540,6 +544,9 @@ class OsDisk:
             file.let_go()
 
     async def read_runs(self, stretches: Sequence[Stretch]) -> list[RunRead]:
+        room = self.open_files.room_for_regions
+        if room < len(stretches):
+            stretches = [(*each[:4], each[4] or at >= room) for at, each in enumerate(stretches)]
         return await self._readers.read(stretches)
 
     def close(self) -> None:

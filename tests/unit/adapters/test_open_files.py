@@ -9,6 +9,11 @@ import pytest
 
 from raftkafka.adapters.disk import OsDisk
 from raftkafka.model.errors import NoDescriptorError, StorageError
+from raftkafka.model.file_region import FileRegion
+from raftkafka.record.build import encode_values
+from raftkafka.record.header import read_header
+from raftkafka.replica.epochs import EpochHistory
+from raftkafka.storage import runs
 
 
 @pytest.fixture
@@ -159,3 +164,28 @@ async def test_a_reader_that_goes_round_too_many_files_finds_most_of_them_open(t
             file.close()
     finally:
         disk.close()
+
+
+async def test_unsent_records_leave_descriptors_for_other_files(disk, tmp_path):
+    batch = bytes(encode_values([b"value"], timestamp_ms=1_000))
+    rules = runs.rules_of(0, 1, 0, EpochHistory([(read_header(batch).partition_leader_epoch, 0)]))
+    files = [disk.open(f"{tmp_path}/{number}", create=True) for number in range(10)]
+    for file in files:
+        file.append([batch])
+        await disk.sync([file])
+    for _ in range(2):
+        unsent = []
+        for at in range(0, len(files), 2):
+            reads = await disk.read_runs([(file, 0, len(batch), rules, False) for file in files[at : at + 2]])
+            unsent += [records for _, records in reads]
+        assert list(map(bytes, unsent)) == [batch] * len(files)
+        assert list(map(type, unsent)).count(FileRegion) == runs.IS_COMPILED
+
+
+async def test_files_open_again_once_the_held_ones_are_let_go(disk, tmp_path):
+    files = [disk.open(f"{tmp_path}/{number}", create=True) for number in range(5)]
+    regions = [FileRegion(file, 0, 0, 0.0) for file in files[:4]]
+    with pytest.raises(NoDescriptorError):
+        files[4].read(0, 1)
+    regions.clear()
+    assert files[4].read(0, 1) == b""
