@@ -1,0 +1,212 @@
+"""Builds the response to one fetch from the entries that an attempt has found and the reads that it has deferred.
+
+Layer 3. Invariant: records that a thread has read are served only if the checks that came before the read still hold.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final
+
+from raftkafka.broker.fetch.memory import Reservation
+from raftkafka.broker.fetch.reader import FetchReader, aborted_in, respond
+from raftkafka.broker.fetch.records import GROUP_READS, Deferred, read_group, trimmed
+from raftkafka.broker.fetch.session import FetchRow, FetchSession
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.replication.throttle import ReplicaThrottle
+from raftkafka.broker.turns import in_slices
+from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartition, FetchPartitionResponse, FetchResponse
+from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
+from raftkafka.model.ids import NO_OFFSET, Offset
+from raftkafka.model.slices import sliced_sparsely
+from raftkafka.storage.planned_read import ReadResult
+
+_NONE: Final = ErrorCode.NONE
+
+
+class FetchAnswer:
+    """The part of a `FetchRequest` that outlasts its attempt. The public attributes are read-only."""
+
+    __slots__ = (
+        "_answers",
+        "_committed",
+        "_deferred",
+        "_held_bytes",
+        "_reader",
+        "_replica",
+        "_request",
+        "_throttle",
+        "context",
+        "is_whole",
+        "leaves_backlog",
+        "max_wait_s",
+        "offsets",
+        "reservation",
+        "session",
+        "size_bytes",
+    )
+
+    def __init__(
+        self,
+        reader: FetchReader,
+        context: RequestContext,
+        request: Fetch,
+        session: FetchSession,
+        reservation: Reservation,
+    ) -> None:
+        self._reader = reader
+        self._request = request
+        self._replica = session.is_follower
+        self._committed = request.isolation_level == READ_COMMITTED and not session.is_follower
+        self._throttle: ReplicaThrottle | None = None
+        self._answers: dict[FetchRow, FetchPartitionResponse] = {}
+        self._deferred: list[Deferred] = []
+        self._held_bytes = self.offsets = self.size_bytes = 0
+        self.leaves_backlog = False
+        self.context = context
+        self.session = session
+        self.reservation = reservation
+        self.is_whole = request.session_epoch <= 0
+        self.max_wait_s = request.max_wait_ms / 1000
+
+    @property
+    def has_deferred(self) -> bool:
+        """Whether threads must read some of the records. The response then comes from `answer_deferred`."""
+        return bool(self._deferred)
+
+    def discard(self) -> None:
+        """Forget what the attempt has read."""
+        self._answers, self._deferred = {}, []
+        self.reservation.shrink(0)
+
+    def abandon(self) -> None:
+        """End the fetch without a response."""
+        self.reservation.release()
+        if not self.session.is_kept:
+            self.session.clear()
+
+    def _entry(self, partition: Partition, wanted: FetchPartition, read: ReadResult) -> FetchPartitionResponse:
+        records, held_bytes = trimmed(read.records)
+        self._held_bytes += held_bytes
+        self.offsets += read.next_offset - read.first_offset
+        self.size_bytes += len(records)
+        aborted = aborted_in(partition, wanted.fetch_offset, read.next_offset) if self._committed else ()
+        return respond(partition, wanted, records, aborted=aborted)
+
+    def _end_of(self, partition: Partition) -> Offset:
+        if self._replica:
+            return partition.log.log_end_offset
+        return partition.last_stable_offset if self._committed else partition.high_watermark
+
+    def answer(self) -> FetchResponse:
+        """Build the response, and record in the session what it tells the client."""
+        session = self.session
+        rows = list(session.rows.values() if self.is_whole else self._answers)
+        answers = self._answers
+        if session.is_kept or self._replica:
+            entries = [self._settle(row) for row in sliced_sparsely(rows)]
+        else:
+            entries = [answers.get(row) or self._without_records(row) for row in sliced_sparsely(rows)]
+            for row, response in answers.items():
+                if response.records and row.partition is not None:
+                    row.partition.counters.bytes_out += len(response.records)
+        self._answers = {}
+        if not session.is_kept:
+            session.clear()
+        return self.response(entries)
+
+    def response(self, entries: Iterable[FetchPartitionResponse]) -> FetchResponse:
+        return FetchResponse(
+            partitions=tuple(entries), session_id=self.session.session_id, reserved=self.reservation.answered()
+        )
+
+    def _settle(self, row: FetchRow) -> FetchPartitionResponse:
+        response = self._answers.get(row) or self._without_records(row)
+        if response.error_code is not _NONE:
+            row.sent_watermark = NO_OFFSET  # the row stays due until its request changes
+            return response
+        if size := len(response.records):
+            self.session.move_to_end(row)
+            if (partition := row.partition) is not None:
+                partition.counters.bytes_out += size
+                if self._throttle is not None and self._replica:
+                    self._throttle.record(partition, size)
+        # The row stays due: the next attempt sees whether its partition has changed since it was read.
+        row.sent_watermark = response.high_watermark
+        row.sent_log_start = response.log_start_offset
+        if self._replica:
+            self._reader.told(row, self._request.replica_id)
+        return response
+
+    def _without_records(self, row: FetchRow) -> FetchPartitionResponse:
+        """A full response lists every partition, even one that is not due or did not fit."""
+        try:
+            if row.partition is None:
+                raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+            if not row.hears:
+                # Its role may have changed since the attempt.
+                self._reader.check(row, replica=self._replica, rack_id=self._request.rack_id)
+            return respond(row.partition, row.asked, b"")
+        except ApiError as error:
+            return self._reader.refusal(row.asked, error.code)
+
+    async def answer_deferred(self) -> FetchResponse:
+        """Let threads read and verify the deferred records, so that other requests do not wait for that."""
+        for start in range(0, len(self._deferred), GROUP_READS):
+            if self.reservation.is_released:
+                break
+            group = self._deferred[start : start + GROUP_READS]
+            for deferred, read in zip(group, await read_group(group), strict=True):
+                self._held_bytes -= deferred.size
+                if type(read) is ReadResult and not read.unfit_bytes and deferred.is_undisturbed():
+                    self._answers[deferred.row] = self._entry(deferred.partition, deferred.wanted, read)
+                else:
+                    await self._complete(deferred, read)
+        self.reservation.shrink(self._held_bytes)
+        return await in_slices(self.answer)
+
+    async def _complete(self, deferred: Deferred, read: ReadResult | Exception | None) -> None:
+        """Finish a read that has failed, has no valid plan, has found a large batch or has seen its partition change."""
+        row, wanted, partition = deferred.row, deferred.wanted, deferred.partition
+        offset, log = wanted.fetch_offset, partition.log
+        try:
+            # Leadership may have moved during a read, and the log may have been truncated and extended. Batches of a
+            # later epoch would hide from a follower that its log diverges below them.
+            if not self._may_serve(deferred):
+                return
+            end = self._end_of(partition)
+            if deferred.planned is None or deferred.planned.is_stale:
+                read = None
+            if isinstance(read, Exception):
+                raise read
+            if read is None:
+                read = await log.read_cold(offset, max_bytes=deferred.size, end=end, min_one=False)
+                if not self._may_serve(deferred):
+                    return
+            if read.unfit_bytes and deferred.is_first and self.reservation.grow(self._held_bytes + read.unfit_bytes):
+                read = await log.read_cold(offset, max_bytes=read.unfit_bytes, end=end, min_one=False)
+                if not self._may_serve(deferred):
+                    return
+            self._answers[row] = self._entry(partition, wanted, read)
+            self.leaves_backlog = self.leaves_backlog or read.next_offset < end
+        except ApiError as error:
+            self._answers[row] = self._reader.refusal(wanted, error.code)
+        except (CorruptionError, StorageError) as error:
+            partition.take_offline(error)
+            self._answers[row] = self._reader.refusal(wanted, ErrorCode.KAFKA_STORAGE_ERROR)
+
+    def _may_serve(self, deferred: Deferred) -> bool:
+        """False if the client has gone or has asked for something else.
+
+        Raises:
+            ApiError: as `FetchReader.check`, OFFSET_OUT_OF_RANGE.
+        """
+        row = deferred.row
+        if row.asked is not deferred.wanted or self.reservation.is_released:
+            return False
+        partition = self._reader.check(row, replica=self._replica, rack_id=self._request.rack_id)
+        if partition is deferred.partition and row.asked.fetch_offset < partition.log.log_start_offset:
+            # The log has forgotten which of the deleted records were aborted.
+            raise ApiError(ErrorCode.OFFSET_OUT_OF_RANGE)
+        return partition is deferred.partition
