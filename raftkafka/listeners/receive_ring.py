@@ -11,6 +11,8 @@ import mmap
 from typing import Final
 
 SPARE_MAX_BYTES: Final = 16 << 20
+REUSED_MAX_BYTES: Final = 4 << 20
+"""Larger frames are rare, and one of their buffers would take the place of all others."""
 
 
 class SpareBuffers:
@@ -38,7 +40,7 @@ class SpareBuffers:
         return _mapping(size)
 
     def give(self, buffer: mmap.mmap) -> None:
-        if len(buffer) + sum(map(len, self._spare)) <= self._max_bytes:
+        if len(buffer) <= REUSED_MAX_BYTES and len(buffer) + sum(map(len, self._spare)) <= self._max_bytes:
             self._spare.append(buffer)
 
 

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from raftkafka.listeners.receive_ring import ReceiveRing, SpareBuffers
+from raftkafka.listeners.receive_ring import REUSED_MAX_BYTES, ReceiveRing, SpareBuffers
 from tests.example_counts import examples
 
 
@@ -60,6 +60,12 @@ def test_spare_buffers_are_bounded():
     for buffer in buffers:
         spare.give(buffer)
     assert spare.take(100) is not buffers[1]
+
+
+def test_the_buffer_of_a_very_large_frame_is_not_kept():
+    spare = SpareBuffers()
+    spare.give(buffer := spare.take(REUSED_MAX_BYTES + 1))
+    assert spare.take(100) is not buffer
 
 
 def test_a_mapping_without_resize_is_replaced():
