@@ -57,16 +57,16 @@ class Group:
         `require_stable` withholds offsets that an open transaction is about to replace (KIP-447).
         """
         names = None if wanted.topics is None else {each.name for each in wanted.topics}
-        known = self.offsets.copied(names, require_stable=require_stable)
-        places: Iterable[tuple[str, Iterable[PartitionIndex]]]
-        if wanted.topics is None:
-            places = ((name, sorted(known[name])) for name in sorted(known))
-        else:
-            places = ((each.name, each.partitions) for each in wanted.topics)
         asked: dict[str, list[OffsetFetchPartitionResponse]] = {}
-        for name, partitions in sliced(places):
-            offsets = known.get(name, {})
-            asked.setdefault(name, []).extend([_fetched(offsets, each) for each in sliced(partitions)])
+        with self.offsets.view(names, require_stable=require_stable) as known:
+            places: Iterable[tuple[str, Iterable[PartitionIndex]]]
+            if wanted.topics is None:
+                places = ((name, sorted(known[name])) for name in sorted(known))
+            else:
+                places = ((each.name, each.partitions) for each in wanted.topics)
+            for name, partitions in sliced(places):
+                offsets = known.get(name, {})
+                asked.setdefault(name, []).extend([_fetched(offsets, each) for each in sliced(partitions)])
         topics = [OffsetFetchTopicResponse(name=name, partitions=tuple(rows)) for name, rows in sliced(asked.items())]
         return OffsetFetchGroupResponse(group_id=self.group_id, topics=tuple(topics))
 

@@ -8,6 +8,7 @@ of an open transaction become visible once it is committed (T8).
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from typing import Any, Final, TypeVar
 
 from raftkafka.group.records import CommittedOffset, OffsetRecord
@@ -29,7 +30,17 @@ in Kafka, the partition still counts as undecided.
 class CommittedOffsets:
     """An *orphan* is an offset of a deleted topic. It is not visible, but its key in the log still needs a tombstone."""
 
-    __slots__ = ("_count", "_held", "_in_transactions", "_offsets", "_on_their_way", "_orphans", "_undecided")
+    __slots__ = (
+        "_count",
+        "_held",
+        "_in_transactions",
+        "_lent",
+        "_offsets",
+        "_on_their_way",
+        "_orphans",
+        "_undecided",
+        "_views",
+    )
 
     def __init__(self) -> None:
         self._offsets: _ByTopic[CommittedOffset] = {}
@@ -39,6 +50,9 @@ class CommittedOffsets:
         self._undecided: _ByTopic[_Held] = {}
         self._in_transactions: dict[int, dict[Place, None]] = {}
         self._held = 0
+        self._views = 0
+        self._lent: set[str] | None = None
+        """The topics whose rows an open view may share. A change copies those rows first."""
 
     def __len__(self) -> int:
         return self._count
@@ -56,15 +70,28 @@ class CommittedOffsets:
         rows = self._offsets.get(topic)
         return None if rows is None else rows.get(partition)
 
-    def copied(self, topics: Iterable[str] | None, *, require_stable: bool) -> _ByTopic[CommittedOffset | None]:
-        """The offsets of these topics, or of all. With `require_stable`, None stands for an undecided one."""
-        offsets = self._offsets
-        names = list(offsets if topics is None else filter(offsets.__contains__, topics))
-        copy: _ByTopic[Any] = dict(zip(names, map(dict.copy, map(offsets.__getitem__, names)), strict=True))
-        if require_stable:
-            for name in self._undecided if topics is None else [each for each in topics if each in self._undecided]:
-                copy.setdefault(name, {}).update(dict.fromkeys(self._undecided[name]))
-        return copy
+    @contextmanager
+    def view(self, topics: Iterable[str] | None, *, require_stable: bool) -> Iterator[_ByTopic[CommittedOffset | None]]:
+        """The offsets of these topics, or of all, which stay as they are now while the view is open.
+
+        With `require_stable`, None stands for an undecided offset.
+        """
+        offsets, undecided = self._offsets, self._undecided
+        view: dict[str, Any] = (
+            offsets.copy() if topics is None else {each: offsets[each] for each in topics if each in offsets}
+        )
+        if require_stable and undecided:
+            for name in undecided if topics is None else [each for each in topics if each in undecided]:
+                view[name] = view.get(name, {}) | dict.fromkeys(undecided[name])
+        self._lent = self._lent or set()
+        self._lent.update(view)
+        self._views += 1
+        try:
+            yield view
+        finally:
+            self._views -= 1
+            if not self._views:
+                self._lent = None
 
     @property
     def places(self) -> list[Place]:
@@ -112,9 +139,13 @@ class CommittedOffsets:
         self._apply(records, self._held)
 
     def _apply(self, records: Iterable[OffsetRecord], number: int) -> None:
-        offsets, undecided, orphans = self._offsets, self._undecided, self._orphans
+        offsets, undecided, orphans, lent = self._offsets, self._undecided, self._orphans, self._lent
         for record in records:
             topic, partition = record.topic, record.partition
+            if lent and topic in lent:
+                lent.remove(topic)
+                if topic in offsets:
+                    offsets[topic] = offsets[topic].copy()
             if undecided:
                 self._supersede(record, number)
             if orphans:

@@ -11,7 +11,7 @@ from raftkafka.group.effects import GroupLimits
 from raftkafka.group.group import Group
 from raftkafka.group.records import OffsetRecord
 from raftkafka.model.ids import GroupId
-from raftkafka.model.slices import pause, sliced
+from raftkafka.model.slices import pause, sliced, sliced_sparsely
 
 
 class GroupTable:
@@ -67,16 +67,19 @@ class GroupTable:
                 pause()
 
     def commit(self, group: Group, records: Sequence[OffsetRecord], producer_id: int = -1) -> None:
-        """Apply committed records. `producer_id` identifies their transaction; -1 if they have none."""
+        """Apply committed records. `producer_id` identifies their transaction; -1 if they have none.
+
+        May pause, but the offsets become visible in one step: here, or when their transaction ends.
+        """
         known = self._topics_of.setdefault(group.group_id, set())
-        for record in records:
+        for record in sliced_sparsely(records):
             if record.topic not in known:
                 known.add(record.topic)
                 self._readers.setdefault(record.topic, {})[group.group_id] = None
         if producer_id < 0:
             group.offsets.apply(*records)
         else:
-            group.offsets.hold(producer_id, records)
+            group.offsets.hold(producer_id, sliced_sparsely(records))
             self._in_transactions.setdefault(producer_id, {})[group.group_id] = None
 
     def end_transaction(self, producer_id: int, *, commits: bool) -> None:

@@ -1,7 +1,7 @@
 """Writes the offsets of one shard, and the tombstones of offsets and groups.
 
-Layer 3. Invariants: no pause lies between the last check of a change and its appends, and a committed change is applied
-to a group in one step. The offsets of a deleted topic end with one record, the topic's tombstone, which precedes every
+Layer 3. Invariants: no pause lies between the last check of a change and its appends, and a committed change becomes
+visible in one step. The offsets of a deleted topic end with one record, the topic's tombstone, which precedes every
 offset of a new topic of that name. Their own tombstones follow later, for compaction, and the next coordinator writes
 those that are missing.
 """
@@ -26,7 +26,7 @@ from raftkafka.model.api.committed_offsets import OffsetDelete, OffsetDeleteResp
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import GroupId
 from raftkafka.model.settings.values import GroupSettings
-from raftkafka.model.slices import sliced
+from raftkafka.model.slices import sliced, sliced_sparsely
 
 _log = logging.getLogger("raftkafka.groups")
 
@@ -76,12 +76,15 @@ class OffsetWriter:
         settle: Settle,
     ) -> None:
         def settled(code: ErrorCode) -> None:
-            group.offsets.settled(records)
             if code is _NONE:
+                # The records count as in flight during the pauses, so the group stays and a deletion covers them.
                 self.commits += len(records)
                 self._groups.commit(group, records, -1 if producer is None else producer[0])
-            elif group.is_nothing and not group.membership.generation:
-                self._groups.forget(group)  # the commit that was to create it has failed
+                group.offsets.settled(sliced_sparsely(records))
+            else:
+                group.offsets.settled(records)
+                if group.is_nothing and not group.membership.generation:
+                    self._groups.forget(group)  # the commit that was to create it has failed
             settle(code)
 
         group.offsets.appended(records)

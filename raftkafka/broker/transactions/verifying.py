@@ -18,7 +18,7 @@ from raftkafka.model.api.transactions import AddPartitionsToTxn, AddPartitionsTo
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
 from raftkafka.model.ids import NodeId, ProducerId
-from raftkafka.model.slices import sliced_rows
+from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.ports.peer import Peers, PeerUnavailableError
 from raftkafka.transaction.transaction import Place, by_topic
 
@@ -51,8 +51,8 @@ class Verifier:
         """NONE once the producer, given by its id and epoch, may write to its transaction in all of `partitions`, which this broker leads.
 
         `adds`: the coordinator adds them to the transaction. After a success the caller appends, and then calls `dismiss`.
+        With several partitions it calls `dismiss` after a failure too.
         """
-        producer_id, epoch = producer
         for _ in range(ATTEMPTS_MAX):
             before = await in_slices(_closed, partitions, producer)
             closed = list(before)
@@ -62,9 +62,8 @@ class Verifier:
                 return ErrorCode.NOT_LEADER_OR_FOLLOWER
             if code is not _NONE:
                 return code if adds and code is _BUSY else _TOLD.get(code, code)
-            if all(each.log.producers.packed.get(producer_id) is was for each, was in before.items()):
-                for each in closed:
-                    each.log.producers.allow(producer_id, epoch)
+            # For one partition, nothing pauses between this and the caller's append.
+            if _allow(before, producer) if len(before) <= 1 else await in_slices(_allow, before, producer):
                 return _NONE
             # A marker arrived meanwhile, so the response may refer to the transaction that just ended.
         return _BUSY if adds else _TOLD[_BUSY]
@@ -102,6 +101,18 @@ def _closed(partitions: Sequence[Partition], producer: tuple[int, int]) -> dict[
         for each in sliced_rows(partitions)
         if not each.log.producers.is_open(*producer)
     }
+
+
+def _allow(before: dict[Partition, object], producer: tuple[int, int]) -> bool:
+    """Let the producer open its transaction. False at the first partition that has changed since `_closed`.
+
+    A marker that arrives during a pause withdraws what its partition was allowed.
+    """
+    for each, was in sliced(before.items()):
+        if each.log.producers.packed.get(producer[0]) is not was:
+            return False
+        each.log.producers.allow(*producer)
+    return True
 
 
 def _request(

@@ -62,3 +62,20 @@ def test_a_consumer_that_wants_stable_offsets_waits_for_the_first_one_too() -> N
         [topic] = group.fetch(OffsetFetchGroup(group_id="g", topics=topics), require_stable=True).topics
         assert [each.error_code for each in topic.partitions] == [ErrorCode.UNSTABLE_OFFSET_COMMIT]
     assert group.fetch(OffsetFetchGroup(group_id="g")).topics == ()
+
+
+def test_open_views_keep_the_offsets_of_their_time() -> None:
+    offsets = CommittedOffsets()
+    offsets.apply(record(1))
+    with offsets.view(None, require_stable=False) as first:
+        offsets.apply(record(2))
+        with offsets.view({"t"}, require_stable=False) as second:
+            offsets.hold(7, [record(3)])
+            with offsets.view(None, require_stable=True) as third:
+                assert third == {"t": {0: None}}
+            offsets.end_transaction(7, commits=True)
+            assert standing(offsets) == 3
+            offsets.apply(OffsetRecord(group_id="g", topic="t", partition=0, value=None))
+            assert second == {"t": {0: record(2).value}}
+        assert first == {"t": {0: record(1).value}}
+    assert standing(offsets) is None
