@@ -58,6 +58,8 @@ class OpenFiles:
         self._limit = max(1, limit)
         self._sizes: OrderedDict[Rests, int] = OrderedDict()
         """The size of each file at its last check. A file that has grown since then stays open."""
+        self._passing: OrderedDict[Rests, None] = OrderedDict()
+        """Those among them that are closed first, once they are idle; see `opened`."""
         self._all_in_use = False
         self._opened_at_limit = 0
         self._told = False
@@ -93,16 +95,18 @@ class OpenFiles:
     def opened(self, file: Rests) -> None:
         """At the limit, most new files are the next to be closed.
 
-        Otherwise a reader that goes round more files than the limit would find none of them open.
+        Otherwise a reader or writer that goes round more files than the limit would find none of them open.
         """
         self._sizes[file] = file.size
         if len(self._sizes) >= self._limit:
             self._opened_at_limit += 1
             if self._opened_at_limit % KEEP_EVERY:
                 self._sizes.move_to_end(file, last=False)
+                self._passing[file] = None
 
     def closed(self, file: Rests) -> None:
         self._sizes.pop(file, None)
+        self._passing.pop(file, None)
         self._all_in_use = False
 
     def hold_began(self) -> None:
@@ -119,13 +123,22 @@ class OpenFiles:
 
     def give_back(self, count: int, *, looks: int | None = None) -> bool:
         """Close up to `count` idle files, oldest first. Return False if none was closed."""
-        sizes, left = self._sizes, count
+        sizes, passing, left = self._sizes, self._passing, count
+        if passing:
+            file = next(iter(passing))
+            if file.is_idle:
+                del passing[file], sizes[file]
+                file.rest()
+                left -= 1
+            else:
+                passing.move_to_end(file)
         # At most two passes: the first may only find that a file has grown since it was opened.
         for _ in range(min(2 * len(sizes), LOOKS * count) if looks is None else looks):
             if not left or not sizes:
                 break
             file, size = sizes.popitem(last=False)
             if file.is_idle and file.size == size:
+                passing.pop(file, None)
                 file.rest()
                 left -= 1
             else:

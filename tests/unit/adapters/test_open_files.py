@@ -91,6 +91,7 @@ async def test_what_no_sync_has_covered_keeps_its_descriptor(tmp_path):
 
 async def test_a_file_that_was_replaced_while_it_rested_is_not_taken_for_itself(disk, tmp_path):
     files = await made(disk, tmp_path, 6)
+    disk.open_files.give_back(4)
     for number, why in ((0, "another file"), (1, "No such file")):
         (tmp_path / str(number)).rename(tmp_path / "elsewhere")
         if number == 0:
@@ -160,6 +161,23 @@ async def test_a_reader_that_goes_round_too_many_files_finds_most_of_them_open(t
         for file in files[:10]:
             file.read(0, 1)
         assert not reopened, "a small set of files comes to stay open"
+        for file in files:
+            file.close()
+    finally:
+        disk.close()
+
+
+async def test_a_writer_that_goes_round_too_many_files_finds_most_of_them_open(tmp_path, monkeypatch):
+    disk = OsDisk(files_max=90)
+    try:
+        files = await made(disk, tmp_path, 120)
+        reopened, note = [], disk.open_files.opened
+        monkeypatch.setattr(disk.open_files, "opened", lambda file: (reopened.append(file), note(file)))
+        for at in [*range(0, len(files), 4)] * 3:
+            for file in files[at : at + 4]:
+                file.append([b"x"])
+            await disk.sync(files[at : at + 4])
+        assert len(reopened) < 3 * len(files) // 2
         for file in files:
             file.close()
     finally:
