@@ -26,14 +26,19 @@ class Extent(NamedTuple):
 
 async def extents(context: Context, topics: Iterable[TopicMetadata]) -> dict[TopicPartition, Extent]:
     """Return each partition's range, omitting those without a leader or whose leader does not respond in time."""
-    by_leader: dict[int, list[TopicPartition]] = {}
-    for topic in topics:
-        for each in topic.partitions:
-            if each.leader_id != NO_NODE:
-                by_leader.setdefault(each.leader_id, []).append(TopicPartition(topic.name, each.partition))
+    by_leader = await in_slices(_by_leader, topics)
     # One unresponsive leader must not hide the others' results.
     parts = await asyncio.gather(*(_of(context, each) for _, each in sorted(by_leader.items())))
     return {partition: extent for part in parts for partition, extent in part.items()}
+
+
+def _by_leader(topics: Iterable[TopicMetadata]) -> dict[int, list[TopicPartition]]:
+    by_leader: dict[int, list[TopicPartition]] = {}
+    for topic in sliced(topics):
+        for each in sliced(topic.partitions):
+            if each.leader_id != NO_NODE:
+                by_leader.setdefault(each.leader_id, []).append(TopicPartition(topic.name, each.partition))
+    return by_leader
 
 
 async def _of(context: Context, partitions: list[TopicPartition]) -> dict[TopicPartition, Extent]:

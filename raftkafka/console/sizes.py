@@ -52,10 +52,14 @@ async def broker_sizes(context: Context) -> dict[NodeId, int]:
 
 
 async def replica_sizes(context: Context, topics: Iterable[str]) -> Sizes:
+    return await in_slices(_sizes, await log_dirs(context, topics=topics))
+
+
+def _sizes(by_broker: dict[NodeId, tuple[DescribedLogDir, ...]]) -> Sizes:
     found: Sizes = {}
-    for broker, dirs in (await log_dirs(context, topics=topics)).items():
+    for broker, dirs in by_broker.items():
         for each in dirs:
-            for partition in each.partitions:
+            for partition in sliced(each.partitions):
                 key = TopicPartition(partition.topic, partition.partition)
                 found.setdefault(key, {})[broker] = partition.size_bytes
     return found

@@ -79,7 +79,7 @@ class CallerView(Protocol):
         ...
 
     def cluster(self) -> ClusterFigures:
-        """Needs DESCRIBE on the cluster, like the metrics with the same figures."""
+        """Needs DESCRIBE on the cluster, like the metrics with the same figures. May pause."""
         ...
 
     def traffic(self) -> Traffic:

@@ -36,6 +36,7 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
+from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.model.topics import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from raftkafka.ports.caller_view import BrokerFigures, Changed, ClusterFigures, Traffic
 
@@ -139,9 +140,9 @@ class View:
         leaders: Counter[NodeId] = Counter()
         replicas: Counter[NodeId] = Counter()
         under_replicated = under_min_isr = 0
-        for topic in image.topics.values():
+        for topic in sliced(image.topics.values()):
             rules = Rules.of(topic.configs, image.defaults)
-            for partition in topic.partitions:
+            for partition in sliced_rows(topic.partitions):
                 leaders[partition.leader] += 1
                 replicas.update(partition.replicas)
                 # As in Kafka, replicas that a reassignment is still adding do not count as missing.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from asyncio.tasks import sleep
 from collections.abc import Iterable, Sequence
+from typing import Final
 
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.admin.group_descriptions import GroupDescription, MemberDescription
@@ -11,6 +12,8 @@ from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
+
+_ROWS_PER_TURN: Final = 1_000
 
 
 @frozen
@@ -59,22 +62,24 @@ async def report(admin: Admin, groups: Iterable[GroupDescription]) -> list[Group
         for each in groups
     }
     everything = {each.group_id: sorted({*committed[each.group_id], *owners[each.group_id]}) for each in groups}
+    await sleep(0)
     ends = await log_ends(admin, {each for mine in everything.values() for each in mine})
-    return [
-        GroupReport(
-            group=group,
-            partitions=tuple(
+    reports = []
+    for group in groups:
+        rows: list[PartitionReport] = []
+        for each in everything[group.group_id]:
+            rows.append(
                 PartitionReport(
                     partition=each,
                     current_offset=place.offset if (place := committed[group.group_id].get(each)) else None,
                     log_end_offset=ends.get(each),
                     member=owners[group.group_id].get(each),
                 )
-                for each in everything[group.group_id]
-            ),
-        )
-        for group in groups
-    ]
+            )
+            if not len(rows) % _ROWS_PER_TURN:
+                await sleep(0)
+        reports.append(GroupReport(group=group, partitions=tuple(rows)))
+    return reports
 
 
 async def log_ends(admin: Admin, partitions: Iterable[TopicPartition]) -> dict[TopicPartition, int]:
@@ -82,7 +87,9 @@ async def log_ends(admin: Admin, partitions: Iterable[TopicPartition]) -> dict[T
     wanted = sorted(partitions)
     if not wanted:
         return {}
+    await sleep(0)  # as in `report`
     known = {topic.name: topic for topic in await admin.known_topics({each.topic for each in wanted})}
+    await sleep(0)
     led = {
         TopicPartition(name, each.partition)
         for name, topic in known.items()
@@ -90,6 +97,6 @@ async def log_ends(admin: Admin, partitions: Iterable[TopicPartition]) -> dict[T
         if each.leader_id >= 0
     }
     targets = {each: LATEST for each in wanted if each in led}
-    await sleep(0)  # as in `report`
+    await sleep(0)
     found = await admin.list_offsets(targets)
     return {each: int(answer.offset) for each, answer in found.items()}

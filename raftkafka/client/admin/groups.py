@@ -12,6 +12,7 @@ from typing import Final, TypeVar
 
 from raftkafka.client.admin.every_broker import ask_every_broker
 from raftkafka.client.admin.group_descriptions import GroupDescription, described
+from raftkafka.client.admin.many import ask_each
 from raftkafka.client.admin.offset_resets import Bounds, OffsetReset, target, timestamps_of
 from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.router import Router
@@ -64,7 +65,7 @@ class Groups:
     async def describe_consumer_groups(
         self, group_ids: Iterable[str], *, include_history: bool = False
     ) -> list[GroupDescription]:
-        return list(await asyncio.gather(*(self._describe(each, include_history) for each in group_ids)))
+        return await ask_each(lambda each: self._describe(each, include_history), group_ids)
 
     async def _describe(self, group_id: str, include_history: bool) -> GroupDescription:
         request = DescribeGroups(groups=(GroupId(group_id),), include_history=include_history)

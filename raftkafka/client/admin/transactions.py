@@ -10,6 +10,7 @@ from random import Random
 from typing import Final, TypeVar
 
 from raftkafka.client.admin.every_broker import ask_every_broker
+from raftkafka.client.admin.many import ask_each
 from raftkafka.client.admin.transaction_types import (
     AbortTransactionSpec,
     FencedProducer,
@@ -103,7 +104,7 @@ class Transactions:
 
     async def describe(self, transactional_ids: Iterable[str]) -> dict[str, TransactionDescription]:
         names = list(dict.fromkeys(transactional_ids))
-        found = await asyncio.gather(*(self._describe(name) for name in names))
+        found = await ask_each(self._describe, names)
         return dict(zip(names, found, strict=True))
 
     async def _describe(self, transactional_id: str) -> TransactionDescription:

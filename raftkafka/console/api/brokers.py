@@ -6,6 +6,7 @@ import asyncio
 from http import HTTPStatus
 from typing import Annotated, Final
 
+from raftkafka.broker.turns import in_slices
 from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.console.api.cluster import GLANCE_S, brokers_of, quorum_of
 from raftkafka.console.api.config_values import ConfigValue, config_values
@@ -43,7 +44,7 @@ class BrokerDescription:
 
 async def get_broker(call: Call[NoQuery, None]) -> BrokerDescription:
     context, node_id = call.context, NodeId(call.path["broker"])
-    figures = context.broker.view.cluster()
+    figures = await in_slices(context.broker.view.cluster)
     if all(each.node_id != node_id for each in figures.brokers):
         code = ErrorCode.BROKER_ID_NOT_REGISTERED.name
         raise HttpError(HTTPStatus.NOT_FOUND, code, f"there is no broker {node_id}")

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from functools import partial
 from typing import Annotated, Final, Literal
 
+from raftkafka.broker.turns import in_slices
 from raftkafka.console.api.routes import Call, NoQuery, Route
 from raftkafka.console.api.schema import Says
 from raftkafka.console.context import Context, or_none
@@ -74,7 +75,7 @@ class Cluster:
 
 async def get_cluster(call: Call[NoQuery, None]) -> Cluster:
     context = call.context
-    figures = context.broker.view.cluster()
+    figures = await in_slices(context.broker.view.cluster)
     context.throughput.look(partial(log_sizes, context))
     quorum, groups, sizes = await asyncio.gather(quorum_of(context), _groups(context), broker_sizes(context))
     leader = figures.leader_id
