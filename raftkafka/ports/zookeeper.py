@@ -81,5 +81,5 @@ class ZooKeeperService(Protocol):
     def status(self) -> TreeStatus: ...
 
     def sessions(self) -> tuple[SessionStatus, ...]:
-        """For `dump`, `wchc` and `wchp`."""
+        """For `dump`, `wchc` and `wchp`. May pause."""
         ...

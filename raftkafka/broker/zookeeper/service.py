@@ -196,12 +196,12 @@ class ZooKeeperService:
                 SessionStatus(
                     session_id=session_id,
                     timeout_ms=session.timeout_ms,
-                    ephemerals=tuple(tree.ephemerals_of(session_id)),
+                    ephemerals=tuple(sliced(tree.ephemerals_of(session_id))),
                     watches=self._watches.paths_of(client.link)
                     if (client := self._clients.by_id.get(session_id)) is not None
                     else (),
                 )
-                for session_id, session in tree.sessions.items()
+                for session_id, session in sliced(tree.sessions.items())
             ]
         )
 

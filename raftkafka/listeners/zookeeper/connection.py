@@ -4,6 +4,9 @@ Layer 4. Invariants: replies are sent in request order, and events and replies i
 delivers them. A request that is not a write starts only after all earlier ones are answered, so it sees their effects
 and no reply is older than a preceding event. Pending requests, received bytes and unsent bytes are bounded. A failure
 affects only its own connection.
+
+Parsing and dispatching are one job of `broker.turns`, which a read only wakes. The job may pause within a request, and
+the connection may receive, send or close meanwhile.
 """
 
 from __future__ import annotations
@@ -16,6 +19,7 @@ from functools import partial
 from typing import Final, cast
 
 from raftkafka.broker.access.audit import Refusals, visitor
+from raftkafka.broker.turns import turns
 from raftkafka.listeners.held_bytes import LIGHT_BYTES, HeldBytes
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.listeners.receive_ring import ReceiveRing
@@ -24,6 +28,7 @@ from raftkafka.model.context import ANONYMOUS
 from raftkafka.model.errors import LoginRefusedError, ProtocolError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.hosts import host_of
+from raftkafka.model.slices import pause
 from raftkafka.model.zookeeper.errors import ZkErrorCode
 from raftkafka.model.zookeeper.events import WatchedEvent
 from raftkafka.model.zookeeper.ops import Create, Delete, ErrorResult, Multi, MultiResult, SetAcl, SetData
@@ -43,9 +48,6 @@ _LOG: Final = logging.getLogger("raftkafka.zookeeper")
 LISTENER: Final = "ZOOKEEPER"
 RING_BYTES: Final = 64 << 10
 """A larger frame gets a temporary buffer of its own."""
-REQUESTS_PER_TURN: Final = 256
-TURN_S: Final = 0.005
-"""A connection yields to the others after this long, because the client controls how expensive its requests are."""
 OUTSTANDING_MAX: Final = 256
 OUTSTANDING_MAX_BYTES: Final = 4 << 20
 """Limits on unanswered writes and their size. Above them, the connection accepts no further request."""
@@ -118,7 +120,9 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         self._closing = False
         self._ending = False  # closes at the end of the turn and accepts no more requests
         self._turn_scheduled = False
-        self._in_turn = False
+        self._has_ended = False  # the client sends no more
+        self._turns = turns()
+        self._job = self._turns.job()
         self._timer: asyncio.TimerHandle | None = None
         self._heard_s = self._loop.time()
         self._traffic = Traffic()
@@ -171,10 +175,23 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         self._heard_s = self._loop.time()
         if self._session_id:
             self._around.service.heard(self)
-        if not self._stalled:
-            self._take()
+        if not self._ring.writable():
+            self._set_stalled(True)
+        self._wake()
         if self._ring.unread_bytes >= LIGHT_BYTES:
             self._report_held()
+
+    def eof_received(self) -> bool:
+        """Stay open until the job has seen what came before, as `echo ruok | nc` expects."""
+        if self._around.principal_of is not None:
+            # TLS closes when this returns, so a four-letter word cannot wait for the job.
+            if not self._session.opened:
+                self._serve()
+            self._flush()
+            return False
+        self._has_ended = True
+        self._wake()
+        return True
 
     def pause_writing(self) -> None:
         self._writing_paused = True
@@ -266,6 +283,9 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
 
     # Requests
 
+    def _is_over(self) -> bool:
+        return self._closing or self._ending
+
     def _full(self) -> bool:
         return (
             self._connecting
@@ -276,71 +296,66 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
             or self._out_bytes >= UNSENT_HIGH_BYTES
         )
 
-    def _take(self) -> None:
-        """Dispatch received requests within the limits, send ready replies, and pause or resume reading."""
-        stalled, left = False, REQUESTS_PER_TURN
-        until_s = self._loop.time() + TURN_S
-        ring = self._ring
-        self._in_turn = True
+    def _wake(self) -> None:
+        self._turns.wake(self._job, self._serve)
+
+    def _serve(self) -> None:
         try:
-            while ring.unread_bytes and not self._closing and not self._ending:
-                late = left < REQUESTS_PER_TURN and self._loop.time() > until_s  # at least one request per turn
-                if left <= 0 or late or self._full():
-                    stalled = True
-                    break
-                try:
-                    received = self._session.receive(ring.unread(), limit=1)
-                except ProtocolError as error:
-                    self._refuse(error)
-                    return
-                if received.consumed:
-                    ring.consume(received.consumed)
-                elif received.needed:
+            self._take()
+        except ProtocolError as error:
+            self._refuse(error)
+        except Exception:  # noqa: BLE001 - log a bug and close only this connection
+            self._on_bug("request")
+        self._set_stalled(self._ring.unread_bytes > 0 and self._full())
+        # Pending writes do not keep the connection of a client that has left.
+        if self._has_ended and not self._stalled and (self._changes_only or not self._slots):
+            self._end()
+
+    def _take(self) -> None:
+        """Dispatch received requests within the limits."""
+        ring = self._ring
+        while ring.unread_bytes and not self._is_over() and not self._full():
+            received = self._session.receive(ring.unread(), limit=1)  # copies the frame before it may pause
+            if self._is_over():
+                return
+            if not received.consumed:
+                if received.needed:
                     ring.reserve(received.needed)
-                if received.opening is not None:
-                    self._open(received.opening)
-                for incoming in received.requests:
-                    left -= 1
-                    self._received()
-                    self._begin(incoming)
-                if not received.consumed:
-                    break
-        finally:
-            self._in_turn = False
-        self._finish_turn()
-        if stalled or self._stalled:
-            self._set_stalled(stalled)
+                return
+            ring.consume(received.consumed)
+            if received.opening is not None:
+                self._open(received.opening)
+            for incoming in received.requests:
+                self._received()
+                self._begin(incoming)
+            if ring.unread_bytes:
+                pause()
 
     def _set_stalled(self, stalled: bool) -> None:
-        if self._closing or self._transport is None:
+        if stalled == self._stalled or self._is_over() or self._transport is None:
             return
-        if stalled != self._stalled:
-            self._stalled = stalled
-            if stalled:
-                self._transport.pause_reading()
-            else:
-                self._transport.resume_reading()
-        if stalled and not self._full():
-            self._schedule_turn()
+        self._stalled = stalled
+        if stalled:
+            self._transport.pause_reading()
+        else:
+            self._transport.resume_reading()
+
+    def _take_more(self) -> None:
+        if (self._stalled or self._has_ended) and not self._full():
+            self._wake()
 
     def _schedule_turn(self) -> None:
-        if not self._turn_scheduled and not self._in_turn and not self._closing:
+        if not self._turn_scheduled and not self._closing:
             self._turn_scheduled = True
             self._loop.call_soon(self._turn)
 
     def _turn(self) -> None:
         self._turn_scheduled = False
-        if self._closing:
-            return
-        self._finish_turn()
-        if self._stalled and not self._full():
-            self._take()
-
-    def _finish_turn(self) -> None:
         if self._ending:
             self.close()
-        else:
+        elif not self._closing:
             self._flush()
+            self._take_more()
 
     def _end(self) -> None:
         self._ending = True
@@ -446,12 +461,14 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
     # Replies
 
     def _answered(self, slot: _Slot, reply: Reply) -> None:
-        if self._closing or self._ending or slot.frame is not None:
+        if self._is_over() or slot.frame is not None:
             return
         try:
-            slot.frame = self._session.encode_reply(slot.incoming, reply)
+            slot.frame = self._session.encode_reply(slot.incoming, reply)  # may pause; later events wait in the service
         except Exception:  # noqa: BLE001 - a reply that cannot be encoded is also our bug
             self._on_bug(name_of(slot.incoming.op_code))
+            return
+        if self._is_over():
             return
         self._answered_s = now = self._loop.time()
         seconds = now - slot.begun_s
@@ -470,6 +487,7 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         elif not slots and self._waiting is not None:
             waiting, self._waiting = self._waiting, None
             self._begin(waiting)
+        self._take_more()
 
     def _received(self) -> None:
         self._traffic.received += 1

@@ -20,6 +20,8 @@ from raftkafka.listeners.zookeeper.traffic import Traffic
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.validate import is_loopback
 from raftkafka.model.settings.values import Listener
+from raftkafka.model.slices import sliced
+from raftkafka.model.zookeeper.status import ConnectionStatus
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.probe import Probe, ZooKeeperStatistics
 from raftkafka.ports.tls import Tls
@@ -147,7 +149,10 @@ class ZooKeeperServer:
             return reports.mntr(tree, traffic, connections=connections, uptime_ms=self._uptime_ms())
         if word is Word.ISRO:
             return reports.isro(tree, writable=self.writable)
-        return reports.stat(tree, traffic, [each.status() for each in self._socket])
+        return reports.stat(tree, traffic, self._statuses())
+
+    def _statuses(self) -> list[ConnectionStatus]:
+        return [each.status() for each in sliced(tuple(self._socket))]
 
     def _reset(self) -> str:
         self._traffic.reset()
@@ -167,7 +172,7 @@ _ANSWERS: Final[dict[Word, Callable[[ZooKeeperServer], str]]] = {
     Word.MNTR: lambda server: server._tree_word(Word.MNTR),
     Word.ISRO: lambda server: server._tree_word(Word.ISRO),
     Word.STAT: lambda server: server._tree_word(Word.STAT),
-    Word.CONS: lambda server: reports.cons([each.status() for each in server._socket]),
+    Word.CONS: lambda server: reports.cons(server._statuses()),
     Word.DUMP: lambda server: reports.dump(server._service.sessions()),
     Word.WCHS: lambda server: reports.wchs(server._service.status()),
     Word.WCHC: lambda server: reports.wchc(server._service.sessions()),

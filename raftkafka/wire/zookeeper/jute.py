@@ -13,6 +13,7 @@ from collections.abc import Callable, Sequence
 from typing import Final, TypeVar
 
 from raftkafka.model.errors import ProtocolError
+from raftkafka.model.slices import sliced_sparsely
 
 INT32: Final = struct.Struct(">i")
 INT64: Final = struct.Struct(">q")
@@ -100,7 +101,7 @@ class Reader:
         count = self.int32()
         if count < -1 or count * element_min_bytes > self.left:
             raise MarshallingError(f"a vector of {count} elements in a record with {self.left} bytes left")
-        return tuple([element(self) for _ in range(count)])
+        return tuple([element(self) for _ in sliced_sparsely(range(count))])
 
     def strings(self) -> tuple[str, ...]:
         return self.vector(Reader.string, element_min_bytes=4)
@@ -120,7 +121,7 @@ def string(value: str) -> bytes:
 
 
 def vector(values: Sequence[_T], element: Callable[[_T], bytes]) -> bytes:
-    return INT32.pack(len(values)) + b"".join([element(value) for value in values])
+    return INT32.pack(len(values)) + b"".join([element(value) for value in sliced_sparsely(values)])
 
 
 def strings(values: Sequence[str]) -> bytes:

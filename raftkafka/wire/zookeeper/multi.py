@@ -9,6 +9,7 @@ import struct
 from collections.abc import Callable
 from typing import Any, Final
 
+from raftkafka.model.slices import pause, sliced_rows
 from raftkafka.model.zookeeper.errors import ZkErrorCode
 from raftkafka.model.zookeeper.ops import (
     Check,
@@ -38,7 +39,7 @@ from raftkafka.wire.zookeeper.op_codes import ERROR_RESULT, OpCode
 from raftkafka.wire.zookeeper.rows import Row
 
 OPERATIONS_MAX: Final = 5_000
-"""Maximum operations in a multi or multiRead. Each runs in one loop iteration, and a multi does so on every node."""
+"""Maximum operations in a multi or multiRead. A multi is atomic, so later changes wait for it on every node."""
 
 _HEADER: Final = struct.Struct(">i?i")
 _END: Final = _HEADER.pack(-1, True, -1)
@@ -98,6 +99,7 @@ def _read_all(reader: Reader, known: dict[int, _Reading]) -> tuple[Any, ...]:
         if len(found) == OPERATIONS_MAX:
             raise TooManyError(f"more than {OPERATIONS_MAX} operations in one multi")
         found.append(known[code](reader))
+        pause()
 
 
 def _change_code(operation: SingleOp) -> tuple[int, bytes]:
@@ -138,7 +140,7 @@ def _write_operations(coded: list[tuple[int, bytes]]) -> bytes:
 
 def _write_results(answer: MultiResult | MultiReadResult) -> bytes:
     parts: list[bytes] = []
-    for result in answer.results:
+    for result in sliced_rows(answer.results):
         if isinstance(result, ErrorResult):
             parts.append(_HEADER.pack(ERROR_RESULT, False, result.code) + INT32.pack(result.code))
         else:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Final
 
+from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper.status import ConnectionStatus, SessionStatus, TrafficStatus, TreeStatus
 
 VERSION: Final = "3.8.4-raftkafka"
@@ -37,7 +38,7 @@ def srvr(tree: TreeStatus, traffic: TrafficStatus, *, connections: int) -> str:
 def stat(tree: TreeStatus, traffic: TrafficStatus, connections: Sequence[ConnectionStatus]) -> str:
     if not tree.serving:
         return NOT_SERVING
-    clients = "".join([f"{_connection(each, brief=True)}\n" for each in connections])
+    clients = _lines(_connection(each, brief=True) for each in connections)
     return f"Zookeeper version: {FULL_VERSION}\nClients:\n{clients}\n{_server(tree, traffic, connections=len(connections))}"
 
 
@@ -88,7 +89,7 @@ def envi(values: Iterable[tuple[str, object]]) -> str:
 
 
 def cons(connections: Sequence[ConnectionStatus]) -> str:
-    return "".join([f"{_connection(each, brief=False)}\n" for each in connections]) + "\n"
+    return _lines(_connection(each, brief=False) for each in connections) + "\n"
 
 
 def dump(sessions: Sequence[SessionStatus]) -> str:
@@ -97,13 +98,13 @@ def dump(sessions: Sequence[SessionStatus]) -> str:
         (
             "SessionTracker dump:",
             f"Global Sessions({len(sessions)}):",
-            *(f"{_hex(each.session_id)}\t{each.timeout_ms}ms" for each in sessions),
+            *(f"{_hex(each.session_id)}\t{each.timeout_ms}ms" for each in sliced(sessions)),
             "ephemeral nodes dump:",
             f"Sessions with Ephemerals ({len(owners)}):",
             *(
                 line
                 for each in owners
-                for line in (f"{_hex(each.session_id)}:", *(f"\t{_line(path)}" for path in each.ephemerals))
+                for line in (f"{_hex(each.session_id)}:", *(f"\t{_line(path)}" for path in sliced(each.ephemerals)))
             ),
         )
     )
@@ -118,14 +119,14 @@ def wchc(sessions: Sequence[SessionStatus]) -> str:
         line
         for each in sessions
         if each.watches
-        for line in (_hex(each.session_id), *(f"\t{_line(path)}" for path in each.watches))
+        for line in (_hex(each.session_id), *(f"\t{_line(path)}" for path in sliced(each.watches)))
     )
 
 
 def wchp(sessions: Sequence[SessionStatus]) -> str:
     by_path: dict[str, list[int]] = {}
     for each in sessions:
-        for path in each.watches:
+        for path in sliced(each.watches):
             by_path.setdefault(path, []).append(each.session_id)
     return _lines(
         line
@@ -176,4 +177,4 @@ def _line(path: str) -> str:
 
 
 def _lines(lines: Iterable[str]) -> str:
-    return "".join([f"{line}\n" for line in lines])
+    return "".join([f"{line}\n" for line in sliced(lines)])

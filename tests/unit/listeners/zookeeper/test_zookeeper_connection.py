@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import struct
+from itertools import count as numbers
 
 import pytest
 
+from raftkafka.broker.turns import Turns
 from raftkafka.listeners.zookeeper import connection as module
 from raftkafka.model.zookeeper.errors import ZkErrorCode
 from raftkafka.model.zookeeper.events import EventType, WatchedEvent
@@ -30,6 +32,13 @@ from raftkafka.wire.zookeeper.session import FRAME_MAX_BYTES
 
 def create(path: str, data: bytes = b"") -> Create:
     return Create(path=path, data=data, acl=())
+
+
+@pytest.fixture
+def pausing(monkeypatch):
+    """A scheduler that pauses at every mark."""
+    scheduler = Turns(now=numbers().__next__)
+    monkeypatch.setattr(module, "turns", lambda: scheduler)
 
 
 async def test_requests_are_answered_in_their_order(port, service):
@@ -320,22 +329,45 @@ async def test_who_does_not_read_his_answers_gets_no_more_of_them(port, service,
     assert await client.answers(asked) == [SyncResult(path=path)] * asked
 
 
-async def test_requests_that_cost_much_hold_up_nobody_else(port, service, monkeypatch):
+@pytest.mark.usefixtures("pausing")
+async def test_requests_that_cost_much_hold_up_nobody_else(port, service):
     await port.start()
     costly, other = await port.connect(), await port.connect()
-    monkeypatch.setattr(module, "TURN_S", 0.0)  # every request exceeds the time limit of a turn
 
     def answer(request: GetData) -> Reply:
         return Reply(answer=ErrorResult(code=ZkErrorCode.NONODE))
 
     service.answers[GetData] = answer
-    asked = 200  # below the request limit of a turn
+    asked = 200
     costly.send(*(GetData(path="/costly") for _ in range(asked)))
     other.send(Ping())
     assert await other.answers(1) == [Done()]
     before = service.asked.index(Ping())
     assert before < asked - 1
     assert len(await costly.answers(asked)) == asked
+
+
+@pytest.mark.usefixtures("pausing")
+async def test_a_multi_that_is_being_decoded_is_overtaken_only_by_other_connections(port, service, until):
+    await port.start()
+    costly, other = await port.connect(), await port.connect()
+    service.answers[Multi] = lambda request: Reply(answer=ErrorResult(code=ZkErrorCode.NONODE))
+    multi = Multi(operations=tuple(create(f"/{number}") for number in range(500)))
+    behind = create("/behind", bytes(2 * module.RING_BYTES))  # fills the ring during the pauses
+    costly.send(multi, behind)
+    await until(lambda: service.heard_count)
+    other.send(Ping())
+    await costly.answers(2)
+    assert service.asked == [Ping(), multi, behind]
+
+
+@pytest.mark.usefixtures("pausing")
+async def test_a_client_that_has_ended_its_sending_still_gets_its_report(port):
+    await port.start()
+    client = await port.connect(raw=True)
+    client.writer.write(b"wchp")
+    client.writer.write_eof()
+    assert await client.reader.read() == b"/a\n\t0x77\n/b\n\t0x77\n"
 
 
 async def test_a_bug_behind_the_port_costs_one_connection(port, service, caplog):
