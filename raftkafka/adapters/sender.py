@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -21,6 +22,9 @@ try:
     _IS_USABLE = IS_COMPILED
 except ImportError:  # not compiled for this interpreter or system
     _IS_USABLE = False
+
+_ERRORS_OF_FILES: Final = frozenset({errno.EIO, errno.EINVAL, errno.EBADF, errno.ESTALE})
+"""These errors of `sendfile` do not mean that the client has left, so an operator must see them."""
 
 
 class WorkerSending:
@@ -48,9 +52,11 @@ class WorkerSending:
         self._progress(unsent_bytes, failure)
 
     def _failure(self, error: int, at: int) -> Exception:
+        region = [part for part in self._parts if len(part)][at]
+        if isinstance(region, FileRegion) and error in _ERRORS_OF_FILES:
+            return StorageError(f"cannot send from {region.path}: {os.strerror(error)}")
         if error not in (_sender.TRUNCATED, _sender.DAMAGED):
             return OSError(error, os.strerror(error))
-        region = [part for part in self._parts if len(part)][at]
         assert isinstance(region, FileRegion)
         what = "truncated" if error == _sender.TRUNCATED else "damaged"
         return StorageError(f"{region.path} was {what} before its records were sent")

@@ -18,6 +18,7 @@ from raftkafka.adapters.sender import SENDER
 from raftkafka.adapters.workers import THREADS_MAX, workers
 from raftkafka.broker.fetch.memory import FetchMemory, Reservation
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
+from raftkafka.model.errors import StorageError
 from raftkafka.model.file_region import TRUSTED_S, FileRegion
 from raftkafka.model.record_pieces import RecordPieces
 from raftkafka.record.build import encode_values
@@ -260,3 +261,20 @@ async def test_the_sender_refuses_what_is_neither_a_buffer_nor_a_region():
         with pytest.raises(AttributeError):
             SENDER(one.fileno(), [b"a", "b"], print)
         assert descriptors() == before
+
+
+async def test_an_error_of_the_file_is_reported_with_its_path(tmp_path):
+    disk, ended = OsDisk(), asyncio.get_running_loop().create_future()
+    scene = Scene(disk, tmp_path / "unreadable.log")
+    region = scene.region(0, 1)
+    with open(scene.path, "ab") as only_writes:
+        os.dup2(only_writes.fileno(), region.descriptor)
+    ours, theirs = socket.socketpair()
+    with ours, theirs:
+        ours.setblocking(False)
+        SENDER(ours.fileno(), [region], lambda _, failure: ended.set_result(failure))
+        failure = await ended
+    scene.file.close()
+    disk.close()
+    assert isinstance(failure, StorageError)
+    assert str(scene.path) in str(failure)
