@@ -7,6 +7,7 @@ under `log.flush.policy=group` means synced on every in-sync replica (I1).
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from operator import attrgetter
 from typing import Final
 
 from raftkafka.broker.handlers.checked_rows import CheckedPartition
@@ -22,10 +23,14 @@ from raftkafka.model.api.produce import Produce, ProducePartition, ProducePartit
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import TopicIdPartition
-from raftkafka.model.slices import FEW_ROWS, sliced, sliced_rows
+from raftkafka.model.slices import FEW_ROWS, pause, sliced_rows
 from raftkafka.ports.clock import Clock
 
 ALL: Final = -1
+STEP_BYTES: Final = 1 << 20
+"""The most that is appended between two marks, unless one row is larger."""
+
+_RECORDS_OF: Final = attrgetter("records")
 
 
 class ProduceHandler:
@@ -60,12 +65,15 @@ class ProduceHandler:
             )
         responses: list[ProducePartitionResponse] = []
         rows = request.partitions
-        if len(rows) <= FEW_ROWS:
+        if len(rows) < 2:
             pending = self._append(rows, acks == ALL, responses, None)
         else:
             pending = None
-            for at in sliced(range(0, len(rows), FEW_ROWS)):
-                pending = self._append(rows[at : at + FEW_ROWS], acks == ALL, responses, pending)
+            step = max(1, min(FEW_ROWS, STEP_BYTES // (max(map(len, map(_RECORDS_OF, rows))) or 1)))
+            for at in range(0, len(rows), step):
+                pending = self._append(rows[at : at + step], acks == ALL, responses, pending)
+                if step < len(rows):
+                    pause()
         if not acks:
             context.unanswered = next((each.error_code for each in responses if each.error_code), ErrorCode.NONE)
             return None

@@ -297,6 +297,18 @@ async def test_the_fate_of_a_batch_during_a_pause_reaches_the_response(world, sh
     assert len(marks) > 3
 
 
+async def test_a_few_large_batches_are_appended_one_at_a_time(world, shared):
+    key, ends = shared.topic_partition, []
+    batches = [memoryview(bytearray(encode_values([bytes(900_000)], timestamp_ms=5))) for _ in range(3)]
+    rows = [ProducePartition(topic_id=key.topic_id, partition=key.partition, records=each) for each in batches]
+    handler = ProduceHandler(replicas=world.replicas, store=world.store, clock=world.clock, has_lease=lambda: True)
+    context = contextvars.copy_context()
+    context.run(PAUSE.set, lambda: ends.append(shared.log.log_end_offset))
+    request = Produce(acks=1, timeout_ms=1_000, partitions=tuple(rows))
+    context.run(handler, RequestContext(listener="", client_address=""), request)
+    assert ends == [1, 2, 3]
+
+
 async def test_each_waiting_request_times_out_at_its_own_deadline(world, shared):
     loop, ended = asyncio.get_running_loop(), {}
     began = loop.time()
