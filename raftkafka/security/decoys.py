@@ -13,7 +13,7 @@ import math
 import re
 import string
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Final, NamedTuple
 
 from raftkafka.model.rights import ITERATIONS_MIN, CredentialKey, ScramCredential, ScramMechanism
@@ -69,18 +69,38 @@ class Decoys:
         self.cover = cover
         self._profiles: dict[str, _Profile] = {}
         self._counts: Counter[_Profile] = Counter()
+        self._changed: set[str] = set()
         self.follow(credentials)
 
     def follow(self, credentials: Mapping[CredentialKey, ScramCredential]) -> None:
-        """Switch to other credentials. Only the users that differ are profiled again."""
+        """Switch to other credentials, and finish any `catch_up` that has paused."""
+        self.note(credentials)
+        self.catch_up(lambda: None)
+
+    def note(self, credentials: Mapping[CredentialKey, ScramCredential]) -> None:
+        """The first half of `follow`. The decoys are outdated while `is_behind`."""
         before, self.credentials = self.credentials, credentials
-        differ = [key for key, _ in before.items() ^ credentials.items()] if before else credentials
-        for user in {key.user for key in differ}:
+        if before is not credentials:
+            get = before.get
+            replaced = [key for key, new in credentials.items() if get(key) is not new]
+            self._changed.update([key.user for key in replaced if get(key) != credentials[key]])
+            self._changed.update([key.user for key in before if key not in credentials])
+
+    @property
+    def is_behind(self) -> bool:
+        return bool(self._changed)
+
+    def catch_up(self, pause: Callable[[], None]) -> None:
+        """Profile the users that have changed. Any method may be called during `pause`."""
+        while self._changed:
+            user = self._changed.pop()
             if user in self._profiles:
                 self._counts[self._profiles.pop(user)] -= 1
-            if (profile := _profile_of(credentials, user)) is not None:
+            if (profile := _profile_of(self.credentials, user)) is not None:
                 self._profiles[user] = profile
                 self._counts[profile] += 1
+            if self._changed:
+                pause()
         self._counts = +self._counts
         counts = self._counts or {_OWN_PROFILE: 1}
         # Weights are powers of two, so that most new users change no decoy. A salt that changes gives itself away.

@@ -15,9 +15,11 @@ from types import MappingProxyType
 from typing import Final
 
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.turns import in_reserved_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
 from raftkafka.model.rights import CredentialKey, ScramCredential, ScramMechanism
+from raftkafka.model.slices import pause
 from raftkafka.security.decoys import Decoys
 from raftkafka.security.scram import salted_password
 
@@ -76,11 +78,12 @@ class Passwords:
     def _on_change(self, image: Image, changes: Changes) -> None:
         """Keep up entry by entry, or the next login would have to profile thousands of users at once."""
         if changes.credentials:
-            self._decoys.follow(image.credentials)
+            self._decoys.note(image.credentials)
+            in_reserved_slices(self._decoys.catch_up, pause)
 
     def _current_decoys(self) -> Decoys:
         decoys, credentials = self._decoys, self._store.image.credentials
-        if decoys.credentials is not credentials:
+        if decoys.credentials is not credentials or decoys.is_behind:
             decoys.follow(credentials)
         decoys.cover = self._cover()
         return decoys

@@ -100,7 +100,7 @@ def _credential(change: ScramDeletion | ScramUpsertion) -> ScramCredential | Non
 
 def describe_users(image: Image, request: DescribeUserScramCredentials) -> DescribeUserScramCredentialsResponse:
     # An empty list asks for all, too.
-    wanted = Counter(request.users or sorted({key.user for key in image.credentials}))
+    wanted = Counter(request.users or sorted({key.user for key in sliced(image.credentials)}))
     return DescribeUserScramCredentialsResponse(
         results=tuple([_described(image, name, twice=count > 1) for name, count in sliced(wanted.items())])
     )

@@ -155,3 +155,18 @@ def test_decoys_that_follow_changes_equal_new_ones_and_profile_only_the_changed_
     assert len(profiled) == 31 + 9
     for name in (*NAMES, "user-0", "user-30", "own-1"):
         assert followed.credential(name, SHA_256) == fresh.credential(name, SHA_256)
+
+
+def test_following_during_a_pause_gives_the_decoys_of_the_newest_users():
+    def users(count, salt):
+        made = ScramCredential(salt=salt, stored_key=b"k", server_key=b"k", iterations=4096)
+        return {CredentialKey(f"user{number}", ScramMechanism.SHA_256): made for number in range(count)}
+
+    decoys, newest = Decoys({}, b"cover"), users(3, b"0123456789")
+    decoys.note(users(9, b"abcdef"))
+    assert decoys.is_behind
+    decoys.catch_up(lambda: decoys.follow(newest))
+    assert not decoys.is_behind
+    fresh = Decoys(newest, b"cover")
+    for name in ("stranger", "user1", "user8"):
+        assert decoys.credential(name, ScramMechanism.SHA_256) == fresh.credential(name, ScramMechanism.SHA_256)
