@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final, Protocol, TypeVar
 
@@ -29,6 +30,7 @@ Found = dict[TopicPartition, ListOffsetsPartitionResponse]
 _Target = TypeVar("_Target", bound=int)
 Row = tuple[TopicId, PartitionIndex, LeaderEpoch, _Target]
 """One partition's entry in a request."""
+_Part = dict[TopicPartition, Row[_Target]]
 
 ROWS_MAX: Final = 1_000
 """Encoding a larger request would hold the event loop for long."""
@@ -116,9 +118,9 @@ async def ask_leaders(
     found: dict[TopicPartition, _Answer] = {}
     reason = "no leader is known"
 
-    async def ask(leader: NodeId, part: Mapping[TopicPartition, _Target]) -> tuple[dict[TopicPartition, _Answer], str]:
+    async def ask(leader: NodeId, part: _Part[_Target]) -> tuple[dict[TopicPartition, _Answer], str]:
         """Return this leader's results, and the reason for any that are missing."""
-        rows = [_row(router, tp, target) for tp, target in part.items()]
+        rows = list(part.values())
         try:
             channel = await router.channel(leader)
         except ApiError:
@@ -144,7 +146,7 @@ async def ask_leaders(
             while len(found) < len(targets):
                 router.track({topic for topic, _ in targets})  # an assignment may have untracked them meanwhile
                 missing = {tp: target for tp, target in targets.items() if tp not in found}
-                by_leader = _by_leader(router, missing, broker)
+                by_leader = await _by_leader(router, missing, broker)
                 for answered, error in await asyncio.gather(*(ask(*each) for each in by_leader.items())):
                     found.update(answered)
                     reason = error or reason
@@ -156,16 +158,18 @@ async def ask_leaders(
     return found
 
 
-def _by_leader(
+async def _by_leader(
     router: Router, targets: Mapping[TopicPartition, _Target], broker: NodeId | None
-) -> dict[NodeId, dict[TopicPartition, _Target]]:
+) -> dict[NodeId, _Part[_Target]]:
     """Group the partitions by leader. Leaderless partitions wait for the next round.
 
     Raises:
         ApiError: a topic or partition does not exist, or every node refuses it.
     """
-    by_leader: dict[NodeId, dict[TopicPartition, _Target]] = {}
-    for tp, target in targets.items():
+    by_leader: dict[NodeId, _Part[_Target]] = {}
+    for count, (tp, target) in enumerate(targets.items(), 1):
+        if not count % ROWS_MAX:
+            await sleep(0)
         code = router.view.error(tp.topic)
         if code is not ErrorCode.NONE and not code.retriable:
             raise ApiError(code, f"topic {tp.topic!r}")
@@ -173,7 +177,7 @@ def _by_leader(
         if leadership is None and (refusal := router.why_missing(*tp)) is not None:
             raise refusal
         if leadership is not None and (broker is not None or leadership.leader != NO_NODE):
-            by_leader.setdefault(leadership.leader if broker is None else broker, {})[tp] = target
+            by_leader.setdefault(leadership.leader if broker is None else broker, {})[tp] = _row(router, tp, target)
     return by_leader
 
 
@@ -183,9 +187,7 @@ def _row(router: Router, tp: TopicPartition, target: _Target) -> Row[_Target]:
     return topic.topic_id, PartitionIndex(tp.partition), topic.partitions[tp.partition].leader_epoch, target
 
 
-def _sort(
-    asked: Mapping[TopicPartition, _Target], answers: Sequence[_Answer]
-) -> tuple[dict[TopicPartition, _Answer], str]:
+def _sort(asked: _Part[_Target], answers: Sequence[_Answer]) -> tuple[dict[TopicPartition, _Answer], str]:
     found: dict[TopicPartition, _Answer] = {}
     reason = ""
     for tp, answer in zip(asked, answers, strict=True):

@@ -6,6 +6,7 @@ import asyncio
 import re
 from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable, Sequence
+from operator import attrgetter
 from random import Random
 from typing import Final, TypeVar
 
@@ -19,7 +20,7 @@ from raftkafka.client.admin.transaction_types import (
 )
 from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.router import Router
-from raftkafka.client.offsets import Row, ask_leaders
+from raftkafka.client.offsets import ROWS_MAX, Row, ask_leaders
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api import Request
 from raftkafka.model.api.groups import KEY_TYPE_TRANSACTION, FindCoordinator, FindCoordinatorResponse
@@ -89,18 +90,21 @@ class Transactions:
             if answer.unknown_state_filters:
                 unknown = ", ".join(answer.unknown_state_filters)
                 raise ApiError(ErrorCode.INVALID_REQUEST, f"no transaction can be in the state {unknown}")
-        found = [
-            TransactionListing(
-                transactional_id=each.transactional_id,
-                coordinator_id=node,
-                producer_id=each.producer_id,
-                state=each.transaction_state,
-            )
-            for node, answer in answers.items()
-            for each in answer.transactions
-            if wanted is None or wanted.fullmatch(each.transactional_id)
-        ]
-        return sorted(found, key=lambda each: each.transactional_id)
+        found: list[TransactionListing] = []
+        for node, answer in answers.items():
+            for at in range(0, len(answer.transactions), ROWS_MAX):
+                found += [
+                    TransactionListing(
+                        transactional_id=each.transactional_id,
+                        coordinator_id=node,
+                        producer_id=each.producer_id,
+                        state=each.transaction_state,
+                    )
+                    for each in answer.transactions[at : at + ROWS_MAX]
+                    if wanted is None or wanted.fullmatch(each.transactional_id)
+                ]
+                await sleep(0)  # the console runs this on a node's event loop
+        return sorted(found, key=attrgetter("transactional_id"))
 
     async def describe(self, transactional_ids: Iterable[str]) -> dict[str, TransactionDescription]:
         names = list(dict.fromkeys(transactional_ids))
