@@ -29,6 +29,7 @@ from raftkafka.model.ids import NO_TIMESTAMP, GroupId, PartitionIndex
 from raftkafka.model.slices import sliced
 
 _E = ErrorCode
+_PLACES_PER_STEP = 500
 
 
 @frozen
@@ -116,11 +117,19 @@ class Group:
             now_ms=now.wall_ms, retention_ms=retention_ms, since_ms=since_ms, spared=spared, among=among
         )
 
-    def ends_with(self, expired: list[Place]) -> bool:
-        """Whether nothing remains of the group once these offsets are gone."""
-        return (
-            self.membership.is_idle and len(expired) >= len(self.offsets) and len(expired) == len(self.offsets.places)
-        )
+    def expiry(self, *, retention_ms: int, now: Now) -> tuple[list[Place], bool]:
+        """The `expired` offsets, and whether the group ends with them. May pause.
+
+        The second result holds when the call returns. The offsets must be checked again before they are removed.
+        """
+        membership, offsets = self.membership, self.offsets
+        before = membership.state, membership.generation, offsets.appends
+        places = offsets.places
+        over: list[Place] = []
+        for start in sliced(range(0, len(places), _PLACES_PER_STEP)):
+            over += self.expired(retention_ms=retention_ms, now=now, among=places[start : start + _PLACES_PER_STEP])
+        is_unchanged = before == (membership.state, membership.generation, offsets.appends)
+        return over, is_unchanged and membership.is_idle and len(over) == len(places)
 
     def tombstones(self, places: Iterable[Place]) -> list[OffsetRecord]:
         return [

@@ -40,6 +40,7 @@ class CommittedOffsets:
         "_orphans",
         "_undecided",
         "_views",
+        "appends",
     )
 
     def __init__(self) -> None:
@@ -53,6 +54,8 @@ class CommittedOffsets:
         self._views = 0
         self._lent: set[str] | None = None
         """The topics whose rows an open view may share. A change copies those rows first."""
+        self.appends = 0
+        """Rises with every commit, so that work which has paused can tell whether there was one."""
 
     def __len__(self) -> int:
         return self._count
@@ -96,8 +99,8 @@ class CommittedOffsets:
     @property
     def places(self) -> list[Place]:
         """The partitions of all keys in the log, including those in flight."""
-        kinds = self._offsets, self._on_their_way, self._undecided, self._orphans
-        return list({(topic, each): None for kind in kinds for topic, rows in kind.items() for each in rows})
+        others = dict.fromkeys(_places(self._on_their_way) + _places(self._undecided) + _places(self._orphans))
+        return _places(self._offsets) + [each for each in others if self.get(*each) is None]
 
     def has(self, topic: str, partition: PartitionIndex) -> bool:
         """Whether the partition is among `places`."""
@@ -185,6 +188,7 @@ class CommittedOffsets:
 
     def appended(self, records: Iterable[OffsetRecord]) -> None:
         """Track records that are appended but not yet committed."""
+        self.appends += 1
         for record in records:
             rows = self._on_their_way.setdefault(record.topic, {})
             rows[record.partition] = rows.get(record.partition, 0) + 1

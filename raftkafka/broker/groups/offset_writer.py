@@ -150,19 +150,18 @@ class OffsetWriter:
         for group in sliced(self._groups):
             if group.offsets:
                 group.membership.subscriptions.read()
+            now = self._now()
+            places, ends = group.expiry(retention_ms=self._retention_ms, now=now)
             if self._closed or not self._log.is_led:
                 return
             if group not in self._groups or group.membership.state is GroupState.DEAD:
                 continue
-            expired = partial(group.expired, retention_ms=self._retention_ms, now=self._now())
-            places = expired()
-            ends = group.ends_with(places)
             if places or ends:
                 _log.info("%s: %d records expire", group.group_id, len(places) + ends, extra={"group": group.group_id})
             if ends:
                 self._delete(group, _ignore)
             else:
-                self._remove(group, places, expired)
+                self._remove(group, places, partial(group.expired, retention_ms=self._retention_ms, now=now))
 
     def topics_deleted(self, names: set[str]) -> None:
         if gone := names & self._topics:

@@ -22,6 +22,7 @@ from raftkafka.model.api.committed_offsets import (
 )
 from raftkafka.model.api.group_members import JoinGroup
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.slices import PAUSE
 from tests.unit.group.driver import protocols
 
 E = ErrorCode
@@ -163,8 +164,8 @@ def test_a_group_is_deleted_whole_and_only_when_empty(group):
 def expiry(group: Group, days: float) -> tuple:
     now = Now(loop_s=0.0, wall_ms=int(NOW.wall_ms + days * DAY_MS))
     group.membership.subscriptions.read()
-    places = group.expired(retention_ms=7 * DAY_MS, now=now)
-    return group.deletion() if group.ends_with(places) else tuple(group.tombstones(places))
+    places, ends = group.expiry(retention_ms=7 * DAY_MS, now=now)
+    return group.deletion() if ends else tuple(group.tombstones(places))
 
 
 def test_offsets_of_a_standalone_consumer_expire_from_their_commit_on(group):
@@ -203,6 +204,17 @@ def test_nothing_expires_with_a_commit_on_its_way_or_a_member_about_to_join(grou
     request = JoinGroup(group_id="g", session_timeout_ms=10_000, protocol_type="consumer", protocols=protocols())
     group.membership.join(request, 1, client=Client(client_id="", client_host=""), new_member_id="m", now=NOW)
     assert [type(each) for each in expiry(group, 100)] == [OffsetRecord]
+
+
+def test_a_commit_during_the_search_for_expired_offsets_keeps_the_group(group):
+    put(group, commit())
+    late = planned(commit(6), now=NOW).records
+    token = PAUSE.set(lambda: group.offsets.appended(late))
+    try:
+        found = group.expiry(retention_ms=1, now=Now(loop_s=0.0, wall_ms=NOW.wall_ms + DAY_MS))
+    finally:
+        PAUSE.reset(token)
+    assert found == ([("t", 0)], False)
 
 
 def test_offsets_of_old_kafkas_expire_when_they_say():
