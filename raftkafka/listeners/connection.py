@@ -177,7 +177,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         if CLOSING in self._waits and not self._responses.sendable_bytes:
             self._outlet.close()
         if self._is_lost:
-            self._loop.call_soon(self._on_last_request)
+            self._let_go()
         elif self._context.is_node and self._turns is turns():
             # Replication and heartbeats must not queue behind the work of clients.
             self._turns = self._turns.reserved
@@ -258,7 +258,11 @@ class ServerConnection(asyncio.BufferedProtocol):
             self._inlet = None
         self._transport = None
         self._is_lost = self._is_changing = True
-        self._on_last_request()
+        self._let_go()
+
+    def _let_go(self) -> None:
+        """In the scheduler, because thousands of clients may leave at once, each with a waiting fetch."""
+        self._turns.start(self._on_last_request)
 
     def _on_last_request(self) -> None:
         """A producer with acks=0 may close right after its last request. Until that is appended, the connection keeps
