@@ -15,6 +15,7 @@ from raftkafka.metadata.znodes.difference import events_between, sessions_betwee
 from raftkafka.metadata.znodes.draft import WatchEvent
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId, PartitionIndex, TopicId, TopicIdPartition
+from raftkafka.model.rights import changed_users
 from raftkafka.model.slices import sliced
 
 
@@ -26,7 +27,7 @@ class Changes:
     deleted topics. `configs` lists the topics with changed configs, excluding created and deleted ones. `cluster` is
     True if the cluster id, feature level or defaults changed, `controller` if the controller changed, and `znodes` if
     the tree or its sessions changed. `znode_events` has the watch events of one step, in order; merged steps have none.
-    `zk_sessions` lists the sessions that opened, moved or ended.
+    `zk_sessions` lists the sessions that opened, moved or ended, and `credentials` the users whose credentials changed.
     """
 
     topics_created: AbstractSet[TopicId] = frozenset()
@@ -37,7 +38,7 @@ class Changes:
     broker_configs: bool = False
     client_quotas: bool = False
     acls: bool = False
-    credentials: bool = False
+    credentials: AbstractSet[str] = frozenset()
     ip_rates: bool = False
     cluster: bool = False
     controller: bool = False
@@ -73,7 +74,7 @@ class Changes:
             broker_configs=self.broker_configs or later.broker_configs,
             client_quotas=self.client_quotas or later.client_quotas,
             acls=self.acls or later.acls,
-            credentials=self.credentials or later.credentials,
+            credentials=self.credentials | later.credentials,
             ip_rates=self.ip_rates or later.ip_rates,
             cluster=self.cluster or later.cluster,
             controller=self.controller or later.controller,
@@ -104,7 +105,7 @@ class Changes:
             broker_configs=old.broker_configs != new.broker_configs,
             client_quotas=_differ(old.client_quotas, new.client_quotas),
             acls=_differ(old.acls, new.acls),
-            credentials=_differ(old.credentials, new.credentials),
+            credentials=changed_users(old.credentials, new.credentials),
             ip_rates=old.ip_rates != new.ip_rates,
             cluster=(old.cluster_id, old.feature_level, old.defaults, old.configured_defaults)
             != (new.cluster_id, new.feature_level, new.defaults, new.configured_defaults),

@@ -64,6 +64,7 @@ class Draft:
         self._deleted: set[TopicId] = set()
         self._touched: set[TopicIdPartition] = set()
         self._touched_brokers: set[NodeId] = set()
+        self._touched_users: set[str] = set()
         self._configured: set[TopicId] = set()
         self._reassigned: set[TopicId] = set()
         self._resized: dict[TopicId, None] = {}
@@ -191,6 +192,7 @@ class Draft:
             self._credentials = _copy(self.credentials)
             self.credentials = MappingProxyType(self._credentials)
         _put_last(self._credentials, key, credential)
+        self._touched_users.add(key.user)
 
     def set_ip_rate(self, address: str, rate: float | None) -> None:
         """Set the rate, or remove it with None."""
@@ -220,7 +222,7 @@ class Draft:
             broker_configs=self.broker_configs is not self._base.broker_configs,
             client_quotas=self.client_quotas is not self._base.client_quotas,
             acls=self.acls is not self._base.acls,
-            credentials=self.credentials is not self._base.credentials,
+            credentials=frozenset(self._touched_users),
             ip_rates=self.ip_rates is not self._base.ip_rates,
             controller=self.controller_epoch != self._base.controller_epoch,
             cluster=(self.cluster_id, self.feature_level, self.defaults, self.configured_defaults)

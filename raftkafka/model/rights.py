@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import hmac
+from collections.abc import Mapping
 from enum import IntEnum
 from typing import Final, NamedTuple
 
@@ -170,3 +171,15 @@ class ScramCredential:
 class CredentialKey(NamedTuple):
     user: str
     mechanism: int
+
+
+def changed_users(
+    before: Mapping[CredentialKey, ScramCredential], after: Mapping[CredentialKey, ScramCredential]
+) -> frozenset[str]:
+    """The users with a new, changed or removed credential. Never pauses."""
+    if before is after:
+        return frozenset()
+    get = before.get
+    replaced = [key for key, new in after.items() if get(key) is not new]
+    changed = [key.user for key in replaced if get(key) != after[key]]
+    return frozenset(changed + [key.user for key in before if key not in after])

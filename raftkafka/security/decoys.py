@@ -13,10 +13,10 @@ import math
 import re
 import string
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Final, NamedTuple
 
-from raftkafka.model.rights import ITERATIONS_MIN, CredentialKey, ScramCredential, ScramMechanism
+from raftkafka.model.rights import ITERATIONS_MIN, CredentialKey, ScramCredential, ScramMechanism, changed_users
 
 _BASE_36: Final = string.digits + string.ascii_lowercase
 _ALPHANUMERIC: Final = string.digits + string.ascii_letters
@@ -74,17 +74,13 @@ class Decoys:
 
     def follow(self, credentials: Mapping[CredentialKey, ScramCredential]) -> None:
         """Switch to other credentials, and finish any `catch_up` that has paused."""
-        self.note(credentials)
+        self.note(credentials, changed_users(self.credentials, credentials))
         self.catch_up(lambda: None)
 
-    def note(self, credentials: Mapping[CredentialKey, ScramCredential]) -> None:
-        """The first half of `follow`. The decoys are outdated while `is_behind`."""
-        before, self.credentials = self.credentials, credentials
-        if before is not credentials:
-            get = before.get
-            replaced = [key for key, new in credentials.items() if get(key) is not new]
-            self._changed.update([key.user for key in replaced if get(key) != credentials[key]])
-            self._changed.update([key.user for key in before if key not in credentials])
+    def note(self, credentials: Mapping[CredentialKey, ScramCredential], changed: Iterable[str]) -> None:
+        """The first half of `follow`, for a caller who knows the changed users. The decoys are outdated while `is_behind`."""
+        self.credentials = credentials
+        self._changed.update(changed)
 
     @property
     def is_behind(self) -> bool:

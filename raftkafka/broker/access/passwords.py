@@ -78,7 +78,7 @@ class Passwords:
     def _on_change(self, image: Image, changes: Changes) -> None:
         """Keep up entry by entry, or the next login would have to profile thousands of users at once."""
         if changes.credentials:
-            self._decoys.note(image.credentials)
+            self._decoys.note(image.credentials, changes.credentials)
             in_reserved_slices(self._decoys.catch_up, pause)
 
     def _current_decoys(self) -> Decoys:

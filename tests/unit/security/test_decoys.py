@@ -163,7 +163,7 @@ def test_following_during_a_pause_gives_the_decoys_of_the_newest_users():
         return {CredentialKey(f"user{number}", ScramMechanism.SHA_256): made for number in range(count)}
 
     decoys, newest = Decoys({}, b"cover"), users(3, b"0123456789")
-    decoys.note(users(9, b"abcdef"))
+    decoys.note(users(9, b"abcdef"), [f"user{number}" for number in range(9)])
     assert decoys.is_behind
     decoys.catch_up(lambda: decoys.follow(newest))
     assert not decoys.is_behind
