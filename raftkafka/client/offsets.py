@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from asyncio.tasks import sleep
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Final, Protocol, TypeVar
 
 from raftkafka.client.connection.router import Router
@@ -115,6 +115,7 @@ async def ask_leaders(
     Raises:
         ApiError: the request is refused, or REQUEST_TIMED_OUT.
     """
+    targets = dict(targets)  # the caller may change its mapping while this call waits
     found: dict[TopicPartition, _Answer] = {}
     reason = "no leader is known"
 
@@ -145,7 +146,7 @@ async def ask_leaders(
         async with asyncio.timeout(timeout_s):
             while len(found) < len(targets):
                 router.track({topic for topic, _ in targets})  # an assignment may have untracked them meanwhile
-                missing = {tp: target for tp, target in targets.items() if tp not in found}
+                missing = (each for each in targets.items() if each[0] not in found)
                 by_leader = await _by_leader(router, missing, broker)
                 for answered, error in await asyncio.gather(*(ask(*each) for each in by_leader.items())):
                     found.update(answered)
@@ -159,7 +160,7 @@ async def ask_leaders(
 
 
 async def _by_leader(
-    router: Router, targets: Mapping[TopicPartition, _Target], broker: NodeId | None
+    router: Router, targets: Iterable[tuple[TopicPartition, _Target]], broker: NodeId | None
 ) -> dict[NodeId, _Part[_Target]]:
     """Group the partitions by leader. Leaderless partitions wait for the next round.
 
@@ -167,8 +168,8 @@ async def _by_leader(
         ApiError: a topic or partition does not exist, or every node refuses it.
     """
     by_leader: dict[NodeId, _Part[_Target]] = {}
-    for count, (tp, target) in enumerate(targets.items(), 1):
-        if not count % ROWS_MAX:
+    for count, (tp, target) in enumerate(targets, 1):
+        if count % ROWS_MAX == 0:
             await sleep(0)
         code = router.view.error(tp.topic)
         if code is not ErrorCode.NONE and not code.retriable:

@@ -383,7 +383,7 @@ class ClientSession:
         return Answer(correlation_id, response)
 
     def _answer(self, header: memoryview, records: memoryview) -> Answer:
-        fields = cbor.decode(header, size_max=RESPONSE_HEADER_MAX_BYTES)
+        fields = decode_in_slices(header, size_max=RESPONSE_HEADER_MAX_BYTES)
         if type(fields) is not list or not 2 <= len(fields) <= 3:
             malformed("expected a response header of two or three fields")
         if not self._expected or fields[0] != self._expected[0][0] or type(fields[0]) is not int:

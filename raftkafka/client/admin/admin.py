@@ -13,7 +13,7 @@ from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from random import Random
 from types import TracebackType
-from typing import TYPE_CHECKING, Final, Self, TypeVar, Unpack
+from typing import TYPE_CHECKING, Final, Self, TypeVar, Unpack, cast
 
 from raftkafka.client.admin.group_admin import GroupAdministration
 from raftkafka.client.admin.security_admin import SecurityAdministration
@@ -443,8 +443,9 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
         """Offsets by timestamp in milliseconds, or LATEST (-1), EARLIEST (-2), MAX_TIMESTAMP (-3). Raises ApiError."""
         from raftkafka.client.offsets import list_offsets
 
-        stamps = {tp: TimestampMs(timestamp) for tp, timestamp in targets.items()}
-        return await list_offsets(self._router, stamps, timeout_s=self._timeout_s)
+        return await list_offsets(
+            self._router, cast("Mapping[TopicPartition, TimestampMs]", targets), timeout_s=self._timeout_s
+        )
 
     # Requests
 

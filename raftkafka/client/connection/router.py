@@ -11,6 +11,7 @@ import asyncio
 import logging
 from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
 from random import Random
 from typing import Final
 
@@ -33,6 +34,7 @@ CONTROL: Final = "control"
 METADATA_TIMEOUT_S: Final = 2.0
 REFRESH_BACKOFF: Final = Backoff(first_s=0.02, max_s=0.2)
 CALM_AFTER_S: Final = 1.0
+TOPICS_PER_STEP: Final = 500
 
 
 class Router:
@@ -279,7 +281,7 @@ class Router:
                 self._tell_refused(error)
             return False
         self._last_failure, self._failures = None, 0
-        moved = self.view.apply(response)
+        moved = await self._apply(response)
         self._missing.refreshes += 1
         self._last_was_in_vain = not moved
         self._pool.keep_only(self._candidates())
@@ -289,6 +291,14 @@ class Router:
                 waiter.set_result(None)
         for callback in self.on_update:
             callback()
+        return moved
+
+    async def _apply(self, response: MetadataResponse) -> bool:
+        """A few topics at a time, because a node's console runs this client on the node's event loop."""
+        moved = self.view.apply(replace(response, topics=response.topics[:TOPICS_PER_STEP]))
+        for at in range(TOPICS_PER_STEP, len(response.topics), TOPICS_PER_STEP):
+            await sleep(0)
+            moved |= self.view.apply(replace(response, topics=response.topics[at : at + TOPICS_PER_STEP]))
         return moved
 
     def _tell_refused(self, error: ApiError) -> None:

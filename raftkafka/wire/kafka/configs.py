@@ -282,14 +282,16 @@ ALTER_CLIENT_QUOTAS: Final = Api(
 def _log_dirs(
     asked: dict[str, Any], response: DescribeLogDirsResponse, names: TopicNames, version: int
 ) -> dict[str, Any]:
-    wanted = None if asked["topics"] is None else {each["name"]: set(each["partitions"]) for each in asked["topics"]}
+    wanted = (
+        None if asked["topics"] is None else {each["name"]: set(each["partitions"]) for each in sliced(asked["topics"])}
+    )
 
     def topics(partitions: Any) -> tuple[dict[str, Any], ...]:
         found: dict[str, list[Any]] = {}
         for each in sliced(partitions):
             if wanted is None or each.partition in wanted.get(each.topic, ()):
                 found.setdefault(each.topic, []).append(each)
-        return tuple([{"name": name, "partitions": tuple(held)} for name, held in found.items()])
+        return tuple([{"name": name, "partitions": tuple(held)} for name, held in sliced(found.items())])
 
     return {
         "throttle_time_ms": response.throttle_time_ms,

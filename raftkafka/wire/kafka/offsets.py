@@ -23,6 +23,7 @@ from raftkafka.model.api.offsets import (
 )
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID, PartitionIndex, TimestampMs
+from raftkafka.model.slices import sliced_rows
 from raftkafka.wire.kafka.api import UNKNOWN_TOPIC_ID_AS_NAME, Api, TopicNames, regroup, resolve
 from raftkafka.wire.kafka.layout import ERROR, INT8, INT32, INT64, NEVER, STRING, Field, Structure, array
 
@@ -61,8 +62,8 @@ def _list(asked: dict[str, Any], names: TopicNames, version: int) -> ListOffsets
                     current_leader_epoch=each["current_leader_epoch"],
                     timestamp=_looked_up(each["timestamp"], version),
                 )
-                for topic in asked["topics"]
-                for each in topic["partitions"]
+                for topic in sliced_rows(asked["topics"])
+                for each in sliced_rows(topic["partitions"])
             ]
         ),
     )
@@ -87,8 +88,8 @@ def _listed(asked: dict[str, Any], response: ListOffsetsResponse, names: TopicNa
         return without_offset(found.partition, found.error_code) if timestamp in _NOWHERE else found
 
     topics = regroup(asked["topics"], response.partitions)
-    for wanted, topic in zip(asked["topics"], topics, strict=True):
-        pairs = zip(wanted["partitions"], topic["partitions"], strict=True)
+    for wanted, topic in zip(sliced_rows(asked["topics"]), topics, strict=True):
+        pairs = zip(sliced_rows(wanted["partitions"]), topic["partitions"], strict=True)
         topic["partitions"] = tuple([told(each["timestamp"], found) for each, found in pairs])
     return {"throttle_time_ms": response.throttle_time_ms, "topics": topics}
 
@@ -137,8 +138,8 @@ def _epochs(asked: dict[str, Any], names: TopicNames, version: int) -> OffsetFor
                     current_leader_epoch=each["current_leader_epoch"],
                     leader_epoch=each["leader_epoch"],
                 )
-                for topic in asked["topics"]
-                for each in topic["partitions"]
+                for topic in sliced_rows(asked["topics"])
+                for each in sliced_rows(topic["partitions"])
             ]
         )
     )
@@ -180,8 +181,8 @@ def _delete(asked: dict[str, Any], names: TopicNames, version: int) -> DeleteRec
         partitions=tuple(
             [
                 DeleteRecordsPartition(topic_id=topic["topic_id"], partition=each["partition"], offset=each["offset"])
-                for topic in asked["topics"]
-                for each in topic["partitions"]
+                for topic in sliced_rows(asked["topics"])
+                for each in sliced_rows(topic["partitions"])
             ]
         ),
     )

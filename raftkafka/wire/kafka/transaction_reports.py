@@ -29,6 +29,7 @@ from raftkafka.model.api.transactions import (
     WriteTxnMarkersResponse,
 )
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.slices import sliced_rows
 from raftkafka.model.topics import absent_name
 from raftkafka.wire.kafka.api import Api, TopicNames, regroup, resolve
 from raftkafka.wire.kafka.layout import BOOL, ERROR, INT8, INT16, INT32, INT64, STRING, Field, Structure, array
@@ -222,8 +223,8 @@ def _producers(asked: dict[str, Any], names: TopicNames, version: int) -> Descri
         partitions=tuple(
             [
                 ProducersPartition(topic_id=topic["topic_id"], partition=each)
-                for topic in asked["topics"]
-                for each in topic["indexes"]
+                for topic in sliced_rows(asked["topics"])
+                for each in sliced_rows(topic["indexes"])
             ]
         )
     )
@@ -232,7 +233,7 @@ def _producers(asked: dict[str, Any], names: TopicNames, version: int) -> Descri
 def _described(
     asked: dict[str, Any], response: DescribeProducersResponse, names: TopicNames, version: int
 ) -> dict[str, Any]:
-    topics = [{**topic, "partitions": [{"partition": each} for each in topic["indexes"]]} for topic in asked["topics"]]
+    topics = [{**topic, "partitions": topic["indexes"]} for topic in sliced_rows(asked["topics"])]
     return {"throttle_time_ms": response.throttle_time_ms, "topics": regroup(topics, response.partitions)}
 
 
