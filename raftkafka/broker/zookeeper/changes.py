@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from typing import Final
 
 from raftkafka.broker.background import Tasks
 from raftkafka.broker.membership.controller_channel import ControllerChannel
@@ -19,6 +20,9 @@ from raftkafka.model.ids import NodeId, RaftIndex
 from raftkafka.model.zookeeper.errors import ZkErrorCode
 from raftkafka.model.zookeeper.ops import Check, ErrorResult, Multi, Operation
 from raftkafka.model.zookeeper.requests import Answer
+
+OPERATIONS_PER_TIMEOUT: Final = 1_000
+"""A large Multi shares the event loop with other work, so it gets the timeout once more for every so many operations."""
 
 
 class ChangeQueue:
@@ -71,9 +75,11 @@ class ChangeQueue:
         # A Check or an empty Multi, which stands for a sync, only reads.
         reads = isinstance(operation, Check) or (isinstance(operation, Multi) and not operation.operations)
         caller = None if reads else self._callers.context_of(client.link)
+        steps = len(operation.operations) if isinstance(operation, Multi) else 0
+        timeout_s = self._timeout_s * (1 + steps // OPERATIONS_PER_TIMEOUT)
         try:
-            async with asyncio.timeout(self._timeout_s):
-                response = await self._channel.ask(request, timeout_s=self._timeout_s, caller=caller, purpose=PURPOSE)
+            async with asyncio.timeout(timeout_s):
+                response = await self._channel.ask(request, timeout_s=timeout_s, caller=caller, purpose=PURPOSE)
                 assert isinstance(response, ChangeZnodesResponse)
                 if response.error_code is ErrorCode.MESSAGE_TOO_LARGE:
                     reply(ErrorResult(code=ZkErrorCode.BADARGUMENTS))
