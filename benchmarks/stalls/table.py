@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 import tempfile
 import time
-from collections import Counter, deque
-from collections.abc import AsyncGenerator, AsyncIterator, Sequence
-from contextlib import aclosing
+from collections import Counter
+from collections.abc import AsyncIterator, Sequence
+from contextlib import ExitStack, closing
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -22,6 +22,8 @@ TURN_MAX_MS: Final = 50
 GROWTH_MAX: Final = 15
 FLOORS: Final = {"total_ms": 20.0, "memory_mb": 4.0}
 """A smaller reading counts as this much in a ratio, because it is mostly noise."""
+PLAYS_IN_DOUBT: Final = 5
+"""Equal plays differ by up to two times on a shared machine, so a row whose time grows too much is played more often."""
 
 Reading = dict[str, Any]
 """The figures of `probe.Meter`, or only `failure`."""
@@ -29,36 +31,48 @@ Reading = dict[str, Any]
 
 async def play(rows: Sequence[Row], size: int, parent: Path | None) -> list[Reading]:
     """One reading per row."""
-    return [reading async for reading in _readings(rows, size, parent)]
+    with closing(_Stage(size, parent)) as stage:
+        return [await stage.play(row) for row in rows]
 
 
 async def results(rows: Sequence[Row], size: int, parent: Path | None, *, tenth: bool = True) -> AsyncIterator[Result]:
     """Play each row at a tenth and at once at the whole size, because the speed of a shared machine drifts."""
-    async with (
-        aclosing(_readings(rows, max(SIZE_MIN, size // 10), parent)) as tenths,
-        aclosing(_readings(rows, max(SIZE_MIN, size), parent)) as wholes,
+    with (
+        closing(_Stage(max(SIZE_MIN, size // 10), parent)) as tenths,
+        closing(_Stage(max(SIZE_MIN, size), parent)) as wholes,
     ):
         for row in rows:
-            small = await anext(tenths) if tenth else None
-            yield Result(row.name, await anext(wholes), small)
+            small = await tenths.play(row) if tenth else None
+            result = Result(row.name, await wholes.play(row), small)
+            for _ in range(PLAYS_IN_DOUBT - 1 if "time" in result.misses else 0):
+                result = result.with_play(tenth=await tenths.play(row), whole=await wholes.play(row))
+            yield result
 
 
-async def _readings(rows: Sequence[Row], size: int, parent: Path | None) -> AsyncGenerator[Reading]:
-    """After a row has failed, the next one gets a new node."""
-    raise_limit()
-    left = deque(rows)
-    while left:
-        with tempfile.TemporaryDirectory(prefix="raftkafka-stalls-", dir=parent) as directory:
-            scene = Scene(Path(directory), size)
-            try:
-                await scene.start()
-                while left:
-                    reading = await _play(left.popleft(), scene)
-                    yield reading
-                    if "failure" in reading:
-                        break
-            finally:
-                scene.stop()
+class _Stage:
+    """Plays rows on one node. After a row has failed, the next one gets a new node."""
+
+    def __init__(self, size: int, parent: Path | None) -> None:
+        raise_limit()
+        self._size = size
+        self._parent = parent
+        self._scene: Scene | None = None
+        self._stack = ExitStack()
+
+    async def play(self, row: Row) -> Reading:
+        if self._scene is None:
+            directory = tempfile.TemporaryDirectory(prefix="raftkafka-stalls-", dir=self._parent)
+            self._scene = Scene(Path(self._stack.enter_context(directory)), self._size)
+            self._stack.callback(self._scene.stop)
+            await self._scene.start()
+        reading = await _play(row, self._scene)
+        if "failure" in reading:
+            self.close()
+        return reading
+
+    def close(self) -> None:
+        self._scene = None
+        self._stack.close()
 
 
 async def _play(row: Row, scene: Scene) -> Reading:
@@ -86,6 +100,21 @@ class Result:
     name: str
     whole: Reading
     tenth: Reading | None = None
+    plays: int = 1
+
+    def with_play(self, *, tenth: Reading, whole: Reading) -> Result:
+        """Every play counts: the total time is their mean, and the turn and the memory are their worst."""
+
+        def merged(old: Reading, new: Reading) -> Reading:
+            if "failure" in old or "failure" in new:
+                return old | new
+            return max(old, new, key=lambda each: each["turn_ms"]) | {
+                "total_ms": (old["total_ms"] * self.plays + new["total_ms"]) / (self.plays + 1),
+                "memory_mb": max(old["memory_mb"], new["memory_mb"]),
+            }
+
+        assert self.tenth is not None
+        return Result(self.name, merged(self.whole, whole), merged(self.tenth, tenth), self.plays + 1)
 
     @property
     def failure(self) -> str | None:
@@ -113,7 +142,8 @@ class Result:
             cells += [f"{self.tenth[figure]:7.0f}" if self.tenth else " " * 7, f"{self.whole[figure]:7.0f}"]
             if figure in FLOORS:
                 cells.append(f"{self.growth(figure):5.1f}" if self.tenth else " " * 5)
-        return f"{self.name:58}{''.join(cells)}  {' '.join(self.misses).upper()}".rstrip()
+        notes = [each.upper() for each in self.misses] + [f"({self.plays} plays)"] * (self.plays > 1)
+        return f"{self.name:58}{''.join(cells)}  {' '.join(notes)}".rstrip()
 
     def profile(self) -> str:
         """The functions that were most often on the stack, and most often on top of it."""

@@ -78,3 +78,10 @@ def test_a_row_misses_with_a_long_turn_or_with_growth_above_the_floors(tenth, wh
 
 def test_a_row_that_fails_at_a_tenth_is_a_miss():
     assert Result("row", reading(), {"failure": "no answer"}).misses == ["failed"]
+
+
+def test_further_plays_average_the_time_and_hide_no_turn_or_failure():
+    first = Result("row", reading(turn_ms=60, total_ms=2_000), reading(total_ms=100))
+    second = first.with_play(tenth=reading(total_ms=100), whole=reading(total_ms=800))
+    assert (first.misses, second.misses, second.growth("total_ms")) == (["turn", "time"], ["turn"], 14)
+    assert second.with_play(tenth=reading(), whole={"failure": "no answer"}).misses == ["failed"]
