@@ -36,7 +36,7 @@ _T = TypeVar("_T")
 
 FILE_MODE: Final = 0o600
 DIRECTORY_MODE: Final = 0o700
-CLOSE_OFF_LOOP_BYTES: Final = 8 << 20
+CLOSE_OFF_LOOP_BYTES: Final = 1 << 20
 """Closing a removed file frees its blocks, which is slow. A thread closes files of at least this size."""
 
 FILES_SHARE: Final = 4

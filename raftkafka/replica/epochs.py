@@ -12,6 +12,7 @@ from typing import Final, NamedTuple
 
 from raftkafka.model.errors import CorruptionError
 from raftkafka.model.ids import NO_EPOCH, NO_OFFSET, LeaderEpoch, Offset
+from raftkafka.model.slices import sliced
 
 CHECKPOINT_VERSION: Final = 0
 
@@ -37,7 +38,7 @@ class EpochHistory:
             self.assign(epoch, start_offset)
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, EpochHistory) and self.entries() == other.entries()
+        return isinstance(other, EpochHistory) and (self._epochs, self._starts) == (other._epochs, other._starts)
 
     __hash__ = None  # type: ignore[assignment]
 
@@ -49,6 +50,11 @@ class EpochHistory:
 
     def entries(self) -> tuple[EpochEntry, ...]:
         return tuple(map(EpochEntry, self._epochs, self._starts))
+
+    def copy(self) -> EpochHistory:
+        other = EpochHistory()
+        other._epochs, other._starts, other.latest = self._epochs[:], self._starts[:], self.latest
+        return other
 
     @property
     def latest_start_offset(self) -> Offset:
@@ -131,7 +137,7 @@ class EpochHistory:
 
     @classmethod
     def decode(cls, content: bytes) -> EpochHistory:
-        """The history written by `encode`.
+        """The history written by `encode`. Has marks.
 
         Raises:
             CorruptionError: the file is malformed or not in ascending order.
@@ -139,12 +145,12 @@ class EpochHistory:
         try:
             lines = content.decode("ascii").splitlines()
             version, count = int(lines[0]), int(lines[1])
-            pairs = [(int(epoch), int(start)) for epoch, start in (line.split(" ") for line in lines[2:])]
+            pairs = [(int(epoch), int(start)) for epoch, start in (line.split(" ") for line in sliced(lines[2:]))]
         except (ValueError, IndexError) as error:
             raise CorruptionError(f"damaged leader epoch checkpoint: {error}") from error
         if version != CHECKPOINT_VERSION or count != len(pairs):
             raise CorruptionError(f"leader epoch checkpoint of version {version} with {len(pairs)} of {count} entries")
-        history = cls([(LeaderEpoch(epoch), Offset(start)) for epoch, start in pairs])
+        history = cls((LeaderEpoch(epoch), Offset(start)) for epoch, start in sliced(pairs))
         if len(history) != count:
             raise CorruptionError("leader epoch checkpoint is not in ascending order")
         return history

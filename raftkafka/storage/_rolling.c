@@ -1,4 +1,4 @@
-/* Encodes the files that a roll writes. `rolling.py` has the reference. The input is the process's own state. */
+/* Encodes the snapshot that a roll writes. `rolling.py` has the reference. The input is the process's own state. */
 
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
@@ -34,43 +34,6 @@ static inline uint8_t *put32(uint8_t *at, uint64_t value)
 static inline uint8_t *put64(uint8_t *at, uint64_t value)
 {
     return put32(put32(at, value >> 32), value);
-}
-
-static void interleave(uint8_t *out, const uint8_t *keys, int key_bytes, const uint8_t *values, Py_ssize_t count)
-{
-    uint64_t wide;
-    uint32_t narrow;
-
-    for (; count > 0; count--, keys += key_bytes, values += 4) {
-        if (key_bytes == 8) {
-            memcpy(&wide, keys, 8);
-            out = put64(out, wide);
-        } else {
-            memcpy(&narrow, keys, 4);
-            out = put32(out, narrow);
-        }
-        memcpy(&narrow, values, 4);
-        out = put32(out, narrow);
-    }
-}
-
-static PyObject *index_entries(PyObject *module, PyObject *arguments)
-{
-    Py_buffer keys, values;
-    Py_ssize_t count;
-    PyObject *entries = NULL;
-
-    (void)module;
-    if (!PyArg_ParseTuple(arguments, "y*y*", &keys, &values))
-        return NULL;
-    count = values.len / 4;
-    if (values.len % 4 || (keys.len != 4 * count && keys.len != 8 * count))
-        PyErr_SetString(PyExc_ValueError, "the columns differ in length");
-    else if ((entries = PyBytes_FromStringAndSize(NULL, keys.len + values.len)) != NULL)
-        interleave((uint8_t *)PyBytes_AS_STRING(entries), keys.buf, keys.len == values.len ? 4 : 8, values.buf, count);
-    PyBuffer_Release(&keys);
-    PyBuffer_Release(&values);
-    return entries;
 }
 
 /* The number of batches in a packed entry, or -1. */
@@ -130,7 +93,6 @@ static PyObject *snapshot_rows(PyObject *module, PyObject *packed)
 }
 
 static PyMethodDef functions[] = {
-    {"index_entries", index_entries, METH_VARARGS, "index_entries(keys, values) -> bytes"},
     {"snapshot_rows", snapshot_rows, METH_O, "snapshot_rows(packed) -> bytes"},
     {NULL, NULL, 0, NULL},
 };

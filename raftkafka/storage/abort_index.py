@@ -10,23 +10,29 @@ Each transaction takes 34 bytes, big-endian:
 
 from __future__ import annotations
 
-import sys
-from array import array
 from collections.abc import Iterable, Iterator
 from struct import Struct
 from typing import Final
 
 from raftkafka.model.errors import CorruptionError
+from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Disk
 from raftkafka.replica.aborted import Aborted, AbortedTransactions
-from raftkafka.storage.segment import ABORT_INDEX_SUFFIX, file_name
+from raftkafka.storage.segment import ABORT_INDEX_SUFFIX, Segment, file_name
+
+ROWS_MAX: Final = 100_000
+"""A segment with this many aborted transactions is full, because its index is written in one turn of the event loop."""
 
 _ROW: Final = Struct(">hqqqq")
 
 
+def is_full(aborted: AbortedTransactions, segment: Segment) -> bool:
+    return len(aborted) >= ROWS_MAX and aborted.count(segment.base_offset, segment.next_offset) >= ROWS_MAX
+
+
 def save(disk: Disk, directory: str, aborted: AbortedTransactions, *, base_offset: int, next_offset: int) -> None:
     """Write the index of the segment with these offsets. If it has no aborted transactions, remove any old file."""
-    if content := _encode(aborted, base_offset, next_offset):
+    if content := aborted.encode(base_offset, next_offset):
         disk.write_atomic(_path(directory, base_offset), content)
     else:
         disk.remove(_path(directory, base_offset))
@@ -38,27 +44,13 @@ def correct(disk: Disk, directory: str, aborted: AbortedTransactions, *, base_of
     A power loss can undo a truncation and keep the index of the records that replaced the truncated ones.
     """
     path = _path(directory, base_offset)
-    if (disk.read_file(path) if disk.exists(path) else b"") != _encode(aborted, base_offset, next_offset):
+    if (disk.read_file(path) if disk.exists(path) else b"") != aborted.encode(base_offset, next_offset):
         save(disk, directory, aborted, base_offset=base_offset, next_offset=next_offset)
         disk.sync_dir(directory)
 
 
-def _encode(aborted: AbortedTransactions, base_offset: int, next_offset: int) -> bytes:
-    """Copy column by column in 16-bit words, which leaves the versions zero. A loop over the rows would be slow."""
-    numbers = aborted.numbers(base_offset, next_offset)
-    if not numbers:
-        return b""
-    if sys.byteorder == "little":
-        numbers.byteswap()
-    fields, width = array("H", numbers.tobytes()), _ROW.size // 2
-    words = array("H", bytes(len(fields) // (width - 1) * _ROW.size))
-    for column in range(1, width):
-        words[column::width] = fields[column - 1 :: width - 1]
-    return words.tobytes()
-
-
 def load(disk: Disk, directory: str, names: Iterable[str], base_offset: int, into: AbortedTransactions) -> None:
-    """Add the rows from the index file of a closed segment.
+    """Add the rows from the index file of a closed segment. Has marks.
 
     Raises:
         CorruptionError: the file is damaged.
@@ -66,7 +58,7 @@ def load(disk: Disk, directory: str, names: Iterable[str], base_offset: int, int
     if file_name(base_offset, ABORT_INDEX_SUFFIX) not in names:
         return
     path = _path(directory, base_offset)
-    for row in decode(path, disk.read_file(path)):
+    for row in sliced(decode(path, disk.read_file(path))):
         into.add(row)
 
 

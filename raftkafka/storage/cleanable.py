@@ -10,7 +10,8 @@ from itertools import pairwise
 
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.values import INT64_MAX
-from raftkafka.storage import lookup
+from raftkafka.replica.aborted import AbortedTransactions
+from raftkafka.storage import abort_index, lookup
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.index import RELATIVE_MAX
 from raftkafka.storage.retention import newest_ms
@@ -76,7 +77,7 @@ def _first_ms(segment: Segment) -> int:
     return first if first >= 0 else segment.created_ms
 
 
-def groups(segments: list[Segment], config: LogConfig) -> list[list[Segment]]:
+def groups(segments: list[Segment], config: LogConfig, aborted: AbortedTransactions) -> list[list[Segment]]:
     """Group adjacent segments that together fit into one segment."""
     made: list[list[Segment]] = []
     size = entries = 0
@@ -88,6 +89,7 @@ def groups(segments: list[Segment], config: LogConfig) -> list[list[Segment]]:
             and size + segment.size <= config.segment_bytes
             and entries + index_bytes <= config.index_size_max_bytes
             and segment.next_offset - made[-1][0].base_offset <= RELATIVE_MAX
+            and aborted.count(made[-1][0].base_offset, segment.next_offset) <= abort_index.ROWS_MAX
         )
         if fits:
             made[-1].append(segment)

@@ -54,10 +54,10 @@ class CleanedCopy:
         """Finish writing and return the files to sync."""
         self._flush()
         encoded = self.segment.encode_indexes()
-        for name, content in zip(swap.names_of(self.segment.base_offset, swap.CLEANED_SUFFIX), encoded, strict=False):
+        for name, parts in zip(swap.names_of(self.segment.base_offset, swap.CLEANED_SUFFIX), encoded, strict=False):
             file = self._create(name)
-            if content:
-                file.append((content,))
+            if parts:
+                file.append(parts)
         return self._files
 
     def publish(self) -> None:

@@ -7,11 +7,13 @@ a batch of its transaction, even an empty one. Otherwise the next recovery would
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Iterable
+from typing import Final
 
 from raftkafka.model.slices import sliced
 from raftkafka.record.header import BatchHeader
-from raftkafka.replica.aborted import Aborted
+from raftkafka.replica.aborted import AbortedTransactions
+
+_ROWS_AT_ONCE: Final = 500
 
 
 class CleanedTransactions:
@@ -23,10 +25,13 @@ class CleanedTransactions:
         self._met: set[int] = set()
         """Producers with a batch since their last marker."""
 
-    def load(self, aborted: Iterable[Aborted]) -> None:
-        """Call this first. It may pause, so `aborted` must not change."""
-        for each in sliced(aborted):
-            self._aborted.setdefault(each.producer_id, []).append((each.first_offset, each.last_offset))
+    def load(self, aborted: AbortedTransactions) -> None:
+        """Call this first. It may pause, and `aborted` may grow meanwhile."""
+        start = 0
+        while rows := aborted.rows_from(start, _ROWS_AT_ONCE):
+            for each in sliced(rows):
+                self._aborted.setdefault(each.producer_id, []).append((each.first_offset, each.last_offset))
+            start = rows[-1].last_offset + 1
 
     def is_aborted(self, header: BatchHeader) -> bool:
         """Whether this data batch belongs to an aborted transaction."""

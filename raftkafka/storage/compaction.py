@@ -42,6 +42,7 @@ from raftkafka.storage.segments import Segments
 
 PRODUCER_BYTES: Final = 192
 """Memory for the last offset of a producer. A cleaning tracks as many producers as would fit into its key map."""
+DISCARDED_AT_ONCE: Final = 500
 
 
 @frozen
@@ -158,7 +159,7 @@ class _Run:
         self._marked: dict[int, int] = {}
         """The last marker of each producer."""
         self._producers_max = max(1, key_map_bytes // PRODUCER_BYTES)
-        self._epoch_starts = {int(entry.start_offset) for entry in log._epochs.entries()}
+        self._epochs = log._epochs.copy()
         self._copy: CleanedCopy | None = None
         self._dropped: BatchHeader | None = None
         """The latest batch of the group, if it was omitted."""
@@ -174,7 +175,7 @@ class _Run:
 
     async def clean(self) -> Cleaned:
         log, part = self._log, self._part
-        await self._reader.run(partial(self._transactions.load, log._aborted.copy()))
+        await self._reader.run(partial(self._transactions.load, log._aborted))
         closed = [segment for segment in log._segments if segment.base_offset < part.end]
         for segment in closed:
             if segment.base_offset < part.first_dirty:
@@ -182,7 +183,7 @@ class _Run:
                     await self._reader.run(partial(self._note_producers, batches, part.first_dirty))
         end = self._end = await self._map([segment for segment in closed if segment.next_offset > part.first_dirty])
         before = after = 0
-        for group in groups([segment for segment in closed if segment.base_offset < end], log._config):
+        for group in groups([segment for segment in closed if segment.base_offset < end], log._config, log._aborted):
             before += sum(segment.size for segment in group)
             after += await self._clean_group(group)
         return Cleaned(
@@ -249,9 +250,9 @@ class _Run:
             self._copy = None
             return group[0].size
         await self._sync(copy)
+        if self._useless_markers:
+            await self._reader.run(self._discard_aborted)
         # From here on, crash recovery uses the new segment even if old segments remain.
-        log._aborted.discard(self._useless_markers)
-        self._useless_markers.clear()
         log._before_swap(group)
         copy.publish()
         await log._disk.sync_names(log._directory)
@@ -261,6 +262,13 @@ class _Run:
         await log._disk.sync_names(log._directory)
         self._check()
         return copy.segment.size
+
+    def _discard_aborted(self) -> None:
+        """The old segments have no records of these transactions either, so readers do not miss the rows."""
+        markers, self._useless_markers = self._useless_markers, []
+        for at in sliced(range(0, len(markers), DISCARDED_AT_ONCE)):
+            self._check()
+            self._log._aborted.discard(markers[at : at + DISCARDED_AT_ONCE])
 
     async def _sift(self, batches: list[Batch], plain: list[Plain]) -> dict[int, Sifted]:
         """What stays of the live batches, by base offset. The records are compressed again."""
@@ -304,7 +312,7 @@ class _Run:
 
     def _stays_empty(self, header: BatchHeader) -> bool:
         """Whether the batch must be kept although all its records are removed."""
-        if header.base_offset in self._epoch_starts:
+        if self._epochs.span_at(header.base_offset - 1)[1] == header.base_offset:
             return True
         if header.producer_id < 0 or header.is_control:
             return False

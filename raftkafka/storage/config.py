@@ -12,8 +12,14 @@ from typing import Final
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.values import INT64_MAX, LogSettings
 from raftkafka.record.compression import target_of
+from raftkafka.record.header import HEADER_BYTES
+from raftkafka.storage.index import TIME_ENTRY_BYTES
 
 LOG_APPEND_TIME: Final = "LogAppendTime"
+INDEX_BYTES_MAX: Final = 10 << 20
+"""Kafka's default. A roll writes the indexes and a truncation reads them, each in one turn of the event loop."""
+INDEX_INTERVAL_BYTES_MAX: Final = 64 << 10
+"""A truncation reads the headers between two index entries in one turn."""
 
 
 @frozen
@@ -68,14 +74,17 @@ def log_config(settings: LogSettings, topic: Mapping[str, str] | None = None) ->
     """
     own = topic or {}
     difference_ms = int(own.get("message.timestamp.difference.max.ms", settings.message_timestamp_difference_max_ms))
+    segment_bytes = int(own.get("segment.bytes", settings.segment_bytes))
+    interval_bytes = int(own.get("index.interval.bytes", settings.index_interval_bytes))
+    index_bytes = int(own.get("segment.index.bytes", settings.index_size_max_bytes))
     return LogConfig(
-        segment_bytes=int(own.get("segment.bytes", settings.segment_bytes)),
+        segment_bytes=segment_bytes,
         segment_ms=int(own.get("segment.ms", settings.segment_ms)),
         segment_jitter_ms=int(own.get("segment.jitter.ms", settings.segment_jitter_ms)),
         retention_ms=int(own.get("retention.ms", settings.retention_ms)),
         retention_bytes=int(own.get("retention.bytes", settings.retention_bytes)),
-        index_interval_bytes=int(own.get("index.interval.bytes", settings.index_interval_bytes)),
-        index_size_max_bytes=int(own.get("segment.index.bytes", settings.index_size_max_bytes)),
+        index_interval_bytes=_bounded_interval(interval_bytes, segment_bytes=segment_bytes, index_bytes=index_bytes),
+        index_size_max_bytes=index_bytes,
         message_max_bytes=int(own.get("max.message.bytes", settings.message_max_bytes)),
         repacks_by=target_of(own.get("compression.type", settings.compression_type)),
         timestamp_type=own.get("message.timestamp.type", settings.message_timestamp_type),
@@ -92,3 +101,12 @@ def log_config(settings: LogSettings, topic: Mapping[str, str] | None = None) ->
         max_compaction_lag_ms=int(own.get("max.compaction.lag.ms", settings.cleaner_max_compaction_lag_ms)),
         cleanup_policy=own.get("cleanup.policy", settings.cleanup_policy),
     )
+
+
+def _bounded_interval(interval_bytes: int, *, segment_bytes: int, index_bytes: int) -> int:
+    """The distance between index entries, moved into the limits above. The change never makes a segment roll earlier."""
+    entries = max(1, min(index_bytes, INDEX_BYTES_MAX) // TIME_ENTRY_BYTES - 3)
+    densest = segment_bytes // entries + 1
+    if index_bytes > INDEX_BYTES_MAX and max(interval_bytes, HEADER_BYTES) < densest:
+        return densest
+    return min(interval_bytes, max(INDEX_INTERVAL_BYTES_MAX, densest))

@@ -84,7 +84,7 @@ class EpochFile:
         Raises:
             DiskFullError: no epoch was removed.
         """
-        shorter = EpochHistory(self.history.entries())
+        shorter = self.history.copy()
         if shorter.truncate_from_end(log_end_offset):
             self._replace(shorter)
             self.history.truncate_from_end(log_end_offset)

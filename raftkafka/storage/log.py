@@ -109,6 +109,7 @@ class Log:
         """The state of the idempotent producers of this log. Read-only."""
         self._kernels = kernels.chosen()
         self._segments.before_roll = self._save_aborted
+        self._segments.has_full_abort_index = partial(abort_index.is_full, recovered.aborted)
         self._failure: StorageError | None = None
         self._half_cut = False
         self._is_closed = False
@@ -734,6 +735,18 @@ class Log:
         self.log_start_offset = offset
         self._epoch_file.truncate_from_start(offset)
         return True
+
+    def prepare_retention(self, *, now_ms: TimestampMs, most: int) -> None:
+        """Rebuild, with pauses, the damaged indexes that `delete_old_segments` would have to rebuild without any.
+
+        Raises:
+            CorruptionError, StorageError: as `read`.
+        """
+        if timed := retention.to_verify(self._segments, self.config, now_ms=now_ms, most=most):
+            with suppress(LogChangedError, ApiError), lookup.pausing(partial(self._pause_search, self._reader.changes)):
+                for segment in timed:
+                    lookup.between_reads(segment)
+                    lookup.newest_is_true(segment)
 
     def delete_old_segments(self, *, now_ms: TimestampMs, high_watermark: Offset, most: int | None = None) -> int:
         """Remove whole segments that are past retention, oldest first and at most `most`. Return their number.

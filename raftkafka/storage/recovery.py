@@ -131,7 +131,7 @@ async def _recover(
         names = disk.list_dir(directory)
     segments: list[Segment] = []
     await run(lambda: segments.extend(_find_segments(disk, directory, names, config, clean=clean)))
-    epochs = load_epochs(disk, directory, names)
+    epochs = await run(partial(load_epochs, disk, directory, names))
     if not segments:
         segments.append(_create(disk, directory, log_start_offset, config))
         _drop_snapshots(disk, directory, names, above=-1)
@@ -161,7 +161,7 @@ async def _recover(
         _write_indexes(segment)
         segment.unload()
     history = epochs if epochs is not None else EpochHistory()
-    saved_epochs = EpochHistory(history.entries())
+    saved_epochs = history.copy()
     began = Walk(next_offset=segments[first].base_offset)
     if clean and epochs is not None:
         await _resume_at_last_index_entry(disk, segments[-1], began)
@@ -280,7 +280,7 @@ def _find_segments(disk: Disk, directory: str, names: list[str], config: LogConf
 
 
 def _without_indexes(closed: list[Segment]) -> Iterator[Segment]:
-    """Read the largest timestamp of each segment from its indexes. Yield the segments whose indexes are unusable."""
+    """Read the largest timestamp of each segment from its index. Yield the segments whose indexes are unusable."""
     for segment in sliced(closed):
         if segment.load_indexes():
             segment.unload()
@@ -346,10 +346,8 @@ async def _walk_from(
     while at < len(segments):
         segment = segments[at]
         walk = began if at == first else Walk(next_offset=segment.base_offset)
-        walk.producers = found.producers
+        walk.producers, walk.aborted = found.producers, found.aborted
         await walk_segment(disk, segment, walk, sparse=found.sparse, run=run)
-        for aborted in walk.aborted:
-            found.aborted.add(aborted)
         for epoch, offset in walk.epochs:
             found.epochs.assign(LeaderEpoch(epoch), Offset(offset))
         later = segments[at + 1 :]
@@ -388,8 +386,8 @@ async def _walk_from(
 def _check_ends(found: Recovered, saved_epochs: EpochHistory, recovery_point: int) -> None:
     """Detect missing segments: a cleanly closed log starts with its first epoch and ends at its recovery point."""
     first, last = found.segments[0], found.segments[-1]
-    start = saved_epochs.entries()[0].start_offset if saved_epochs else first.base_offset
-    if start < first.base_offset:
+    _, start = saved_epochs.span_at(-1)
+    if start is not None and start < first.base_offset:
         _mark(found, first.path, start)
     elif last.next_offset < recovery_point:
         _mark(found, last.path, last.next_offset)

@@ -6,7 +6,7 @@ the size of the log, or because the log start has passed it (DeleteRecords).
 
 from __future__ import annotations
 
-from itertools import pairwise
+from itertools import islice, pairwise
 
 from raftkafka.storage import times
 from raftkafka.storage.config import LogConfig
@@ -41,6 +41,15 @@ def removable(
     if active.size and active.next_offset <= high_watermark and count != most:
         count += _exceeds_size(config, 0) or _is_too_old(segments, active, config, now_ms)
     return count
+
+
+def to_verify(segments: Segments, config: LogConfig, *, now_ms: int, most: int) -> list[Segment]:
+    """Those of the `most` oldest segments whose largest timestamp retention will compare with the batches."""
+    return [
+        each
+        for each in islice(segments, most)
+        if each.size and (is_expired(each, config, now_ms) or (each is segments.first and each.max_timestamp > now_ms))
+    ]
 
 
 def _exceeds_size(config: LogConfig, left_bytes: int) -> bool:

@@ -11,7 +11,7 @@ from typing import Final
 
 from raftkafka.ports.disk import Disk
 from raftkafka.record.header import HEADER_BYTES
-from raftkafka.replica.aborted import Aborted
+from raftkafka.replica.aborted import AbortedTransactions
 from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.batches import StoredBatch, content_ok, find_valid, shape_at
 from raftkafka.storage.index import RELATIVE_MAX
@@ -42,7 +42,7 @@ class Walk:
     epochs: list[tuple[int, int]] = field(default_factory=list)
     producers: ProducerTable | None = None
     """If set, every valid batch is applied to this table."""
-    aborted: list[Aborted] = field(default_factory=list)
+    aborted: AbortedTransactions = field(default_factory=AbortedTransactions)
 
 
 async def walk_segment(disk: Disk, segment: Segment, walk: Walk, *, sparse: bool, run: RunsSteps) -> None:
@@ -90,7 +90,7 @@ def _take(
         if walk.producers is not None:
             aborted = note_batch(walk.producers, batch, chunk)
             if aborted is not None:
-                walk.aborted.append(aborted)
+                walk.aborted.add(aborted)
         if not walk.epochs or walk.epochs[-1][0] != batch.leader_epoch:
             walk.epochs.append((batch.leader_epoch, batch.base_offset))
         within += batch.size

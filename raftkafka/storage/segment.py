@@ -1,7 +1,7 @@
 """One segment: a run of batches in one file, and its two sparse indexes.
 
 Layer 2. The active segment keeps its indexes in memory and writes them when it is sealed; a sealed one opens its file and
-loads its indexes on demand. Invariant: `size` is the end of the last whole batch, `next_offset` the offset after it.
+reads its indexes on demand. Invariant: `size` is the end of the last whole batch, `next_offset` the offset after it.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from raftkafka.ports.disk import Bytes, Disk, File
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.storage.batches import StoredBatch, shape_at
 from raftkafka.storage.index import OFFSET_ENTRY_BYTES, TIME_ENTRY_BYTES, OffsetIndex, TimeIndex
+from raftkafka.storage.index_entries import stored_in
 
 NAME_DIGITS: Final = 20
 LOG_SUFFIX: Final = ".log"
@@ -223,7 +224,7 @@ class Segment:
     def position_for(self, offset: int) -> tuple[int, int] | None:
         """The start of a search for `offset`: (position, last offset of the batch there or -1 at the first byte).
 
-        None when the index is not in memory.
+        None when the index is not loaded.
         """
         if self.index is None:
             return None
@@ -241,28 +242,28 @@ class Segment:
         if self.index is None or self.time_index is None:
             return
         self._close_index_files()
-        for suffix, content in zip((INDEX_SUFFIX, TIME_INDEX_SUFFIX), self.encode_indexes(), strict=True):
+        for suffix, parts in zip((INDEX_SUFFIX, TIME_INDEX_SUFFIX), self.encode_indexes(), strict=True):
             self._disk.remove(self._stem + suffix)
             file = self._disk.open(self._stem + suffix, create=True)
             self._index_files.append(file)
-            if content:
-                file.append((content,))
+            if parts:
+                file.append(parts)
 
-    def encode_indexes(self) -> tuple[bytes, bytes]:
+    def encode_indexes(self) -> tuple[list[Bytes], list[Bytes]]:
         """The contents of the offset index and the time index of a closed segment."""
         assert self.index is not None
         assert self.time_index is not None
         self._finish_time_index()
-        return self.index.encode(), self.time_index.encode()
+        return self.index.parts(), self.time_index.parts()
 
     def load_indexes(self) -> bool:
-        """Read the index files. Return False if one is missing or invalid and must be rebuilt."""
+        """Check the ends of the index files. Return False if one is missing or invalid and must be rebuilt."""
         names = (self._stem + INDEX_SUFFIX, self._stem + TIME_INDEX_SUFFIX)
         if not all(map(self._disk.exists, names)):
             return False
         try:
-            index = OffsetIndex.decode(self._disk.read_file(names[0]), log_bytes=self.size)
-            time_index = TimeIndex.decode(self._disk.read_file(names[1]))
+            index = OffsetIndex.decode(stored_in(self._disk, names[0]), log_bytes=self.size)
+            time_index = TimeIndex.decode(stored_in(self._disk, names[1]))
         except CorruptionError:
             return False
         if self.size and time_index.last is None:

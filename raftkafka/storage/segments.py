@@ -57,6 +57,7 @@ class Segments:
         self.on_replaced: Callable[[], None] = lambda: None
         self.before_roll: Callable[[Segment], None] = lambda segment: None
         """Called with the active segment before it is rolled."""
+        self.has_full_abort_index: Callable[[Segment], bool] = lambda segment: False
         self.sparse = sparse
         """Compaction may have removed batches: offsets increase from batch to batch but need not be consecutive."""
         self._index = kernels.chosen().index
@@ -158,6 +159,7 @@ class Segments:
             or _span_ms(active, batches.max_timestamp, now_ms) > config.roll_ms - self._jitter_ms(active)
             or batches.last_offset - active.base_offset > RELATIVE_MAX
             or active.index_is_full(config.index_size_max_bytes)
+            or self.has_full_abort_index(active)
         )
 
     def _jitter_ms(self, segment: Segment) -> int:

@@ -17,7 +17,8 @@ from raftkafka.storage.segment import INDEX_SUFFIX, LOG_SUFFIX, NAME_DIGITS, TIM
 
 CLEANED_SUFFIX: Final = ".cleaned"
 SWAP_SUFFIX: Final = ".swap"
-CHUNK_BYTES: Final = 4 << 20
+CHUNK_BYTES: Final = 128 << 10
+"""At most 2,000 batches, which are verified in one turn of the event loop."""
 IN_ORDER: Final = (INDEX_SUFFIX, TIME_INDEX_SUFFIX, LOG_SUFFIX)
 """Renaming the log file commits the step, so it comes last."""
 

@@ -181,8 +181,8 @@ def test_indexes(frozen: Frozen, disk: OsDisk) -> None:
             assert segment.index is not None
             assert segment.time_index is not None
             for number in range(len(segment.index)):
-                relative = segment.index._relatives[number]
-                assert places[relative] == segment.index._positions[number], log
+                relative, position = segment.index[number]
+                assert places[relative] == position, log
             entries += len(segment.index)
             newest = max(header(batch).max_timestamp for batch in batches(partition, only=log))
             assert segment.time_index.last is not None

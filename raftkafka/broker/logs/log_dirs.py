@@ -52,7 +52,7 @@ from raftkafka.storage.tail import TailMemory
 
 _log = logging.getLogger("raftkafka.log")
 
-SEGMENTS_AT_ONCE: Final = 8
+SEGMENTS_AT_ONCE: Final = 4
 """Segments that retention deletes between two marks."""
 STRAYS_AT_ONCE: Final = 32
 """Logs that are deleted concurrently share the device's commits."""
@@ -402,7 +402,7 @@ class LogDirs:
         for partition in sliced(partitions):
             gone = 0
             while opened.holds(partition) and partition.offline is None:
-                gone += (count := self._delete_some_segments(partition))
+                gone += (count := self._delete_some_segments(opened, partition))
                 if count < SEGMENTS_AT_ONCE:
                     break
                 pause()
@@ -449,8 +449,11 @@ class LogDirs:
             await in_slices(self._delete_segments_of, opened, [partition])
             await opened.write_checkpoint(checkpoint.LOG_START_FILE)
 
-    def _delete_some_segments(self, partition: Partition) -> int:
+    def _delete_some_segments(self, opened: OpenLogDir, partition: Partition) -> int:
         try:
+            partition.log.prepare_retention(now_ms=self._clock.now_ms(), most=SEGMENTS_AT_ONCE)
+            if not opened.holds(partition) or partition.offline is not None:
+                return 0
             return partition.log.delete_old_segments(
                 now_ms=self._clock.now_ms(), high_watermark=partition.high_watermark, most=SEGMENTS_AT_ONCE
             )

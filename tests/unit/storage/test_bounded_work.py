@@ -5,12 +5,15 @@ import contextvars
 import pytest
 
 from raftkafka.model.errors import ApiError
+from raftkafka.model.settings.values import LogSettings
 from raftkafka.model.slices import PAUSE
 from raftkafka.record.build import encode_records, encode_values
-from raftkafka.record.header import stamp
+from raftkafka.record.header import TRANSACTIONAL, set_attributes, stamp
+from raftkafka.record.markers import Marker
 from raftkafka.replica import producers
 from raftkafka.replica.producers import ProducerTable
-from raftkafka.storage import lookup, producer_replay, scan
+from raftkafka.storage import abort_index, index_entries, lookup, producer_replay, scan
+from raftkafka.storage.config import INDEX_BYTES_MAX, log_config
 from raftkafka.storage.log import LogChangedError
 from tests.cleaning import Workers
 from tests.simulation.disk import SimFile
@@ -24,6 +27,7 @@ def small_steps(monkeypatch):
     monkeypatch.setattr(producer_replay, "CHUNK_BYTES", 1_000)
     monkeypatch.setattr(lookup, "HEADERS_CHUNK_BYTES", 1_000)
     monkeypatch.setattr(lookup, "REBUILD_CHUNK_BYTES", 1_000)
+    monkeypatch.setattr(index_entries, "PAGE_BYTES", 48)
 
 
 @pytest.fixture
@@ -87,7 +91,7 @@ async def test_a_prepared_truncation_does_not_read_the_segment_on_the_loop(logs,
     assert log.is_ready_to_truncate(end)
     assert (log.log_end_offset, log.producers.entries) == (BATCHES, producers_below(BATCHES))
     log.truncate_to(end)
-    assert sum(reads) < 5_000
+    assert sum(reads) < 5_000 + log._segments.active.index.size_bytes
     assert log.producers.entries == producers_below(end)
 
 
@@ -230,3 +234,86 @@ async def test_retention_removes_at_most_the_given_number_of_segments(logs, disk
     log = await filled(logs, disk, segment_bytes=8_000, retention_ms=1)
     counts = [log.delete_old_segments(now_ms=9_000, high_watermark=BATCHES, most=5) for _ in range(4)]
     assert (counts, log.log_start_offset) == ([5, 5, 2, 0], BATCHES)
+
+
+async def with_closed_segment(logs, disk, **config):
+    log = await filled(logs, disk, lambda offset: 1_000 + offset, **config)
+    segment = log._segments.active
+    log._segments.roll()
+    await logs.flush(log, disk)
+    segment.unload()
+    return log, segment
+
+
+async def test_a_search_reads_only_some_pages_of_the_indexes(logs, disk, reads):
+    _, segment = await with_closed_segment(logs, disk)
+    reads.clear()
+    assert segment.load_indexes()
+    assert segment.max_timestamp == 1_000 + BATCHES - 1
+    assert 695 <= segment.position_for(700)[1] <= 700
+    assert 694 <= segment.time_index.before(1_700) < 700
+    assert 0 < sum(reads) < (segment.index.size_bytes + segment.time_index.size_bytes) / 4
+
+
+@pytest.mark.parametrize("suffix", [".index", ".timeindex"])
+async def test_a_search_survives_the_removal_of_a_loaded_index(logs, disk, suffix):
+    log, segment = await with_closed_segment(logs, disk)
+    assert segment.load_indexes()
+    disk.remove(segment.path.replace(".log", suffix))
+    for offset in (700, 1, 1_190):
+        assert log.offset_for_timestamp(1_000 + offset, end=BATCHES) == (1_000 + offset, offset, 0)
+
+
+async def test_a_segment_that_is_active_again_keeps_its_entries(logs, disk):
+    log, segment = await with_closed_segment(logs, disk)
+    names = [segment.path.replace(".log", suffix) for suffix in (".index", ".timeindex")]
+    before, removed = [disk.read_file(name) for name in names], log.read(700, max_bytes=1 << 20, end=BATCHES)
+    removed = removed or await log.read_cold(700, max_bytes=1 << 20, end=BATCHES)
+    records = bytes(removed.records)
+    log.truncate_to(700)
+    log.append_as_follower(records, now_ms=1_000)
+    for _ in range(2):
+        log = await reopened(logs, disk, log)
+        assert [disk.read_file(name) for name in names] == before
+
+
+async def test_retention_rebuilds_a_missing_index_with_pauses(logs, disk, reads):
+    log, segment = await with_closed_segment(logs, disk, retention_ms=1)
+    disk.remove(segment.path.replace(".log", ".index"))
+
+    def pause():
+        assert sum(reads) < 5_000
+        reads.clear()
+
+    reads.clear()
+    with_pauses(pause, log.prepare_retention, now_ms=9_000, most=4)
+    assert log.delete_old_segments(now_ms=9_000, high_watermark=BATCHES, most=4) == 1
+    assert sum(reads) < segment.size / 3
+
+
+async def test_a_segment_with_many_aborted_transactions_rolls(logs, disk, monkeypatch):
+    monkeypatch.setattr(abort_index, "ROWS_MAX", 3)
+    log = await logs.open(disk)
+    for sequence in range(8):
+        batch = encode_values([b"v"], timestamp_ms=1_000, producer_id=1, producer_epoch=0, base_sequence=sequence)
+        set_attributes(batch, 0, TRANSACTIONAL)
+        log.producers.allow(1, 0)
+        log.append_as_leader(memoryview(batch), leader_epoch=0, now_ms=1_000)
+        log.append_marker(Marker(False, 1), producer_id=1, producer_epoch=0, leader_epoch=0, now_ms=1_000)
+    assert [log.aborted.count(each.base_offset, each.next_offset) for each in log._segments] == [3, 3, 2]
+
+
+@pytest.mark.parametrize(
+    ("interval", "index_bytes", "segment_bytes", "used"),
+    [
+        (4_096, INDEX_BYTES_MAX, 1 << 30, 4_096),
+        (0, INDEX_BYTES_MAX, 1 << 30, 0),
+        (0, 1 << 30, 1 << 20, 0),
+        (0, 1 << 30, (1 << 31) - 1, 2_458),
+        (1 << 30, INDEX_BYTES_MAX, 1 << 30, 64 << 10),
+        (1 << 30, 4, 1 << 30, 1 << 30),
+    ],
+)
+def test_the_distance_between_index_entries_is_bounded(interval, index_bytes, segment_bytes, used):
+    own = {"index.interval.bytes": interval, "segment.index.bytes": index_bytes, "segment.bytes": segment_bytes}
+    assert log_config(LogSettings(), {key: str(value) for key, value in own.items()}).index_interval_bytes == used

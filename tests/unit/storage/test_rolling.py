@@ -1,9 +1,8 @@
-"""The compiled encoders of a roll give the bytes of their Python twins."""
+"""The compiled encoder of a snapshot gives the bytes of its Python twin."""
 
 from __future__ import annotations
 
 import contextvars
-from array import array
 
 import pytest
 from hypothesis import given, settings
@@ -21,7 +20,6 @@ def signed(bits: int) -> st.SearchStrategy[int]:
     return st.integers(-(1 << bits - 1), (1 << bits - 1) - 1)
 
 
-WORDS = st.integers(0, (1 << 32) - 1)
 BATCHES = st.builds(
     lambda sequence, last_offset, delta, time: WRITTEN.pack(0, sequence, last_offset - delta, last_offset, time),
     signed(32),
@@ -43,14 +41,6 @@ def in_python(function, *arguments) -> bytes:
 
 
 @settings(max_examples=examples(200))
-@given(st.lists(st.tuples(WORDS, signed(64), WORDS)))
-def test_index_entries_are_equal(rows):
-    values = array("I", [row[2] for row in rows])
-    for keys in (array("I", [row[0] for row in rows]), array("q", [row[1] for row in rows])):
-        assert rolling._rolling.index_entries(keys, values) == in_python(rolling.index_entries, keys, values)
-
-
-@settings(max_examples=examples(200))
 @given(st.dictionaries(signed(64), ENTRIES, max_size=5))
 def test_snapshot_rows_are_equal(packed):
     assert rolling._rolling.snapshot_rows(packed) == in_python(rolling.snapshot_rows, packed)
@@ -60,8 +50,3 @@ def test_snapshot_rows_are_equal(packed):
 def test_malformed_entries_are_refused(packed):
     with pytest.raises(ValueError, match="packed entries"):
         rolling._rolling.snapshot_rows(packed)
-
-
-def test_unequal_columns_are_refused():
-    with pytest.raises(ValueError, match="differ in length"):
-        rolling._rolling.index_entries(array("I", [1]), array("I", [1, 2]))
