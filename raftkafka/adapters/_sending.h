@@ -25,7 +25,7 @@
 
 enum { SEND_TRUNCATED = -1, SEND_DAMAGED = -2 }; /* in `job.error`, besides an errno of the socket */
 
-_Static_assert(JOB_SCRATCH_BYTES >= RUN_PIECE_BYTES, "a region is verified in the scratch space");
+_Static_assert(JOB_SCRATCH_BYTES >= RUN_SCRATCH_BYTES, "a region is verified in the scratch space");
 
 typedef struct {
     int64_t size;

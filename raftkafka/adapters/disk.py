@@ -544,10 +544,16 @@ class OsDisk:
             file.let_go()
 
     async def read_runs(self, stretches: Sequence[Stretch]) -> list[RunRead]:
+        return await self._readers.read(self._within_room(stretches))
+
+    def read_cached_runs(self, stretches: Sequence[Stretch]) -> list[RunRead | None]:
+        return self._readers.read_cached(self._within_room(stretches))
+
+    def _within_room(self, stretches: Sequence[Stretch]) -> Sequence[Stretch]:
         room = self.open_files.room_for_regions
-        if room < len(stretches):
-            stretches = [(*each[:4], each[4] or at >= room) for at, each in enumerate(stretches)]
-        return await self._readers.read(stretches)
+        if room >= len(stretches):
+            return stretches
+        return [(*each[:4], each[4] or at >= room) for at, each in enumerate(stretches)]
 
     def close(self) -> None:
         """Stop the threads after they finish their work."""

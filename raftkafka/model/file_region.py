@@ -36,15 +36,15 @@ class RegionFile(Protocol):
 class FileRegion:
     """A run of whole batches whose checksums were right at `verified_at` (seconds of the monotonic clock).
 
-    It stands for records in a fetch response and in its frame. The attributes are read-only. Dropping the last
+    It stands for records in a fetch response and in its frame. Only its reader sets attributes. Dropping the last
     reference releases the file, so code that gives `descriptor` to a thread keeps the region until the thread is done.
     """
 
-    __slots__ = ("_file", "descriptor", "position", "rules", "size", "truncated", "verified_at")
+    __slots__ = ("descriptor", "file", "position", "rules", "size", "truncated", "verified_at")
 
     def __init__(self, file: RegionFile, position: int, size: int, verified_at: float, rules: bytes = b"") -> None:
         self.descriptor = file.hold()
-        self._file = file
+        self.file = file
         self.position = position
         self.size = size
         self.rules = rules
@@ -53,15 +53,15 @@ class FileRegion:
         self.truncated = file.truncated
 
     def __del__(self) -> None:
-        if hasattr(self, "_file"):  # `hold` may have failed
-            self._file.let_go()
+        if hasattr(self, "file"):  # `hold` may have failed
+            self.file.let_go()
 
     def __len__(self) -> int:
         return self.size
 
     @property
     def path(self) -> str:
-        return self._file.path
+        return self.file.path
 
     @property
     def is_truncated(self) -> bool:
@@ -74,7 +74,7 @@ class FileRegion:
         Raises:
             StorageError: the file was truncated, or the read failed.
         """
-        content = self._file.read(self.position, self.size)
+        content = self.file.read(self.position, self.size)
         if self.is_truncated or len(content) != self.size:
             raise StorageError(f"{self.path} was truncated before its records were sent")
         return content

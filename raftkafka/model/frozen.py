@@ -36,9 +36,21 @@ def frozen(cls: type[_T]) -> type[_T]:
     _compare(made, tuple([one.name for one in each if one.compare]))
     if "__repr__" not in vars(cls):
         made.__repr__ = _repr_of(tuple([one.name for one in each if one.repr]))
-    if IS_COMPILED and each and _only_stores(made):
-        quicken(made, tuple([one.name for one in each]), 0, tuple([one.default for one in each]), MISSING)
+    _quicken(made)
     return made  # type: ignore[no-any-return]
+
+
+@dataclass_transform(eq_default=False, kw_only_default=True, field_specifiers=(field,))
+def mutable(cls: type[_T]) -> type[_T]:
+    """A slotted, keyword-only dataclass with the constructor of `frozen`. It is equal only to itself."""
+    made: Any = dataclass(slots=True, kw_only=True, eq=False, repr=False)(cls)
+    _quicken(made)
+    return made  # type: ignore[no-any-return]
+
+
+def _quicken(made: Any) -> None:
+    if IS_COMPILED and (each := fields(made)) and _only_stores(made):
+        quicken(made, tuple([one.name for one in each]), 0, tuple([one.default for one in each]), MISSING)
 
 
 def _compare(made: Any, names: tuple[str, ...]) -> None:

@@ -193,3 +193,7 @@ class Disk(Protocol):
     async def read_runs(self, stretches: Sequence[Stretch]) -> list[RunRead]:
         """Read and verify the run at the start of each stretch, off the loop. The files may be closed meanwhile."""
         ...
+
+    def read_cached_runs(self, stretches: Sequence[Stretch]) -> list[RunRead | None]:
+        """As `read_runs`, on the loop. None stands for a stretch that may not be in the page cache."""
+        ...

@@ -84,13 +84,13 @@ static PyObject *read_runs(PyObject *module, PyObject *arguments)
     Py_ssize_t count, index;
     Reading *readings;
     uint8_t *scratch;
-    int only_cached = 0;
+    int only_cached = RUN_MAY_WAIT;
 
-    if (!PyArg_ParseTuple(arguments, "O!|p", &PyTuple_Type, &reads, &only_cached))
+    if (!PyArg_ParseTuple(arguments, "O!|i", &PyTuple_Type, &reads, &only_cached))
         return NULL;
     count = PyTuple_GET_SIZE(reads);
     readings = PyMem_Calloc((size_t)count + 1, sizeof *readings);
-    scratch = PyMem_Malloc(RUN_PIECE_BYTES);
+    scratch = PyMem_Malloc(RUN_SCRATCH_BYTES);
     if (readings == NULL || scratch == NULL) {
         PyErr_NoMemory();
         goto done;

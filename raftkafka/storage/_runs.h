@@ -18,7 +18,12 @@
 #ifndef RUN_PIECE_BYTES /* fuzzing uses small pieces */
 #define RUN_PIECE_BYTES (128 << 10) /* a piece is still in the processor's cache when its checksum is computed */
 #endif
+#define RUN_LINE_BYTES 64 /* the kernel copies faster if both sides have the same place in a cache line */
+#define RUN_SCRATCH_BYTES (RUN_PIECE_BYTES + RUN_LINE_BYTES)
 #define RUN_DAMAGED (-1)
+
+/* A read that would wait for the device fails with EAGAIN: never, if the system can tell, or also if it cannot. */
+enum { RUN_MAY_WAIT, RUN_IF_CACHED, RUN_IF_SURELY_CACHED };
 
 enum { RUN_LENGTH_AT = 8, RUN_EPOCH_AT = 12, RUN_MAGIC_AT = 16, RUN_CRC_AT = 17, RUN_CRC_START = 21,
        RUN_LAST_DELTA_AT = 23, RUN_LENGTH_OVERHEAD = 12, RUN_HEADER_BYTES = 61, RUN_MAGIC = 2 };
@@ -33,7 +38,7 @@ typedef struct {
     int64_t limit, end, gaps_below, epoch;
     const uint8_t *epochs, *epochs_stop;
     int is_done;
-    int only_cached; /* the caller may set it: a read that needs the device then fails with EAGAIN, if the system can tell */
+    int only_cached; /* RUN_MAY_WAIT, unless the caller sets it */
 
     /* The batch that has begun. `rest` of its bytes are still to come. */
     int64_t batch_size, batch_base, batch_last, rest;
@@ -145,15 +150,19 @@ static inline ssize_t run_pread(Run *run, int descriptor, uint8_t *to, size_t si
         ssize_t count = preadv2(descriptor, &vector, 1, (off_t)position, RWF_NOWAIT);
         if (count > 0 || (count < 0 && errno == EAGAIN))
             return count;
-        run->only_cached = 0; /* the system may lack the flag, so a plain read decides */
     }
 #endif
+    if (run->only_cached == RUN_IF_SURELY_CACHED) {
+        errno = EAGAIN;
+        return -1;
+    }
+    run->only_cached = RUN_MAY_WAIT; /* the system may lack the flag, so a plain read decides */
     return pread(descriptor, to, size, (off_t)position);
 }
 
 /*
  * Reads from `position` on, and may wait for the device. With `keeps`, `buffer` has `run->limit` bytes and receives the
- * run. Without, it has RUN_PIECE_BYTES and is scratch space. Returns 0 or an errno. A file that ends early is damaged.
+ * run. Without, it has RUN_SCRATCH_BYTES and is scratch space. Returns 0 or an errno. A file that ends early is damaged.
  */
 static inline int run_in_file(Run *run, int descriptor, int64_t position, uint8_t *buffer, int keeps)
 {
@@ -161,7 +170,7 @@ static inline int run_in_file(Run *run, int descriptor, int64_t position, uint8_
 
     while (!run->is_done && run->limit - used >= (run->rest ? 1 : RUN_HEADER_BYTES)) {
         size_t wanted = run->limit - used < RUN_PIECE_BYTES ? (size_t)(run->limit - used) : RUN_PIECE_BYTES, got = 0;
-        uint8_t *piece = keeps ? buffer + used : buffer;
+        uint8_t *piece = buffer + (keeps ? (size_t)used : ((size_t)(position + used) - (uintptr_t)buffer) % RUN_LINE_BYTES);
 
         while (got < wanted) {
             ssize_t count = run_pread(run, descriptor, piece + got, wanted - got, position + used + (int64_t)got);
@@ -178,7 +187,7 @@ static inline int run_in_file(Run *run, int descriptor, int64_t position, uint8_
     return 0;
 }
 
-/* Whether the `size` bytes at `position` are still one sound run. `scratch` has RUN_PIECE_BYTES. */
+/* Whether the `size` bytes at `position` are still one sound run. `scratch` has RUN_SCRATCH_BYTES. */
 static inline int run_is_sound(int descriptor, int64_t position, int64_t size, const uint8_t *rules, size_t rules_size,
                                uint8_t *scratch)
 {

@@ -11,9 +11,9 @@ from typing import Any, Final
 
 from raftkafka.model.errors import CorruptionError, StorageError
 from raftkafka.model.file_region import FileRegion
-from raftkafka.model.frozen import frozen
+from raftkafka.model.frozen import frozen, mutable
 from raftkafka.model.ids import Offset
-from raftkafka.ports.disk import Bytes, Disk, Run, Stretch
+from raftkafka.ports.disk import Bytes, Disk, Run, RunRead, Stretch
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.storage.batches import BATCH_BYTES_MAX
 from raftkafka.storage.runs import DAMAGED
@@ -64,42 +64,36 @@ class Hints:
         return CorruptionError(f"{segment.path} is damaged at position {position}")
 
 
+@mutable
 class PlannedRead:
-    """The batches of one segment from `offset` on, not yet read. `available_bytes` is their size, and `reaches_end`
-    says that no later segment has records below the end offset. Set `max_bytes` and `keeps` before `read_off_loop`.
-    """
+    """The batches of one segment from `offset` on, not yet read. Only `max_bytes` and `keeps` are for callers to set."""
 
-    __slots__ = (
-        "_offset", "_position", "_rules", "_segment", "available_bytes", "changes", "hints", "keeps", "max_bytes",
-        "reaches_end",
-    )  # fmt: skip
-
-    max_bytes: int
-    keeps: bool
+    hints: Hints
+    changes: int
+    offset: Any
+    segment: Segment
+    position: int
+    rules: bytes
+    available_bytes: int
+    reaches_end: bool
+    """Whether no later segment has records below the end offset."""
+    max_bytes: int = 0
+    """The limit for `read_on_loop` and `read_off_loop`."""
+    keeps: bool = True
     """Whether the records must be bytes. Otherwise they may stay in their file, as a region."""
+    read: RunRead | CorruptionError | None = None
+    """What these two functions have found. `outcome` interprets it."""
 
-    def __init__(  # noqa: PLR0917 - every read makes one, and keywords are slower
-        self,
-        hints: Hints,
-        offset: int,
-        segment: Segment,
-        position: int,
-        available_bytes: int,
-        rules: bytes,
-        reaches_end: bool,
-    ) -> None:
-        self.hints = hints
-        self.changes = hints.changes
-        self._offset: Any = offset
-        self._segment = segment
-        self._position = position
-        self._rules = rules
-        self.available_bytes = available_bytes
-        self.reaches_end = reaches_end
-
-    @property
-    def is_stale(self) -> bool:
-        return self.changes != self.hints.changes
+    def outcome(self) -> ReadResult | None:
+        """The result of `read_on_loop` or `read_off_loop`. None if the plan is void or was not carried out. Raises as
+        `read_cached`.
+        """
+        read = self.read
+        if read is None or self.changes != self.hints.changes:
+            return None
+        if isinstance(read, tuple):
+            return self.result(read[0], read[1], self.max_bytes)
+        raise read
 
     def read_cached(self, max_bytes: int) -> ReadResult | None:
         """Read at most `max_bytes` now. None on a page cache miss.
@@ -113,16 +107,13 @@ class PlannedRead:
             return self._nothing(0)
         if size > max_bytes:
             size = self._size(max_bytes)
-        segment = self._segment
-        chunk = (segment.file or segment.opened()).read_cached(self._position, size)
-        return None if chunk is None else self.result(self.hints.sound_run(chunk, self._rules), chunk, max_bytes)
-
-    def stretch(self) -> Stretch:
-        segment = self._segment
-        return segment.file or segment.opened(), self._position, self._size(self.max_bytes), self._rules, self.keeps
+        segment = self.segment
+        chunk = (segment.file or segment.opened()).read_cached(self.position, size)
+        return None if chunk is None else self.result(self.hints.sound_run(chunk, self.rules), chunk, max_bytes)
 
     def _size(self, max_bytes: int) -> int:
-        return min(self.available_bytes, max(max_bytes, HEADER_BYTES))
+        size = max_bytes if max_bytes > HEADER_BYTES else HEADER_BYTES  # noqa: FURB136 - `max` is five times slower
+        return size if size < self.available_bytes else self.available_bytes  # noqa: FURB136
 
     def result(self, run: Run, records: Any, max_bytes: int) -> ReadResult:
         """Interpret the run that was found in `records`. Raises as `read_cached`."""
@@ -134,9 +125,9 @@ class PlannedRead:
         if not size:
             could_fit = 0 < following <= self._size(max_bytes)
             if following == DAMAGED or could_fit or following > min(self.available_bytes, BATCH_BYTES_MAX):
-                raise self.hints.damaged(self._segment, self._position)
+                raise self.hints.damaged(self.segment, self.position)
             return self._nothing(following)
-        segment, stop = self._segment, self._position + size
+        segment, stop = self.segment, self.position + size
         self.hints.remember(next_offset, (segment, stop, next_offset))
         if type(records) is not FileRegion and size != len(records):
             records = memoryview(records)[:size]
@@ -145,27 +136,34 @@ class PlannedRead:
         )
 
     def _nothing(self, unfit_bytes: int) -> ReadResult:
-        return ReadResult(records=b"", first_offset=self._offset, next_offset=self._offset, unfit_bytes=unfit_bytes)
+        return ReadResult(records=b"", first_offset=self.offset, next_offset=self.offset, unfit_bytes=unfit_bytes)
 
 
-async def read_off_loop(plans: Sequence[PlannedRead]) -> list[ReadResult | Exception | None]:
-    """Carry out plans on one disk with one switch to a thread. None stands for a plan that has gone stale. The errors of
-    `read_cached` are returned, not raised.
-    """
-    outcomes: list[ReadResult | Exception | None] = [None] * len(plans)
-    stretches: dict[int, Stretch] = {}
-    for index, planned in enumerate(plans):
-        try:
-            if planned.changes == planned.hints.changes:
-                stretches[index] = planned.stretch()
-        except (CorruptionError, StorageError) as error:
-            outcomes[index] = error
-    reads = await plans[0].hints.disk.read_runs(list(stretches.values())) if stretches else []
-    for index, read in zip(stretches, reads, strict=True):
-        planned = plans[index]
-        try:
-            if planned.changes == planned.hints.changes:
-                outcomes[index] = planned.result(*read, planned.max_bytes) if isinstance(read, tuple) else read
-        except CorruptionError as error:
-            outcomes[index] = error
-    return outcomes
+def read_on_loop(plans: Sequence[PlannedRead]) -> None:
+    """Carry out those plans on one disk whose bytes are in the page cache."""
+    valid, stretches = _stretches(plans)
+    if valid:
+        for each, read in zip(valid, valid[0].hints.disk.read_cached_runs(stretches), strict=True):
+            each.read = read
+
+
+async def read_off_loop(plans: Sequence[PlannedRead]) -> None:
+    """Carry out plans on one disk with one switch to a thread."""
+    valid, stretches = _stretches(plans)
+    if valid:
+        for each, read in zip(valid, await valid[0].hints.disk.read_runs(stretches), strict=True):
+            each.read = read
+
+
+def _stretches(plans: Sequence[PlannedRead]) -> tuple[list[PlannedRead], list[Stretch]]:
+    valid, stretches = [], []
+    for each in plans:
+        if each.changes == each.hints.changes:
+            try:
+                file = each.segment.file or each.segment.opened()
+            except (CorruptionError, StorageError) as error:
+                each.read = error
+            else:
+                valid.append(each)
+                stretches.append((file, each.position, each._size(each.max_bytes), each.rules, each.keeps))
+    return valid, stretches

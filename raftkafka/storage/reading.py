@@ -77,13 +77,13 @@ class LogReader:
         planned = self._plan(offset, place, end)
         if not planned.available_bytes:
             return planned.read_cached(0)
-        planned.max_bytes, planned.keeps = max_bytes, True
-        [read] = await read_off_loop([planned])
-        if type(read) is ReadResult and read.unfit_bytes and min_one:
+        planned.max_bytes = max_bytes
+        await read_off_loop([planned])
+        read = planned.outcome()
+        if read is not None and read.unfit_bytes and min_one:
             planned.max_bytes = read.unfit_bytes
-            [read] = await read_off_loop([planned])
-        if isinstance(read, Exception):
-            raise read
+            await read_off_loop([planned])
+            return planned.outcome()
         return read
 
     def _end_of_log(self, offset: int) -> Place:
@@ -99,8 +99,16 @@ class LogReader:
         stop = segment.size
         if end < segment.next_offset and stop - position > SEARCH_BYTES:
             stop = self._position_of(end, segment, position)
-        rules = rules_of(base_offset, end, segment.next_offset if segments.sparse else 0, self._epochs)
-        return PlannedRead(self._hints, offset, segment, position, stop - position, rules, end <= segment.next_offset)
+        return PlannedRead(
+            hints=self._hints,
+            changes=self._hints.changes,
+            offset=offset,
+            segment=segment,
+            position=position,
+            rules=rules_of(base_offset, end, segment.next_offset if segments.sparse else 0, self._epochs),
+            available_bytes=stop - position,
+            reaches_end=end <= segment.next_offset,
+        )
 
     def _position_of(self, end: int, segment: Segment, start: int) -> int:
         """Where the batches below `end` stop. In doubt, the size of the segment: the read itself also stops at `end`."""

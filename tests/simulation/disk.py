@@ -503,6 +503,16 @@ class ProcessDisk(SyncsThen):
                 reads.append(error)
         return reads
 
+    def read_cached_runs(self, stretches: Sequence[Stretch]) -> list[RunRead | None]:
+        reads: list[RunRead | None] = []
+        for file, position, size, rules, _ in stretches:
+            try:
+                chunk = file.read_cached(position, size)
+                reads.append(None if chunk is None else (sound_run_in_python(chunk, rules), bytes(chunk)))
+            except StorageError as error:
+                reads.append(error)
+        return reads
+
     def _fail_perhaps(self, path: str, inode: Inode | None = None) -> None:
         if self.host.sync_failures and self.host.is_failing(path):
             self.host.sync_failures -= 1

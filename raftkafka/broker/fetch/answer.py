@@ -10,7 +10,7 @@ from typing import Final
 
 from raftkafka.broker.fetch.memory import Reservation
 from raftkafka.broker.fetch.reader import FetchReader, aborted_in, respond
-from raftkafka.broker.fetch.records import GROUP_READS, Deferred, read_group, trimmed
+from raftkafka.broker.fetch.records import GROUP_READS, Deferred, trimmed
 from raftkafka.broker.fetch.session import FetchRow, FetchSession
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.throttle import ReplicaThrottle
@@ -20,7 +20,10 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_OFFSET, Offset
 from raftkafka.model.slices import sliced_sparsely
-from raftkafka.storage.planned_read import ReadResult
+from raftkafka.storage.planned_read import ReadResult, read_off_loop, read_on_loop
+
+ON_LOOP_BYTES: Final = 2 << 20
+"""Verifying this much takes the event loop about as long as the switches to a thread and back."""
 
 _NONE: Final = ErrorCode.NONE
 
@@ -33,6 +36,7 @@ class FetchAnswer:
         "_committed",
         "_deferred",
         "_held_bytes",
+        "_rack_id",
         "_reader",
         "_replica",
         "_request",
@@ -57,6 +61,7 @@ class FetchAnswer:
     ) -> None:
         self._reader = reader
         self._request = request
+        self._rack_id = request.rack_id
         self._replica = session.is_follower
         self._committed = request.isolation_level == READ_COMMITTED and not session.is_follower
         self._throttle: ReplicaThrottle | None = None
@@ -70,9 +75,13 @@ class FetchAnswer:
         self.is_whole = request.session_epoch <= 0
         self.max_wait_s = request.max_wait_ms / 1000
 
-    @property
-    def has_deferred(self) -> bool:
-        """Whether threads must read some of the records. The response then comes from `answer_deferred`."""
+    def needs_threads(self) -> bool:
+        """Do the deferred reads now if they are short and cached. If any is left, `answer_deferred` gives the response."""
+        deferred = self._deferred
+        if deferred and self._held_bytes <= ON_LOOP_BYTES and len(deferred) <= GROUP_READS:
+            read_on_loop([each.planned for each in deferred if each.planned is not None])
+            self._deferred = [each for each in deferred if not self._accept(each)]
+            self.reservation.shrink(self._held_bytes)
         return bool(self._deferred)
 
     def discard(self) -> None:
@@ -87,12 +96,16 @@ class FetchAnswer:
             self.session.clear()
 
     def _entry(self, partition: Partition, wanted: FetchPartition, read: ReadResult) -> FetchPartitionResponse:
-        records, held_bytes = trimmed(read.records)
+        records = read.records
+        size = held_bytes = len(records)
+        if type(records) is memoryview:
+            records, held_bytes = trimmed(records)
         self._held_bytes += held_bytes
         self.offsets += read.next_offset - read.first_offset
-        self.size_bytes += len(records)
-        aborted = aborted_in(partition, wanted.fetch_offset, read.next_offset) if self._committed else ()
-        return respond(partition, wanted, records, aborted=aborted)
+        self.size_bytes += size
+        if self._committed:
+            return respond(partition, wanted, records, aborted_in(partition, wanted.fetch_offset, read.next_offset))
+        return respond(partition, wanted, records)
 
     def _end_of(self, partition: Partition) -> Offset:
         if self._replica:
@@ -109,8 +122,8 @@ class FetchAnswer:
         else:
             entries = [answers.get(row) or self._without_records(row) for row in sliced_sparsely(rows)]
             for row, response in answers.items():
-                if response.records and row.partition is not None:
-                    row.partition.counters.bytes_out += len(response.records)
+                if (size := len(response.records)) and row.partition is not None:
+                    row.partition.counters.bytes_out += size
         self._answers = {}
         if not session.is_kept:
             session.clear()
@@ -146,7 +159,7 @@ class FetchAnswer:
                 raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
             if not row.hears:
                 # Its role may have changed since the attempt.
-                self._reader.check(row, replica=self._replica, rack_id=self._request.rack_id)
+                self._reader.check(row, self._replica, self._rack_id)
             return respond(row.partition, row.asked, b"")
         except ApiError as error:
             return self._reader.refusal(row.asked, error.code)
@@ -157,17 +170,40 @@ class FetchAnswer:
             if self.reservation.is_released:
                 break
             group = self._deferred[start : start + GROUP_READS]
-            for deferred, read in zip(group, await read_group(group), strict=True):
-                self._held_bytes -= deferred.size
-                if type(read) is ReadResult and not read.unfit_bytes and deferred.is_undisturbed():
-                    self._answers[deferred.row] = self._entry(deferred.partition, deferred.wanted, read)
-                else:
-                    await self._complete(deferred, read)
+            await read_off_loop(
+                [each.planned for each in group if each.planned is not None and each.planned.read is None]
+            )
+            for deferred in group:
+                if not self._accept(deferred):
+                    await self._complete(deferred)
+        self._deferred = []
         self.reservation.shrink(self._held_bytes)
         return await in_slices(self.answer)
 
-    async def _complete(self, deferred: Deferred, read: ReadResult | Exception | None) -> None:
+    def _accept(self, deferred: Deferred) -> bool:
+        """Add the entry of a read if it has succeeded, and the checks that came before its plan still hold."""
+        planned, partition, wanted = deferred.planned, deferred.partition, deferred.wanted
+        if (
+            planned is None
+            or partition.leader is None
+            or partition.leader is not deferred.leader
+            or deferred.row.asked is not wanted
+            or wanted.fetch_offset < partition.log.log_start_offset
+        ):
+            return False
+        try:
+            read = planned.outcome()
+        except (CorruptionError, StorageError):
+            return False  # `_complete` meets the error again, and deals with it
+        if read is None or (read.unfit_bytes and deferred.is_first):
+            return False
+        self._held_bytes -= deferred.size
+        self._answers[deferred.row] = self._entry(partition, wanted, read)
+        return True
+
+    async def _complete(self, deferred: Deferred) -> None:
         """Finish a read that has failed, has no valid plan, has found a large batch or has seen its partition change."""
+        self._held_bytes -= deferred.size
         row, wanted, partition = deferred.row, deferred.wanted, deferred.partition
         offset, log = wanted.fetch_offset, partition.log
         try:
@@ -176,10 +212,7 @@ class FetchAnswer:
             if not self._may_serve(deferred):
                 return
             end = self._end_of(partition)
-            if deferred.planned is None or deferred.planned.is_stale:
-                read = None
-            if isinstance(read, Exception):
-                raise read
+            read = None if deferred.planned is None else deferred.planned.outcome()
             if read is None:
                 read = await log.read_cold(offset, max_bytes=deferred.size, end=end, min_one=False)
                 if not self._may_serve(deferred):
@@ -205,7 +238,7 @@ class FetchAnswer:
         row = deferred.row
         if row.asked is not deferred.wanted or self.reservation.is_released:
             return False
-        partition = self._reader.check(row, replica=self._replica, rack_id=self._request.rack_id)
+        partition = self._reader.check(row, self._replica, self._rack_id)
         if partition is deferred.partition and row.asked.fetch_offset < partition.log.log_start_offset:
             # The log has forgotten which of the deleted records were aborted.
             raise ApiError(ErrorCode.OFFSET_OUT_OF_RANGE)

@@ -108,7 +108,7 @@ class DelayedFetch:
             elif fetch.lacks_memory or not (is_ready or self._is_final):
                 self._is_running = False
                 self._wait()
-            elif fetch.has_deferred:
+            elif fetch.needs_threads():
                 self.read_deferred()
             else:
                 self._deliver(fetch.answer())

@@ -38,14 +38,14 @@ class FetchReader:
         self.select_replica = select_replica
         self.throttle = throttle
 
-    def check(self, row: FetchRow, *, replica: bool, rack_id: str) -> Partition:
+    def check(self, row: FetchRow, replica: bool, rack_id: str) -> Partition:
         """The partition to read.
 
         Raises:
             ApiError: with the code that goes into the answer.
         """
         wanted = row.asked
-        partition = self.replicas.get(row.key)
+        partition = self.replicas.find(row.key)
         if row.deleted_topic is not None:
             # Kafka's session remembers the name, and reports whether another topic has taken it.
             topic = self.store.image.topic_by_name(row.deleted_topic)
@@ -105,19 +105,17 @@ def respond(
     partition: Partition,
     wanted: FetchPartition,
     records: bytes | memoryview,
-    *,
-    cut: EpochEndOffset | None = None,
-    preferred: NodeId = NO_NODE,
     aborted: tuple[AbortedTransaction, ...] = (),
 ) -> FetchPartitionResponse:
+    high_watermark, log_start = partition.high_watermark, partition.log.log_start_offset
+    # Without an undecided transaction, the property would give the high watermark at several times the cost.
+    is_stable = partition.log.producers.stable_below(high_watermark) == high_watermark >= log_start
     return FetchPartitionResponse(
         topic_id=wanted.topic_id,
         partition=wanted.partition,
-        high_watermark=partition.high_watermark,
-        last_stable_offset=partition.last_stable_offset,
-        log_start_offset=partition.log.log_start_offset,
-        diverging_epoch=cut,
-        preferred_read_replica=preferred,
+        high_watermark=high_watermark,
+        last_stable_offset=high_watermark if is_stable else partition.last_stable_offset,
+        log_start_offset=log_start,
         records=records,
         aborted_transactions=aborted,
     )

@@ -2,7 +2,7 @@
 
 Layer 3. Records are not decoded. The checksum of each batch is verified when it is read, and a partition with damaged
 bytes goes offline instead of serving them (I15). Memory is reserved before the first read. An attempt reads a few
-cached bytes itself, and defers other reads to threads until it is certain that the fetch is answered (ADR 5).
+cached bytes itself, and defers other reads until it is certain that the fetch is answered (ADR 5).
 
 The work may pause between two partitions. Invariant: the entry for a partition describes one moment at which this node
 was allowed to serve it, and a row stops being due only at a moment when it has nothing to report.
@@ -10,6 +10,7 @@ was allowed to serve it, and a row stops being due only at a moment when it has 
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Final
 
 from raftkafka.broker.fetch.answer import FetchAnswer
@@ -36,11 +37,11 @@ that is full examines no more than these. The others stay due.
 MISSES_MAX: Final = 16
 """A response counts as full after this many batches were too large for the rest of it. Each has cost a read."""
 
-ON_LOOP_BYTES: Final = 256 << 10
-"""A response reads this much on the event loop, which takes about as long as a switch to a thread and back."""
+AT_ONCE_BYTES: Final = 256 << 10
+"""An attempt reads this much into memory at once. So small a response is sent faster from there than from its files."""
 
 SMALL_BYTES: Final = 16 << 10
-"""Reads up to this size always stay on the loop: deferring one takes longer than the read."""
+"""An attempt always does reads up to this size itself: deferring one takes longer than the read."""
 
 _NONE: Final = ErrorCode.NONE
 
@@ -72,16 +73,17 @@ class FetchRequest(FetchAnswer):
             rows[:ROWS_MAX], self._found_bytes = serve_tails(session, rows[:ROWS_MAX], answers, limit)
             self._left_bytes -= self._found_bytes
             urgent = session.hurries and bool(answers)
-        for count, row in enumerate(sliced_sparsely(rows), len(answers)):
-            if may_stop and count >= ROWS_MAX and self._has_enough_rows():
+        count = len(answers)
+        for row in sliced_sparsely(rows):
+            if may_stop and (count := count + 1) > ROWS_MAX and self._has_enough_rows():
                 urgent = True
                 break
-            response = self._one(row) if row in due else None
+            if row in due and (response := self._one(row)) is not None:
+                answers[row] = response
+                if self._listens and not urgent:
+                    urgent = self._is_urgent(row, response)
             if self.lacks_memory:
                 return False
-            if response is not None:
-                answers[row] = response
-                urgent = urgent or (self._listens and self._is_urgent(row, response))
             if is_temporary and self._found_bytes >= request.min_bytes:
                 # The fetch is certain to be answered, so it needs no news of further partitions.
                 self._listens = is_temporary = False
@@ -116,22 +118,20 @@ class FetchRequest(FetchAnswer):
             # Without a name, `check` below refuses the id.
             if name is not None and (code := why_not_read(self.context, name)):
                 return FetchPartitionResponse(topic_id=wanted.topic_id, partition=wanted.partition, error_code=code)
-        rack_id = self._request.rack_id
         try:
-            partition = self._reader.check(row, replica=self._replica, rack_id=rack_id)
-            if row.partition is not partition or not row.hears:
-                if self._listens or row.hears:
-                    row.hear_of(partition)
-                else:
-                    row.partition = partition
+            partition = self._reader.check(row, self._replica, self._rack_id)
+            if not row.hears and not self._listens:
+                row.partition = partition
+            elif not row.hears or row.partition is not partition:
+                row.hear_of(partition)
             if self._replica:
                 cut = diverging(partition, wanted)
                 if cut is not None:
-                    return respond(partition, wanted, b"", cut=cut)
-            elif rack_id and self._reader.select_replica is not None and partition.leader is not None:
-                nearer = self._reader.select_replica(partition, wanted, rack_id)
+                    return replace(respond(partition, wanted, b""), diverging_epoch=cut)
+            elif self._rack_id and self._reader.select_replica is not None and partition.leader is not None:
+                nearer = self._reader.select_replica(partition, wanted, self._rack_id)
                 if nearer != NO_NODE:
-                    return respond(partition, wanted, b"", preferred=nearer)
+                    return replace(respond(partition, wanted, b""), preferred_read_replica=nearer)
             if self._listens or self._left_bytes > 0 or self._is_first:
                 return self._with_news(row, partition)
             return respond(partition, wanted, b"")
@@ -146,7 +146,7 @@ class FetchRequest(FetchAnswer):
         # An offset between the high watermark and the log end is valid, but has no visible records yet.
         if end <= wanted.fetch_offset <= partition.log.log_end_offset:
             return self._nothing_to_read(row, partition) if self._listens else respond(partition, wanted, b"")
-        max_bytes = min(self._left_bytes, wanted.max_bytes)
+        max_bytes = wanted.max_bytes if wanted.max_bytes < self._left_bytes else self._left_bytes  # noqa: FURB136
         if (max_bytes <= 0 and not self._is_first) or (self._throttle is not None and self._is_held_up(partition)):
             return None
         return self._read(row, partition, max_bytes, end)
@@ -161,7 +161,7 @@ class FetchRequest(FetchAnswer):
         size = limit if planned is None or limit < planned.available_bytes else planned.available_bytes
         read = None
         if planned is not None:
-            is_small = size <= SMALL_BYTES or self._held_bytes + size <= ON_LOOP_BYTES
+            is_small = size <= SMALL_BYTES or self._held_bytes + size <= AT_ONCE_BYTES
             if is_small or is_first:
                 # The first batch of a response may have any size. A read without room reports that size.
                 read = planned.read_cached(size if is_small else 0)
@@ -171,7 +171,7 @@ class FetchRequest(FetchAnswer):
                     self.lacks_memory = True
                     return None
                 room = max_bytes
-                read = planned.read_cached(size) if size <= ON_LOOP_BYTES else None
+                read = planned.read_cached(size) if size <= AT_ONCE_BYTES else None
             elif not is_small:
                 read = None
         if room < max_bytes and (planned is None or room < planned.available_bytes):

@@ -13,11 +13,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 from enum import Enum, auto
-from typing import Protocol
+from typing import Final, Protocol
 
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.fetch import FetchPartition
+from raftkafka.model.frozen import mutable
 from raftkafka.model.ids import (
     NO_EPOCH,
     NO_NODE,
@@ -29,10 +30,12 @@ from raftkafka.model.ids import (
     TopicId,
     TopicIdPartition,
 )
-from raftkafka.model.slices import sliced, sliced_sparsely
+from raftkafka.model.slices import pause, sliced, sliced_sparsely
 from raftkafka.model.topics import absent_id, absent_name
 from raftkafka.replica.fetch_session import INITIAL_EPOCH, NO_SESSION, next_epoch
 from raftkafka.replica.rounds import Rounds
+
+CLEARED_AT_ONCE: Final = 500
 
 
 class Waiting(Protocol):
@@ -51,41 +54,28 @@ class Topics(Enum):
     KAFKA_NAMES = auto()
 
 
+@mutable
 class FetchRow:
     """One partition of a session. `sent_*` hold the values last sent to the client."""
 
-    __slots__ = (
-        "_session",
-        "asked",
-        "deleted_topic",
-        "hears",
-        "key",
-        "noted_epoch",
-        "partition",
-        "sent_log_start",
-        "sent_watermark",
-        "topic",
-    )
-
-    def __init__(self, session: FetchSession, key: TopicIdPartition, asked: FetchPartition) -> None:
-        self._session = session
-        self.key = key
-        self.asked = asked
-        self.topic: str | None = None
-        """The name of the topic, if it existed when a Kafka client added it to a session."""
-        self.deleted_topic: str | None = None
-        """The name of the topic, if it was deleted during a session with `Topics.KAFKA_IDS`."""
-        self.partition: Partition | None = None
-        """The partition that this row last read."""
-        self.hears = False
-        """Whether this row is subscribed to the partition. An urgent notification ends the subscription."""
-        self.sent_watermark: Offset = NO_OFFSET
-        self.sent_log_start: Offset = NO_OFFSET
-        self.noted_epoch: LeaderEpoch = NO_EPOCH
-        """The leader epoch in which the follower's fetch offset was recorded as its progress."""
+    session: FetchSession
+    key: TopicIdPartition
+    asked: FetchPartition
+    topic: str | None = None
+    """The name of the topic, if it existed when a Kafka client added it to a session."""
+    deleted_topic: str | None = None
+    """The name of the topic, if it was deleted during a session with `Topics.KAFKA_IDS`."""
+    partition: Partition | None = None
+    """The partition that this row last read."""
+    hears: bool = False
+    """Whether this row is subscribed to the partition. An urgent notification ends the subscription."""
+    sent_watermark: Offset = NO_OFFSET
+    sent_log_start: Offset = NO_OFFSET
+    noted_epoch: LeaderEpoch = NO_EPOCH
+    """The leader epoch in which the follower's fetch offset was recorded as its progress."""
 
     def news(self, *, urgent: bool) -> None:
-        session = self._session
+        session = self.session
         session.due[self] = None
         if urgent:
             self.hears = False
@@ -100,7 +90,7 @@ class FetchRow:
             self.hear_no_more()
             self.partition = partition
         self.hears = True
-        partition.waiting_fetches.join(self, follower=self._session.is_follower)
+        partition.waiting_fetches.join(self, follower=self.session.is_follower)
 
     def hear_no_more(self) -> None:
         if self.partition is not None:
@@ -178,7 +168,7 @@ class FetchSession:
             row = rows.get((asked.topic_id, asked.partition))
             if row is None:
                 key = TopicIdPartition(asked.topic_id, asked.partition)
-                row = rows[key] = FetchRow(self, key, asked)
+                row = rows[key] = FetchRow(session=self, key=key, asked=asked)
                 if image is not None and (topic := image.topics.get(asked.topic_id)) is not None:
                     row.topic = topic.name
             else:
@@ -221,17 +211,23 @@ class FetchSession:
         if topic_id != old.key.topic_id:
             self.forget(old.key)
             key = TopicIdPartition(topic_id, old.key.partition)
-            row = self.rows.setdefault(key, FetchRow(self, key, replace(old.asked, topic_id=topic_id)))
+            asked = replace(old.asked, topic_id=topic_id)
+            row = self.rows.setdefault(key, FetchRow(session=self, key=key, asked=asked))
             row.topic = name
             self.due[row] = None
 
     def clear(self) -> None:
         """Drop the rows. They refer to the session, so they would otherwise wait for the garbage collector."""
         rows, due = self.rows, self.due
-        for _ in sliced_sparsely(range(len(rows))):
-            if rows:
+        while len(rows) > CLEARED_AT_ONCE:
+            for _ in range(CLEARED_AT_ONCE):
                 row = rows.popitem()[1]
                 due.pop(row, None)
-                if row.hears:
-                    row.hear_no_more()
+                row.hear_no_more()
+            pause()
+        for row in rows.values():
+            if row.hears:
+                row.hear_no_more()
+        rows.clear()
+        due.clear()
         self.rounds.clear()

@@ -103,7 +103,7 @@ class FetchHandler:
         is_paced = self._paces and is_kafka and is_librdkafka(context.software[0])
         # Kafka answers a fetch without partitions at once.
         waits = not fetch.attempt() and fetch.max_wait_s > 0 and (bool(fetch.session.rows) or not is_kafka)
-        if not (waits or fetch.lacks_memory or fetch.has_deferred):
+        if not (waits or fetch.lacks_memory or fetch.needs_threads()):
             response = fetch.answer()
             if is_paced:
                 self._pace(asked_at, fetch)

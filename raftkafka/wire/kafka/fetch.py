@@ -76,18 +76,19 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], F
         left = given.count()
         while left:
             count = min(STEP_ROWS, left)
-            for index, epoch, offset, log_start, limit in _wanted(given, version, count):
-                indexes.append(index)
-                partitions.append(
-                    FetchPartition(
-                        topic_id=topic_id,
-                        partition=index,
-                        current_leader_epoch=epoch,
-                        fetch_offset=offset,
-                        log_start_offset=log_start,
-                        max_bytes=max(0, limit),
-                    )
+            step = [
+                FetchPartition(
+                    topic_id=topic_id,
+                    partition=index,
+                    current_leader_epoch=epoch,
+                    fetch_offset=offset,
+                    log_start_offset=log_start,
+                    max_bytes=limit if limit > 0 else 0,  # noqa: FURB136 - `max` is five times slower
                 )
+                for index, epoch, offset, log_start, limit in _wanted(given, version, count)
+            ]
+            partitions += step
+            indexes += [each.partition for each in step]
             if left := left - count:
                 pause()
         given.tags()
@@ -170,24 +171,26 @@ def write(
     # What most entries have after their offsets: no aborted transactions, and no preferred replica.
     usual = _usual(version, committed)
     without_records = usual + (b"\1\0" if flexible else bytes(4))
+    is_usual = version >= 5
     for missing, key, indexes, entries in sliced_rows(groups):
         pieces += (key, _count(len(indexes), flexible))
         for index, one in zip(sliced_sparsely(indexes), entries, strict=True):
-            size = 0 if one is None else len(one.records)
             if (
-                one is None
-                or one.error_code is not _NONE
-                or one.aborted_transactions
-                or one.preferred_read_replica != NO_NODE
-                or version < 5
+                one is not None
+                and one.error_code is _NONE
+                and one.preferred_read_replica == NO_NODE
+                and not one.aborted_transactions
+                and is_usual
             ):
-                pieces.append(_partition(index, one, missing, version, committed=committed))
-            else:
                 told = _SOUND(index, one.high_watermark, one.last_stable_offset, one.log_start_offset)
-                pieces += (told, usual if size else without_records)
-                if not size:
-                    continue
-            pieces.append(_count(size, flexible))
+                if size := len(one.records):
+                    out += (b"".join([*pieces, told, usual, _count(size, flexible)]), one.records)
+                    pieces = [b"\0"] if flexible else []
+                else:
+                    pieces += (told, without_records)
+                continue
+            size = 0 if one is None else len(one.records)
+            pieces += (_partition(index, one, missing, version, committed=committed), _count(size, flexible))
             if one is not None and size:
                 out += (b"".join(pieces), one.records)
                 pieces = []

@@ -35,7 +35,7 @@ static ssize_t read_file(int descriptor, void *to, size_t size, off_t position)
 static Run from_file(const Run *begun, int keeps)
 {
     Run run = *begun;
-    uint8_t *buffer = malloc(keeps ? (size_t)run.limit : RUN_PIECE_BYTES);
+    uint8_t *buffer = malloc(keeps ? (size_t)run.limit : RUN_SCRATCH_BYTES);
 
     REQUIRE(run_in_file(&run, 0, POSITION, buffer, keeps) == 0);
     REQUIRE(!keeps || memcmp(buffer, file, (size_t)run.size) == 0);
@@ -83,7 +83,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size)
         }
         if (run.size) {
             /* A file that has shrunk, and a flipped bit, end the run before that byte. A gap can hide a changed offset. */
-            uint8_t *scratch = malloc(RUN_PIECE_BYTES);
+            uint8_t *scratch = malloc(RUN_SCRATCH_BYTES);
             REQUIRE(run_is_sound(0, POSITION, run.size, rules, rules_size, scratch));
             file_size = chosen % (size_t)run.size;
             Run shrunk = from_file(&begun, 0);

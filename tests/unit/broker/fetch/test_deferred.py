@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
 from raftkafka.adapters.disk import OsDisk
-from raftkafka.broker.fetch import request
+from raftkafka.broker.fetch import answer, request
 from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartition
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
@@ -38,7 +39,8 @@ class Threads:
 @pytest.fixture
 async def threads(world, monkeypatch):
     monkeypatch.setattr(request, "SMALL_BYTES", 100)
-    monkeypatch.setattr(request, "ON_LOOP_BYTES", 500)
+    monkeypatch.setattr(request, "AT_ONCE_BYTES", 500)
+    monkeypatch.setattr(answer, "ON_LOOP_BYTES", 500)
     threads = Threads(world.disk)
     monkeypatch.setattr(world.disk, "read_runs", threads.read_runs)
     world.start_brokers(1, 2)
@@ -134,3 +136,44 @@ async def test_records_are_served_if_only_the_segments_have_changed(world, threa
     threads.meanwhile = log._segments.active.close if change == "unloaded" else log._reader.forget
     [response] = (await world.ask(orders, 0, context=plain())).partitions
     assert (bytes(response.records), threads.calls) == (whole, 1 if change == "unloaded" else 2)
+
+
+@pytest.fixture
+async def on_loop(world, threads, monkeypatch):
+    """A partition whose records fit within the limit for the loop twice, but not three times."""
+    orders = await filled(world, "orders", 1)
+    monkeypatch.setattr(answer, "ON_LOOP_BYTES", 2 * len(stored(orders)))
+    [probe] = world.disk.read_cached_runs([(orders.log._segments.active.file, 0, 100, bytes(32), False)])
+    if probe is None:
+        pytest.skip("the loop needs compiled code, and a system that tells which pages are cached")
+    return orders
+
+
+async def test_a_short_response_needs_no_thread(world, threads, on_loop):
+    topics = [on_loop, await filled(world, "b", 1), await filled(world, "c", 1)]
+    response = ask_all(world, topics[:2])
+    assert [(type(each.records), bytes(each.records)) for each in response.partitions] == [
+        (FileRegion, stored(each)) for each in topics[:2]
+    ]
+    assert (threads.calls, response.reserved.size_bytes) == (0, 2 * len(stored(on_loop)))
+    await ask_all(world, topics)
+    assert threads.calls == 1
+
+
+async def test_only_a_read_that_needs_the_device_leaves_the_loop(world, threads, on_loop, monkeypatch):
+    topics = [on_loop, await filled(world, "b", 1)]
+    read_cached_runs = world.disk.read_cached_runs
+    monkeypatch.setattr(world.disk, "read_cached_runs", lambda stretches: [None, *read_cached_runs(stretches[1:])])
+    response = await ask_all(world, topics)
+    assert ([bytes(each.records) for each in response.partitions], threads.calls) == ([*map(stored, topics)], 1)
+
+
+async def test_the_loop_serves_no_damaged_batch(world, on_loop):
+    sound = stored(on_loop, 0, 3)
+    with Path(on_loop.log._segments.active.path).open("r+b") as file:
+        file.seek(len(sound) + 1_000)
+        file.write(b"x")
+    [before] = world.ask(on_loop, 0, context=plain()).partitions
+    [damaged] = (await world.ask(on_loop, 3, context=plain())).partitions
+    assert (bytes(before.records), damaged.records, damaged.error_code) == (sound, b"", ErrorCode.KAFKA_STORAGE_ERROR)
+    assert on_loop.offline is not None
