@@ -19,6 +19,7 @@ COMPILED = (
     "storage._rolling",
     "storage._runs",
     "wire.kafka._produce",
+    "broker.partitions._rows",
     "client.producer._fast",
     "adapters._syncs",
     "adapters._workers",

@@ -56,6 +56,7 @@ COMPILED: Final = (
     "raftkafka/storage/_rolling.",
     "raftkafka/storage/_runs.",
     "raftkafka/wire/kafka/_produce.",
+    "raftkafka/broker/partitions/_rows.",
     "raftkafka/client/producer/_fast.",
     "raftkafka/model/_frozen.",
     "raftkafka/adapters/_syncs.",

@@ -74,7 +74,7 @@ class Exchange:
     """The owner adds `CLOSING` and `MUTED` to `waits`, and may move `active_at`. The other attributes are read-only."""
 
     __slots__ = (
-        "_appending", "_around", "_context", "_dispatch", "_gate", "_hold", "_login", "_merging", "_now", "_outlet",
+        "_appending", "_around", "_context", "_dispatch", "_gate", "_hold", "_login", "_now", "_outlet",
         "_owner", "_responses", "_ring", "_session", "_settings", "active_at", "answered", "appending_bytes",
         "authentication", "has_request", "speaks_kafka", "waits",
     )  # fmt: skip
@@ -100,7 +100,6 @@ class Exchange:
         self._outlet = outlet
         self._now = asyncio.get_running_loop().time
         self._session: ServerSession | KafkaSession = ServerSession(request_max_bytes=around.first_request_max_bytes)
-        self._merging: KafkaSession | None = None
         self._hold = Hold(context, resume=partial(self.resume, HELD), give_up=owner.close)
         self._appending: asyncio.Future[object] | None = None  # see `RequestContext.appending`
         self.authentication = ConnectionAuthentication(around, context, owner.complain)
@@ -148,10 +147,8 @@ class Exchange:
         if not self.has_request and not self._session.opened:
             self._choose_protocol()
         while not self.is_full():
-            if self._merging is not None:
-                self._merging.merge_max = self._settings.in_flight_max - self._responses.requests
             try:
-                requests, consumed, needed = self._session.receive(ring.unread(), limit=1)
+                requests, consumed, needed = self._session.receive(ring.unread(), 1)
             except ProtocolError as error:
                 self._refuse(error)
                 return False
@@ -250,7 +247,7 @@ class Exchange:
             listener=around.listener,
         )
         if around.merges_produce:
-            self._merging = self._session
+            self._session.merge_max = lambda: self._settings.in_flight_max - self._responses.requests
         self._context.software = ("", "")
         self.speaks_kafka = True
         around.probe.kafka_connections(around.listener, 1)

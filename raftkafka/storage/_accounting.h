@@ -1,5 +1,5 @@
 /*
- * Accounts for batches in a Segment and in a ProducerTable, as their `note` methods do. It is a part of _appending.c.
+ * Accounts for batches in a Segment and in a ProducerTable, as their `note` methods do. It is a part of _storing.h.
  */
 
 #include "../model/_objects.h"
@@ -116,7 +116,7 @@ typedef struct {
 
 static int open_table(PyObject *owner, Table *table)
 {
-    *table = (Table){.owner = owner};
+    *table = (Table){.owner = Py_NewRef(owner)};
     return (table->packed = get_attribute(owner, &names[PACKED])) != NULL &&
            (table->undo = get_attribute(owner, &names[UNDO])) != NULL &&
            get_number(owner, &names[UNTIL_CHECKPOINT], &table->until_checkpoint);
@@ -124,6 +124,7 @@ static int open_table(PyObject *owner, Table *table)
 
 static void close_table(Table *table)
 {
+    Py_XDECREF(table->owner);
     Py_XDECREF(table->packed);
     Py_XDECREF(table->undo);
 }

@@ -2,28 +2,14 @@
  * The work of an append that is done for each batch. kernels.py describes the functions and has their Python twins.
  *
  * Layer 2, optional. A function handles only the ordinary case and leaves the rest to the Python code, which is the
- * only source of errors for clients. _appending.h has everything that reads untrusted bytes, and _accounting.h changes
- * the segment and the producer table.
+ * only source of errors for clients. _appending.h has everything that reads untrusted bytes, and _storing.h has the
+ * steps of an append.
  */
 
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
-#include <unistd.h>
 
-#include "_accounting.h"
-
-#define UNLOCKED_FROM_BYTES (64 << 10) /* a shorter pass costs less than handing over the GIL */
-
-static inline PyThreadState *unlock_for(const Py_buffer *bytes)
-{
-    return bytes->len >= UNLOCKED_FROM_BYTES ? PyEval_SaveThread() : NULL;
-}
-
-static inline void relock(PyThreadState *unlocked)
-{
-    if (unlocked != NULL)
-        PyEval_RestoreThread(unlocked);
-}
+#include "_storing.h"
 
 static PyObject *new_appended(PyObject *type, PyObject *first_offset, const Fetched *run, int64_t size)
 {
@@ -97,93 +83,27 @@ static PyObject *note(PyObject *module, PyObject *const *arguments, Py_ssize_t g
     return left < 0 ? NULL : PyLong_FromLongLong(left);
 }
 
-/* ---- Whole appends. False without an exception leaves the append to the Python code. ---- */
+/* ---- Whole appends ---- */
 
 enum { RESULT_TYPE, SEGMENT, ROOM, TABLE, BATCHES, NOW_MS, OFFSET, EPOCH, IS_CHECKED, APPEND_ARGUMENTS };
-enum { SEGMENT_MAX_BYTES, TIMESTAMP_MAX, OFFSET_MAX, BATCH_MAX_BYTES, BEFORE_MAX_MS, AFTER_MAX_MS, NEEDS_KEYS, ROOM_FIELDS };
 
-static int is_sound(const Py_buffer *batch, const int64_t *room, int64_t now_ms, int64_t *fields)
+static int begin_with(Append *append, PyObject *const *arguments)
 {
-    Limits limits = {room[BATCH_MAX_BYTES], now_ms, room[BEFORE_MAX_MS], room[AFTER_MAX_MS], room[NEEDS_KEYS]};
-    PyThreadState *unlocked = unlock_for(batch);
-    int sound = is_storable(batch->buf, batch->len, &limits, fields);
-
-    relock(unlocked);
-    return sound;
+    *append = (Append){.segment = arguments[SEGMENT], .records = arguments[BATCHES], .now = arguments[NOW_MS]};
+    return as_number(append->now, &append->now_ms) && as_number(arguments[OFFSET], &append->offset) &&
+           as_number(arguments[EPOCH], &append->epoch) && begin_append(append, arguments[ROOM], arguments[TABLE]);
 }
 
-/* Writes at the end of a file of `size` bytes. The file itself completes a write that does not succeed at once. */
-static int write_file(PyObject *file, int64_t size, PyObject *records, const Py_buffer *bytes)
+static PyObject *store(Append *append, PyObject *const *arguments, const Fetched *run)
 {
-    PyObject *call[] = {file, records, NULL}, *result = NULL;
-    int64_t descriptor, written = -1;
-    int is_written;
-
-    if (!get_number(file, &names[DESCRIPTOR], &descriptor))
-        return 0;
-    if (descriptor >= 0) {
-        PyThreadState *unlocked = unlock_for(bytes);
-        written = write((int)descriptor, bytes->buf, (size_t)bytes->len);
-        relock(unlocked);
-    }
-    if (written == bytes->len)
-        return set_number(file, &names[SIZE], size + written);
-    if ((call[2] = PyLong_FromLongLong(Py_MAX(written, 0))) != NULL)
-        result = PyObject_VectorcallMethod(names[APPEND_REST].text, call, 3, NULL);
-    is_written = result != NULL;
-    Py_XDECREF(call[2]);
-    Py_XDECREF(result);
-    return is_written;
-}
-
-/* The arguments of an append, and the state that it starts from. */
-typedef struct {
-    PyObject *const *arguments;
-    int64_t room[ROOM_FIELDS], size, now_ms, offset, epoch;
-    Py_buffer bytes;
-    PyObject *file;
-    Table table;
-} Append;
-
-/* Whether the bytes fit the room, and the segment's file is open and has the expected size. */
-static int begin_append(Append *append)
-{
-    PyObject *const *arguments = append->arguments;
-    int64_t file_size;
-
-    if (!PyBytes_Check(arguments[ROOM]) || PyBytes_GET_SIZE(arguments[ROOM]) != sizeof(append->room)) {
-        PyErr_SetString(PyExc_TypeError, "expected a packed room");
-        return 0;
-    }
-    memcpy(append->room, PyBytes_AS_STRING(arguments[ROOM]), sizeof(append->room));
-    return as_number(arguments[NOW_MS], &append->now_ms) && as_number(arguments[OFFSET], &append->offset) &&
-           as_number(arguments[EPOCH], &append->epoch) && get_number(arguments[SEGMENT], &names[SIZE], &append->size) &&
-           PyObject_GetBuffer(arguments[BATCHES], &append->bytes, PyBUF_SIMPLE) == 0 &&
-           append->bytes.len <= append->room[SEGMENT_MAX_BYTES] - append->size &&
-           (append->file = get_attribute(arguments[SEGMENT], &names[SEGMENT_FILE])) != NULL && append->file != Py_None &&
-           get_number(append->file, &names[SIZE], &file_size) && file_size == append->size &&
-           open_table(arguments[TABLE], &append->table);
-}
-
-/* Writes, indexes and notes checked batches. Nothing has changed before the write, so a failed one changes nothing. */
-static PyObject *store(Append *append, const Fetched *run)
-{
-    PyObject *const *arguments = append->arguments;
-    const Py_buffer *bytes = &append->bytes;
-
-    if (!write_file(append->file, append->size, arguments[BATCHES], bytes) ||
-        !set_attribute(arguments[SEGMENT], &names[LAST_APPEND], arguments[NOW_MS]) ||
-        !index_batches(arguments[SEGMENT], append->size, bytes->buf, bytes->len) ||
-        note_batches(&append->table, append->offset, bytes->buf, bytes->len) < 0)
+    if (!begin_write(append) || !end_write(append) || !account(append))
         return NULL;
-    return new_appended(arguments[RESULT_TYPE], arguments[OFFSET], run, bytes->len);
+    return new_appended(arguments[RESULT_TYPE], arguments[OFFSET], run, append->bytes.len);
 }
 
-static PyObject *end_append(Append *append, PyObject *appended)
+static PyObject *end_with(Append *append, PyObject *appended)
 {
-    close_table(&append->table);
-    Py_XDECREF(append->file);
-    PyBuffer_Release(&append->bytes);
+    end_append(append);
     return appended != NULL || PyErr_Occurred() ? appended : Py_NewRef(Py_None);
 }
 
@@ -192,24 +112,16 @@ PyDoc_STRVAR(append_produced_doc, "append_produced(Appended, segment, room, tabl
 
 static PyObject *append_produced(PyObject *module, PyObject *const *arguments, Py_ssize_t given)
 {
-    Append append = {.arguments = arguments};
-    const Py_buffer *batch = &append.bytes;
-    const int64_t *room = append.room;
-    int64_t fields[HEADER_FIELDS];
-    int is_checked;
+    Append append;
+    Fetched run;
 
     (void)module;
     if (!has_arguments(given, APPEND_ARGUMENTS))
         return NULL;
-    is_checked = arguments[IS_CHECKED] == Py_True;
-    if (!begin_append(&append) || batch->readonly || batch->len > room[BATCH_MAX_BYTES] ||
-        !is_one_produced(batch->buf, batch->len, TRANSACTIONAL | (is_checked ? COMPRESSION_MASK : 0), fields) ||
-        fields[LARGEST_TIME] > room[TIMESTAMP_MAX] || fields[LAST_DELTA] > room[OFFSET_MAX] - append.offset ||
-        !is_in_sequence(&append.table, fields) || !(is_checked || is_sound(batch, room, append.now_ms, fields)))
-        return end_append(&append, NULL);
-    stamp(batch->buf, append.offset, append.epoch);
-    return end_append(&append, store(&append, &(Fetched){append.offset + fields[COUNT], append.epoch, fields[COUNT],
-                                                         Py_MAX(fields[LARGEST_TIME], -1)}));
+    if (!begin_with(&append, arguments) || !admits_produced(&append, arguments[IS_CHECKED] == Py_True, &run))
+        return end_with(&append, NULL);
+    stamp(append.bytes.buf, append.offset, append.epoch);
+    return end_with(&append, store(&append, arguments, &run));
 }
 
 PyDoc_STRVAR(append_fetched_doc,
@@ -217,17 +129,17 @@ PyDoc_STRVAR(append_fetched_doc,
 
 static PyObject *append_fetched(PyObject *module, PyObject *const *arguments, Py_ssize_t given)
 {
-    Append append = {.arguments = arguments};
+    Append append;
     Fetched run;
 
     (void)module;
     if (!has_arguments(given, APPEND_ARGUMENTS - 1))
         return NULL;
-    if (!begin_append(&append) || !check_run(&append.bytes, append.offset, append.epoch, &run) ||
+    if (!begin_with(&append, arguments) || !check_run(&append.bytes, append.offset, append.epoch, &run) ||
         run.records != run.next_offset - append.offset || run.largest_ms > append.room[TIMESTAMP_MAX] ||
         run.next_offset - 1 > append.room[OFFSET_MAX])
-        return end_append(&append, NULL);
-    return end_append(&append, store(&append, &run));
+        return end_with(&append, NULL);
+    return end_with(&append, store(&append, arguments, &run));
 }
 
 /* ---- Sorting out the rows of a request ---- */

@@ -70,6 +70,12 @@ class LogChangedError(Exception):
 class Log:
     """All methods run on the event loop; only the asynchronous ones wait for a device."""
 
+    # `broker.partitions.rows` uses these for each batch. Slots lie together, and need no search.
+    __slots__ = (
+        "__dict__", "_failure", "_segments", "corruption", "epochs", "log_end_offset", "log_start_offset", "producers",
+        "tail", "wants_sync",
+    )  # fmt: skip
+
     def __init__(
         self,
         disk: Disk,
@@ -238,7 +244,7 @@ class Log:
                     segments.active, segments.room, self.producers, records, now_ms, offset, leader_epoch, is_checked
                 )
             except StorageError as error:
-                self._note_failed_write(error)
+                self.note_failed_write(error)
                 raise
             if appended is not None:
                 self.log_end_offset = segments.active.next_offset  # type: ignore[assignment]
@@ -355,7 +361,7 @@ class Log:
                 segments.active, segments.room, self.producers, records, now_ms, offset, self.epochs.latest
             )
         except StorageError as error:
-            self._note_failed_write(error)
+            self.note_failed_write(error)
             raise
         if appended is None:
             return self._append_fetched(records, now_ms)
@@ -405,7 +411,7 @@ class Log:
             if segments.active is not active:
                 self._take_snapshot()
         except StorageError as error:
-            self._note_failed_write(error)
+            self.note_failed_write(error)
             raise
         self.wants_sync = segments.wants_sync
         self.log_end_offset = appended.last_offset + 1  # type: ignore[assignment]
@@ -429,7 +435,8 @@ class Log:
                 raise
             raise ApiError(ErrorCode.CORRUPT_MESSAGE, f"the leader sent a malformed marker: {error}") from None
 
-    def _note_failed_write(self, error: StorageError) -> None:
+    def note_failed_write(self, error: StorageError) -> None:
+        """Refuse further appends, unless the disk was only full."""
         if not isinstance(error, DiskFullError):
             self._failure = error
 

@@ -36,6 +36,8 @@ UNSYNCED_MAX: Final = 4
 class Segments:
     """Always holds at least one segment."""
 
+    __slots__ = ("__dict__", "active", "room")  # see `Log.__slots__`
+
     def __init__(
         self,
         disk: Disk,

@@ -152,7 +152,7 @@ class ServerSession:
         """True once the preface has arrived."""
         return self._opened
 
-    def receive(self, view: memoryview, *, limit: int = 1_000_000) -> Received:
+    def receive(self, view: memoryview, limit: int = 1_000_000) -> Received:
         """The complete requests at the start of `view`, at most `limit`.
 
         Records of Produce are slices of `view`. A request before a malformed one is still returned; the next call,

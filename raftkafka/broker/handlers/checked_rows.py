@@ -9,9 +9,9 @@ from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple
 
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.partitions.rows import CheckedPartition
 from raftkafka.model.api.produce import ProducePartition
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import PartitionIndex, TopicId
 from raftkafka.model.slices import sliced_rows
 from raftkafka.record.compression import Workspace, WorkspaceFullError
@@ -24,13 +24,6 @@ Find = Callable[[tuple[TopicId, PartitionIndex]], Partition | None]
 
 _NO_RECORDS: Final = memoryview(b"")
 _FLAGS_AT: Final = 22  # the low byte of the attributes
-
-
-@frozen
-class CheckedPartition(ProducePartition):
-    """A row whose `records` are ready to be stored, unless `verdict` is the reason to refuse them."""
-
-    verdict: ApiError | None
 
 
 class RowChecks(NamedTuple):

@@ -59,6 +59,12 @@ class PartitionCounters:
 class Partition:
     """A replica of one partition. Treat public attributes as read-only; roles change through `lead` and `follow`."""
 
+    # `rows` reads these for each batch. Slots lie together, and need no search.
+    __slots__ = (
+        "__dict__", "_counts_flushed", "counters", "is_internal", "leader", "leader_epoch", "log", "offline",
+        "waiting_commits", "waiting_fetches",
+    )  # fmt: skip
+
     def __init__(
         self,
         *,
@@ -318,8 +324,8 @@ class Partition:
         try:
             appended = self.log.append_as_leader(records, self.leader_epoch, now_ms, is_checked)
         except StorageError as error:
-            raise self._write_failed(error) from error
-        return self._announce(appended)
+            raise self.write_failed(error) from error
+        return self._count(appended)
 
     def append_in_transaction(
         self, records: Sequence[RecordFields], producer: tuple[int, int], *, epoch: LeaderEpoch, now_ms: TimestampMs
@@ -374,23 +380,30 @@ class Partition:
         try:
             appended = write()
         except StorageError as error:
-            raise self._write_failed(error) from error
-        return self._announce(appended)
+            raise self.write_failed(error) from error
+        return self._count(appended)
 
-    def _write_failed(self, error: StorageError) -> ApiError:
+    def write_failed(self, error: StorageError) -> ApiError:
+        """Take note that an append has failed, and return the error for its producer."""
         if isinstance(error, DiskFullError):
             self.disk_is_full(error)
         else:
             self.device_failed(error)
         return ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(error))
 
-    def _announce(self, appended: Appended) -> Appended:
-        """Tell the flusher, the followers and the high watermark about an append."""
-        if not appended.bytes:
-            return appended
-        counters, log, watchers = self.counters, self.log, self.waiting_fetches
-        counters.bytes_in += appended.bytes
-        counters.records_in += appended.records
+    def _count(self, appended: Appended) -> Appended:
+        if appended.bytes:
+            self.counters.bytes_in += appended.bytes
+            self.counters.records_in += appended.records
+            self.announce()
+        return appended
+
+    def announce(self) -> None:
+        """Tell the flusher, the followers and the high watermark that the log has grown.
+
+        `rows` skips this if only the high watermark has to move, so a new duty here needs a condition there.
+        """
+        log, watchers = self.log, self.waiting_fetches
         if self._counts_flushed or log.wants_sync:
             self._flusher.request(self)
         # This runs for every batch, so it makes no call that would find nothing to do.
@@ -403,7 +416,6 @@ class Partition:
             and (watchers.consumers or watchers.followers or self.waiting_commits.waits or log.tail is not None)
         ):
             self._watermark_moved()
-        return appended
 
     def on_replica_fetch(
         self,
@@ -502,7 +514,7 @@ class Partition:
             self._watermark_moved()
 
     def _watermark_moved(self) -> None:
-        """`_announce` skips this if none of these three has anything to do."""
+        """`announce` skips this if none of these three has anything to do."""
         high_watermark = self.high_watermark
         if self.log.tail is not None:
             self.log.tail.drop_below(high_watermark)

@@ -5,11 +5,13 @@ Layer 3.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Any, Final, cast
 
 from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.partitions.rows import row_kernels
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import PartitionIndex, TopicId, TopicIdPartition
 from raftkafka.model.slices import sliced
@@ -26,6 +28,10 @@ class ReplicaTable:
         self._partitions: dict[tuple[TopicId, PartitionIndex], Partition] = {}
         self.find: Callable[[tuple[TopicId, PartitionIndex]], Partition | None] = self._partitions.get
         """As `get`, without the cost of a Python call."""
+        kernels = row_kernels()
+        self._leads_all = partial(kernels.leads_all, self._partitions)
+        self.append_plain = partial(kernels.append_plain, self._partitions)
+        """See `RowKernels.append_plain`."""
         self._spaces: set[DiskSpace] = set()
         self._offline: dict[TopicIdPartition, None] = {}
 
@@ -52,14 +58,11 @@ class ReplicaTable:
     def get(self, key: TopicIdPartition) -> Partition | None:
         return self._partitions.get(key)
 
-    def leads_all(self, rows: Sequence[Any]) -> bool:
+    def leads_all(self, rows: tuple[Any, ...]) -> bool:
         """Whether this node leads the partition of each row of a request. May pause."""
-        partitions = self._partitions
-        for row in rows if len(rows) <= _ROWS_AT_ONCE else sliced(rows):
-            partition = partitions.get((row.topic_id, row.partition))
-            if partition is None or partition.leader is None:
-                return False
-        return True
+        if len(rows) <= _ROWS_AT_ONCE:
+            return self._leads_all(rows)
+        return all(self._leads_all(rows[at : at + _ROWS_AT_ONCE]) for at in sliced(range(0, len(rows), _ROWS_AT_ONCE)))
 
     def require(self, topic_id: TopicId, index: PartitionIndex) -> Partition:
         """The partition, if this node has a replica of it.

@@ -8,6 +8,7 @@ protocol has no response for those cases.
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from struct import Struct
 from typing import Final
 
@@ -62,23 +63,23 @@ class KafkaSession:
         self.rows_max = ELEMENTS_MAX
         self.bare_tokens = False
         """True while SASL messages are exchanged without request and response headers."""
-        self.merge_max = 1
-        """How many Produce requests the next `receive` may merge; see `produce_frames`."""
+        self.merge_max: Callable[[], int] = lambda: 1
+        """How many Produce requests may be merged now; see `produce_frames`."""
         self._names = names
         self._listener = listener
         self._read_produce, self._write_produce = produce_frames.chosen()
 
-    def receive(self, view: memoryview, *, limit: int = 1_000_000) -> Received:
+    def receive(self, view: memoryview, limit: int = 1_000_000) -> Received:
         """As `wire.session.ServerSession.receive`."""
         if limit == 1 and not self.bare_tokens:
             found = self._read_produce(view, self._names, self.rows_max, self.request_max_bytes)
             if found is not None:
                 correlation_id, version, client_id, request, topics, end = found
-                if end == len(view) or end > produce_frames.SMALL_BYTES or self.merge_max < 2:
+                if end == len(view) or end > produce_frames.SMALL_BYTES or (merge_max := self.merge_max()) < 2:
                     return Received(
                         [KafkaIncoming(correlation_id, PRODUCE, version, client_id, request, topics)], end, 0
                     )
-                incoming, end = produce_frames.merged(found, view, self._next_produce, self.merge_max)
+                incoming, end = produce_frames.merged(found, view, self._next_produce, merge_max)
                 return Received([incoming], end, 0)
         requests: list[Incoming] = []
         consumed, size = 0, len(view)
@@ -196,8 +197,8 @@ class KafkaSession:
 
     def encode_response(self, incoming: Incoming, response: Response | ApiError) -> list[Buffer]:
         """The frame that answers `incoming`; records are not copied."""
-        assert isinstance(incoming, KafkaIncoming)
-        if type(incoming) is MergedProduce:
+        if type(incoming) is not KafkaIncoming:
+            assert isinstance(incoming, MergedProduce)
             return self._encode_merged(incoming, response)
         if type(response) is ProduceResponse:
             whole_frame = self._write_produce(incoming.correlation_id, incoming.version, incoming.asked, response)

@@ -47,6 +47,7 @@ def test_the_versions_that_are_supported_have_all(monkeypatch: pytest.MonkeyPatc
         "raftkafka.storage._rolling",
         "raftkafka.storage._runs",
         "raftkafka.wire.kafka._produce",
+        "raftkafka.broker.partitions._rows",
         "raftkafka.client.producer._fast",
         "raftkafka.adapters._syncs",
         "raftkafka.adapters._workers",
@@ -63,6 +64,7 @@ def test_the_versions_that_are_supported_have_all(monkeypatch: pytest.MonkeyPatc
         "raftkafka.storage._rolling",
         "raftkafka.storage._runs",
         "raftkafka.wire.kafka._produce",
+        "raftkafka.broker.partitions._rows",
         "raftkafka.client.producer._fast",
         "raftkafka.model._frozen",
     ]

@@ -306,7 +306,7 @@ async def test_a_few_large_batches_are_appended_one_at_a_time(world, shared):
     context.run(PAUSE.set, lambda: ends.append(shared.log.log_end_offset))
     request = Produce(acks=1, timeout_ms=1_000, partitions=tuple(rows))
     context.run(handler, RequestContext(listener="", client_address=""), request)
-    assert ends == [1, 2, 3]
+    assert (ends, shared.log.log_end_offset) == ([1, 2], 3)
 
 
 async def test_each_waiting_request_times_out_at_its_own_deadline(world, shared):

@@ -34,7 +34,7 @@ def produce(version, number=0, *, partition=3, records=b"two books", acks=-1, tr
 def decoded(stream, merge_max):
     """The requests before the first incomplete or malformed frame."""
     server, view, found = session(), memoryview(bytearray(stream)), []
-    server.merge_max = merge_max
+    server.merge_max = lambda: merge_max
     with suppress(ProtocolError):
         while (received := server.receive(view, limit=1)).consumed:
             found += received.requests
