@@ -51,9 +51,12 @@ class GroupTable:
         return group
 
     def forget(self, group: Group) -> None:
+        """The group is gone in one step. May pause after that."""
         if group in self:
             del self._groups[group.group_id]
-            for topic in self._topics_of.pop(group.group_id, ()):
+            for topic in sliced_sparsely(list(self._topics_of.pop(group.group_id, ()))):
+                if topic in self._topics_of.get(group.group_id, ()):
+                    continue  # a new group of this name reads it
                 readers = self._readers.get(topic, {})
                 readers.pop(group.group_id, None)
                 if not readers:

@@ -229,9 +229,10 @@ class OffsetWriter:
                 errors.append(code)
             left -= 1
             if not left:
-                group.offsets.apply(*committed)
                 if ends_group:
                     self._groups.forget(group)
+                else:
+                    group.offsets.apply(*committed)
                 settle(errors[0] if errors else _NONE)
 
         for batch, rows in batches:
