@@ -69,8 +69,8 @@ class UnknownCommandError(RaftKafkaError):
 
 
 def encode(commands: Iterable[Command]) -> bytes:
-    """The bytes of one Raft entry, whatever its size; about 50 for a ChangePartition."""
-    return cbor.encode([_packed(command) for command in commands])
+    """The bytes of one Raft entry, whatever its size; about 50 for a ChangePartition. May pause."""
+    return b"".join(cbor.encode_in_pieces([_packed(command) for command in commands]))
 
 
 def encode_entries(commands: Iterable[Command], *, time_ms: TimestampMs | None = None) -> Iterator[bytes]:
@@ -84,7 +84,7 @@ def encode_entries(commands: Iterable[Command], *, time_ms: TimestampMs | None =
     empty = sum(map(len, front))
     entry, size = [*front], empty
     for command in sliced(commands):
-        item = cbor.encode(_packed(command))
+        item = b"".join(cbor.encode_in_pieces(_packed(command)))
         full = size + len(item) + _ARRAY_HEADER_BYTES > ENTRY_BYTES_MAX or len(entry) >= ENTRY_COMMANDS_MAX
         if full and len(entry) > len(front):
             yield _joined(entry)
