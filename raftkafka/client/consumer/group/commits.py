@@ -6,12 +6,14 @@ Invariant: a consumer sends one commit at a time, so a retry never overwrites a 
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from collections.abc import Iterable, Mapping
 from typing import Final
 
 from raftkafka.client.consumer.group.coordinator import LATER, Coordinator
 from raftkafka.client.consumer.group.errors import CommitFailedError, RebalanceInProgressError
 from raftkafka.client.consumer.group.member import OUT, Identity, Membership
+from raftkafka.client.offsets import ROWS_MAX
 from raftkafka.client.types import OffsetAndMetadata, TopicPartition, TransactionalWriter
 from raftkafka.model.api.committed_offsets import (
     OffsetCommit,
@@ -157,15 +159,15 @@ async def fetch_committed(
     code = _fetch_code(response)
     if code is not ErrorCode.NONE:
         raise ApiError(code, f"the committed offsets of group {group_id!r}")
-    return {
-        TopicPartition(topic.name, each.partition): OffsetAndMetadata(
-            each.committed_offset, each.metadata or "", each.committed_leader_epoch
-        )
-        for group in response.groups
-        for topic in group.topics
-        for each in topic.partitions
-        if each.committed_offset >= 0
-    }
+    found: dict[TopicPartition, OffsetAndMetadata] = {}
+    rows = ((topic.name, each) for group in response.groups for topic in group.topics for each in topic.partitions)
+    for count, (name, each) in enumerate(rows, 1):
+        if count % ROWS_MAX == 0:
+            await sleep(0)
+        if each.committed_offset >= 0:
+            place = OffsetAndMetadata(each.committed_offset, each.metadata or "", each.committed_leader_epoch)
+            found[TopicPartition(name, each.partition)] = place
+    return found
 
 
 def fetched_topics(partitions: Iterable[TopicPartition]) -> tuple[OffsetFetchTopic, ...]:
