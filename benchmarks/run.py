@@ -35,6 +35,7 @@ SCENARIOS: Final = (
     "partitions",
     "large_cluster",
     "backlog",
+    "compaction",
     "consumers",
     "watches",
     "scrape",

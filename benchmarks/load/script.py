@@ -42,7 +42,7 @@ def text(value: str) -> bytes:
 def batch_of(shape: Shape, codec: str, producer_id: int = 0) -> bytes:
     return bytes(
         encode_values(
-            _documents(shape.records, shape.record_bytes),
+            documents(shape.records, shape.record_bytes),
             timestamp_ms=int(time.time() * 1_000),
             producer_id=producer_id,
             producer_epoch=0,
@@ -108,7 +108,7 @@ def _checksum_terms(batch: bytes) -> list[int]:
 
 
 @cache
-def _documents(count: int, size: int) -> list[bytes]:
+def documents(count: int, size: int) -> list[bytes]:
     """Values of JSON text, which lz4 reduces to about a half and zstd to about a quarter."""
     random, rows = Random(1), bytearray()
     while len(rows) < count * size:

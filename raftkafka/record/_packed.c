@@ -48,13 +48,17 @@ PyDoc_STRVAR(unfold_doc, "unfold(codec, packed, room) -> int");
 static PyObject *unfold(PyObject *module, PyObject *arguments)
 {
     Py_buffer packed, room;
+    PyThreadState *unlocked;
     ptrdiff_t size;
     int codec;
 
     (void)module;
     if (!PyArg_ParseTuple(arguments, "iy*w*", &codec, &packed, &room))
         return NULL;
+    unlocked = packed.len >= UNLOCKED_FROM_BYTES ? PyEval_SaveThread() : NULL;
     size = unfold_section(codec, packed.buf, (const uint8_t *)packed.buf + packed.len, room.buf, (uint8_t *)room.buf + room.len);
+    if (unlocked != NULL)
+        PyEval_RestoreThread(unlocked);
     PyBuffer_Release(&room);
     PyBuffer_Release(&packed);
     return PyLong_FromSsize_t(size);

@@ -8,11 +8,13 @@
  *   may have changed the section.
  * - Keys are compared in full. The hash only chooses a slot. It is the interpreter's keyed hash, so a producer cannot
  *   aim keys at one slot.
+ * - A mark only saves work: it says that the key of the record at this offset is in the map with a later offset.
  * - The GIL is released once per call, however many batches the call has.
  */
 
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
+#include <stddef.h>
 #include <string.h>
 
 #include "_records.h"
@@ -20,7 +22,8 @@
 #define DELETE_HORIZON 0x40
 #define TIME_MAX_MS ((INT64_C(1) << 62) - 1)
 #define SLOTS_MIN 64
-#define WINDOW_RECORDS 32
+#define AHEAD_RECORDS 12
+#define AHEAD_BYTES 2048
 #define ENTRY_HEAD_BYTES 12 /* the offset and the length of the key */
 #define RETIMED_BYTES_MAX 15 /* the new length and the new time delta of a record */
 #define LIMIT_BYTES_MAX INT32_MAX /* a slot has 32 bits for the place of its entry */
@@ -117,38 +120,30 @@ static inline const uint8_t *start_of(const Batch *batch) { return batch->sectio
 
 static inline const uint8_t *end_of(const Batch *batch) { return start_of(batch) + batch->section.len; }
 
-/* Whether the section holds exactly the stated number of records, with ascending offsets that fit into 64 bits. */
-static int is_readable(const Batch *batch)
-{
-    const uint8_t *at;
-    int64_t index, previous = -1;
-    Outline record;
-
-    if (batch->section.obj == NULL || batch->count < 0 || __builtin_add_overflow(batch->base_offset, batch->last_delta, &index))
-        return 0;
-    for (index = 0, at = start_of(batch); index < batch->count; index++, at = record.stop) {
-        if (!outline(at, end_of(batch), &record) || record.offset_delta <= previous || record.offset_delta > batch->last_delta)
-            return 0;
-        previous = record.offset_delta;
-    }
-    return at == end_of(batch);
-}
-
 static inline int64_t offset_of(const Batch *batch, const Outline *record)
 {
     return (int64_t)((uint64_t)batch->base_offset + (uint64_t)record->offset_delta);
 }
 
+/* Returns false if the time is out of range. */
+static inline int time_of(const Batch *batch, const Outline *record, int64_t *time_ms)
+{
+    return !__builtin_add_overflow(batch->base_ms, record->time_delta, time_ms) && *time_ms >= -TIME_MAX_MS && *time_ms <= TIME_MAX_MS;
+}
+
+/* The key of a record, and what else the cleaner must know about that record. */
 typedef struct {
     const uint8_t *bytes;
     uint32_t length, hash;
-    int is_tombstone;
+    int64_t offset;
+    uint8_t head_bytes; /* from the start of the record to `bytes`: four varints and the attributes */
+    uint8_t is_tombstone;
 } Key;
 
 static Py_hash_t (*keyed_hash)(const void *, Py_ssize_t);
 
 /* Returns false if the record has no key. */
-static inline int key_of(const Outline *record, Key *key)
+static inline int key_of(const uint8_t *start, const Outline *record, Key *key)
 {
     const uint8_t *at = record->key_at;
     int64_t length;
@@ -156,6 +151,7 @@ static inline int key_of(const Outline *record, Key *key)
     if (!get_varint(&at, record->stop, 5, &length) || length < 0 || length > record->stop - at || length > INT32_MAX)
         return 0;
     key->bytes = at;
+    key->head_bytes = (uint8_t)(at - start);
     key->length = (uint32_t)length;
     key->hash = (uint32_t)keyed_hash(at, (Py_ssize_t)length);
     at += length;
@@ -174,9 +170,42 @@ typedef struct {
     Slot *slots;
     size_t slot_count;
     Growing entries;
+    Growing keys; /* the result of `read_keys` */
     int64_t count, used_bytes, limit_bytes, entry_bytes;
-    int is_busy;
+    /* A bit for each offset from `first_offset` on, set if its record is superseded. There are at most `marks_max`. */
+    Growing marks;
+    uint64_t marks_max;
+    int64_t first_offset, added_offset;
+    int has_batch, is_busy;
 } KeyMap;
+
+static inline int is_marked(const KeyMap *map, int64_t offset)
+{
+    uint64_t place = (uint64_t)offset - (uint64_t)map->first_offset;
+
+    return place / 8 < map->marks.size && map->marks.bytes[place / 8] >> place % 8 & 1;
+}
+
+/* Returns false without memory. */
+static inline int mark(KeyMap *map, int64_t offset)
+{
+    uint64_t place = (uint64_t)offset - (uint64_t)map->first_offset;
+
+    if (place >= map->marks_max)
+        return 1;
+    if (place / 8 >= map->marks.size) {
+        size_t more = (size_t)(place / 8) + 1 - map->marks.size;
+        uint8_t *fresh = reserve(&map->marks, more);
+        if (fresh == NULL)
+            return 0;
+        memset(fresh, 0, more);
+        map->marks.size += more;
+    }
+    map->marks.bytes[place / 8] |= (uint8_t)(1 << place % 8);
+    return 1;
+}
+
+static inline void give_up_marks(KeyMap *map) { map->marks_max = map->marks.size = 0; }
 
 /* The slot of the key, or the free slot where it belongs. */
 static inline Slot *slot_of(const KeyMap *map, const Key *key)
@@ -205,41 +234,56 @@ static inline int64_t last_offset(const KeyMap *map, const Key *key)
     return offset;
 }
 
-/* The next records of a batch. Their slots and entries are fetched together, because a large map exceeds the cache. */
-typedef struct {
-    const uint8_t *at, *end;
-    int count;
-    Outline records[WINDOW_RECORDS];
-    Key keys[WINDOW_RECORDS];
-} Window;
+enum { NO_MEMORY, UNREADABLE, ODD_TIME, READ };
 
-static inline void open_window(Window *window, const Batch *batch)
+/*
+ * Lists the keys of the batch in `map->keys`, except those of marked records. The batch is unreadable unless it holds
+ * exactly the stated number of records, with ascending offsets that fit into 64 bits.
+ */
+static int read_keys(KeyMap *map, const Batch *batch)
 {
-    window->at = start_of(batch);
-    window->end = end_of(batch);
+    const uint8_t *at = start_of(batch), *end;
+    int64_t index, previous = -1, time_ms;
+    int result = READ;
+    Outline record;
+    Key *key;
+
+    if (batch->section.obj == NULL || batch->count < 0 || batch->count > batch->section.len / RECORD_BYTES_MIN ||
+        __builtin_add_overflow(batch->base_offset, batch->last_delta, &index))
+        return UNREADABLE;
+    map->keys.size = 0;
+    if ((key = (Key *)reserve(&map->keys, (size_t)batch->count * sizeof(Key))) == NULL)
+        return NO_MEMORY;
+    for (index = 0, end = end_of(batch); index < batch->count; index++, at = record.stop) {
+        /* Each record's length leads to the next one, so the processor would wait for one cache miss after another. */
+        if (end - at > AHEAD_BYTES + 64) {
+            __builtin_prefetch(at + AHEAD_BYTES);
+            __builtin_prefetch(at + AHEAD_BYTES + 64);
+        }
+        if (!outline(at, end, &record) || record.offset_delta <= previous || record.offset_delta > batch->last_delta)
+            return UNREADABLE;
+        previous = record.offset_delta;
+        if (!time_of(batch, &record, &time_ms))
+            result = ODD_TIME;
+        key->offset = offset_of(batch, &record);
+        key += !is_marked(map, key->offset) && key_of(at, &record, key);
+    }
+    map->keys.size = (size_t)((uint8_t *)key - map->keys.bytes);
+    return at == end ? result : UNREADABLE;
 }
 
-/* Returns false if no record follows. */
-static int move_window(Window *window, const KeyMap *map)
+/* Fetches the slot of one later key and the entry of another, because a large map exceeds the cache. */
+static inline __attribute__((always_inline)) void fetch_ahead(const KeyMap *map, const Key *keys, ptrdiff_t at, ptrdiff_t count)
 {
-    size_t mask = map->slot_count - 1;
-    int at;
+    size_t mask = map->slot_count - 1, entry_end;
 
-    for (at = 0; at < WINDOW_RECORDS && outline(window->at, window->end, &window->records[at]); at++) {
-        window->at = window->records[at].stop;
-        window->records[at].has_key = key_of(&window->records[at], &window->keys[at]);
-        if (window->records[at].has_key)
-            __builtin_prefetch(&map->slots[window->keys[at].hash & mask]);
+    if (at + 2 * AHEAD_RECORDS < count)
+        __builtin_prefetch(&map->slots[keys[at + 2 * AHEAD_RECORDS].hash & mask]);
+    at += AHEAD_RECORDS;
+    if (at >= 0 && at < count && (entry_end = map->slots[keys[at].hash & mask].entry_end) != 0) {
+        __builtin_prefetch(map->entries.bytes + entry_end - ENTRY_HEAD_BYTES);
+        __builtin_prefetch(map->entries.bytes + Py_MIN(map->entries.size, entry_end + 16));
     }
-    window->count = at;
-    for (at = 0; at < window->count; at++) {
-        uint32_t entry_end = window->records[at].has_key ? map->slots[window->keys[at].hash & mask].entry_end : 0;
-        if (entry_end != 0) {
-            __builtin_prefetch(map->entries.bytes + entry_end - ENTRY_HEAD_BYTES);
-            __builtin_prefetch(map->entries.bytes + Py_MIN(map->entries.size, (size_t)entry_end + 16));
-        }
-    }
-    return window->count > 0;
 }
 
 static int resize(KeyMap *map, size_t slot_count)
@@ -263,8 +307,9 @@ static int resize(KeyMap *map, size_t slot_count)
 }
 
 /* Returns false without memory. */
-static int put(KeyMap *map, const Key *key, int64_t offset)
+static int put(KeyMap *map, const Key *key)
 {
+    const int64_t offset = key->offset;
     Slot *slot;
 
     if ((size_t)map->count >= map->slot_count / 2 && !resize(map, 2 * map->slot_count))
@@ -281,79 +326,90 @@ static int put(KeyMap *map, const Key *key, int64_t offset)
         map->entries.size += size;
         map->count++;
         map->used_bytes += map->entry_bytes + key->length;
+    } else {
+        int64_t before;
+        memcpy(&before, map->entries.bytes + slot->entry_end - ENTRY_HEAD_BYTES, sizeof before);
+        if (!mark(map, before))
+            return 0;
     }
     memcpy(map->entries.bytes + slot->entry_end - ENTRY_HEAD_BYTES, &offset, sizeof offset);
     return 1;
 }
 
+/* Returns false without memory. */
 static int add_batch(KeyMap *map, const Batch *batch)
 {
-    Window window;
-    int at;
+    const Key *keys;
+    ptrdiff_t at, count;
+    int read;
 
-    if (!is_readable(batch))
-        return 1;
-    for (open_window(&window, batch); move_window(&window, map);)
-        for (at = 0; at < window.count; at++)
-            if (window.records[at].has_key && !put(map, &window.keys[at], offset_of(batch, &window.records[at])))
-                return 0;
+    if (!map->has_batch)
+        map->first_offset = batch->base_offset;
+    else if (batch->base_offset <= map->added_offset)
+        give_up_marks(map);
+    map->has_batch = 1;
+    map->added_offset = batch->base_offset;
+    if ((read = read_keys(map, batch)) == NO_MEMORY || read == UNREADABLE)
+        return read == UNREADABLE;
+    if (read == ODD_TIME)
+        give_up_marks(map); /* this batch stays even if all its records are superseded */
+    map->added_offset += batch->last_delta;
+    keys = (const Key *)map->keys.bytes;
+    count = (ptrdiff_t)(map->keys.size / sizeof(Key));
+    for (at = -2 * AHEAD_RECORDS; at < count; at++) {
+        fetch_ahead(map, keys, at, count);
+        if (at >= 0 && !put(map, &keys[at]))
+            return 0;
+    }
     return 1;
 }
 
 typedef struct {
     int64_t now_ms, horizon_ms;
     int keeps_tombstones;
-    Growing stays; /* a flag for each record of the current batch */
     Growing out;
 } Sifting;
 
-/* Decides which records stay. Returns false if a time is out of range. */
-static int choose(const KeyMap *map, Batch *batch, const Sifting *sifting)
+/* Moves the keys of the records that stay to the front of `map->keys`. */
+static void choose(KeyMap *map, Batch *batch, const Sifting *sifting)
 {
     int has_horizon = (batch->attributes & DELETE_HORIZON) != 0;
     int expired = has_horizon && sifting->now_ms >= batch->base_ms && !sifting->keeps_tombstones;
-    int64_t index = 0, time_ms;
-    Window window;
-    int at;
+    Key *keys = (Key *)map->keys.bytes;
+    ptrdiff_t at, count = (ptrdiff_t)(map->keys.size / sizeof(Key));
 
-    batch->newest_ms = -TIME_MAX_MS;
-    for (open_window(&window, batch); move_window(&window, map);) {
-        for (at = 0; at < window.count; at++, index++) {
-            const Outline *record = &window.records[at];
-            const Key *key = &window.keys[at];
-            if (index == batch->count || __builtin_add_overflow(batch->base_ms, record->time_delta, &time_ms) ||
-                time_ms < -TIME_MAX_MS || time_ms > TIME_MAX_MS)
-                return 0;
-            sifting->stays.bytes[index] =
-                record->has_key && last_offset(map, key) <= offset_of(batch, record) && !(key->is_tombstone && expired);
-            if (sifting->stays.bytes[index]) {
-                batch->kept++;
-                batch->is_retimed |= key->is_tombstone && !has_horizon;
-                batch->newest_ms = Py_MAX(batch->newest_ms, time_ms);
-            }
+    for (at = -2 * AHEAD_RECORDS; at < count; at++) {
+        fetch_ahead(map, keys, at, count);
+        if (at >= 0 && last_offset(map, &keys[at]) <= keys[at].offset && !(keys[at].is_tombstone && expired)) {
+            batch->is_retimed |= keys[at].is_tombstone && !has_horizon;
+            keys[batch->kept++] = keys[at];
         }
     }
-    return index == batch->count;
 }
 
 /* Appends the chosen records to the output. Returns false without memory. */
-static int copy_chosen(Batch *batch, Sifting *sifting)
+static int copy_chosen(const Key *keys, Batch *batch, Sifting *sifting)
 {
-    const uint8_t *at = start_of(batch);
-    int64_t index;
+    int64_t index, time_ms;
     Outline record;
 
     batch->from = sifting->out.size;
-    for (index = 0; index < batch->count && outline(at, end_of(batch), &record); index++, at = record.stop) {
-        const uint8_t *copied = batch->is_retimed ? record.delta_at : at;
-        size_t size = (size_t)(record.stop - copied);
+    batch->newest_ms = -TIME_MAX_MS;
+    for (index = 0; index < batch->kept; index++) {
+        const uint8_t *copied = keys[index].bytes - keys[index].head_bytes;
+        size_t size;
         uint8_t *to;
-        if (!sifting->stays.bytes[index])
-            continue;
+        if (!outline(copied, end_of(batch), &record) || !time_of(batch, &record, &time_ms)) {
+            batch->is_read = 0;
+            break;
+        }
+        batch->newest_ms = Py_MAX(batch->newest_ms, time_ms);
+        copied = batch->is_retimed ? record.delta_at : copied;
+        size = (size_t)(record.stop - copied);
         if ((to = reserve(&sifting->out, size + 1 + RETIMED_BYTES_MAX)) == NULL)
             return 0;
         if (batch->is_retimed) {
-            uint64_t time = zigzag((int64_t)((uint64_t)batch->base_ms + (uint64_t)record.time_delta - (uint64_t)sifting->horizon_ms));
+            uint64_t time = zigzag((int64_t)((uint64_t)time_ms - (uint64_t)sifting->horizon_ms));
             to = put_varint(to, zigzag(1 + varint_bytes(time) + (int64_t)size));
             *to++ = 0;
             to = put_varint(to, time);
@@ -368,16 +424,16 @@ static int copy_chosen(Batch *batch, Sifting *sifting)
 static inline int is_changed(const Batch *batch) { return batch->is_retimed || batch->kept != batch->count; }
 
 /* Returns false without memory. */
-static int sift_batch(const KeyMap *map, Batch *batch, Sifting *sifting)
+static int sift_batch(KeyMap *map, Batch *batch, Sifting *sifting)
 {
-    if (is_readable(batch)) {
-        if (reserve(&sifting->stays, (size_t)batch->count) == NULL)
-            return 0;
-        batch->is_read = choose(map, batch, sifting);
-    }
-    if (!batch->is_read)
+    int read = read_keys(map, batch);
+
+    if (!(batch->is_read = read == READ)) {
         sifting->keeps_tombstones = 1;
-    return !batch->is_read || !batch->kept || !is_changed(batch) || copy_chosen(batch, sifting);
+        return read != NO_MEMORY;
+    }
+    choose(map, batch, sifting);
+    return !batch->kept || !is_changed(batch) || copy_chosen((const Key *)map->keys.bytes, batch, sifting);
 }
 
 static PyObject *sifted(const Batch *batch, const Growing *out)
@@ -452,10 +508,26 @@ static PyObject *sift(PyObject *self, PyObject *arguments)
         else
             PyList_SET_ITEM(results, at, result);
     }
-    PyMem_RawFree(sifting.stays.bytes);
     PyMem_RawFree(sifting.out.bytes);
     release_batches(batches, count);
     return results;
+}
+
+static PyObject *is_superseded(PyObject *self, PyObject *header)
+{
+    const KeyMap *map = (KeyMap *)self;
+    Batch batch = {0};
+    int64_t index = 0;
+
+    if (!parse_batch(header, Py_None, &batch))
+        return NULL;
+    if (map->is_busy)
+        return PyErr_Format(PyExc_RuntimeError, "another thread uses the key map");
+    if (batch.count <= 0 || batch.count - 1 != batch.last_delta)
+        Py_RETURN_FALSE;
+    while (index < batch.count && is_marked(map, (int64_t)((uint64_t)batch.base_offset + (uint64_t)index)))
+        index++;
+    return PyBool_FromLong(index == batch.count);
 }
 
 static PyObject *new_map(PyTypeObject *type, PyObject *arguments, PyObject *named)
@@ -469,6 +541,7 @@ static PyObject *new_map(PyTypeObject *type, PyObject *arguments, PyObject *name
         (map = (KeyMap *)type->tp_alloc(type, 0)) == NULL)
         return NULL;
     map->limit_bytes = Py_MAX(1, Py_MIN(limit_bytes, LIMIT_BYTES_MAX));
+    map->marks_max = (uint64_t)map->limit_bytes;
     map->entry_bytes = entry_bytes;
     if (!resize(map, SLOTS_MIN)) {
         Py_DECREF(map);
@@ -481,11 +554,14 @@ static void free_map(PyObject *self)
 {
     PyMem_RawFree(((KeyMap *)self)->slots);
     PyMem_RawFree(((KeyMap *)self)->entries.bytes);
+    PyMem_RawFree(((KeyMap *)self)->marks.bytes);
+    PyMem_RawFree(((KeyMap *)self)->keys.bytes);
     Py_TYPE(self)->tp_free(self);
 }
 
 static PyMethodDef methods[] = {
     {"add", add, METH_O, "add(batches) -> int"},
+    {"is_superseded", is_superseded, METH_O, "is_superseded(header) -> bool"},
     {"sift", sift, METH_VARARGS, "sift(batches, now_ms, horizon_ms, keeps_tombstones) -> list[Sifted]"},
     {NULL, NULL, 0, NULL},
 };

@@ -116,7 +116,7 @@ class Workspace:
     __slots__ = ("_room", "grows", "spent_bytes")
 
     def __init__(self, size_bytes: int = 1 << 20, *, grows: bool = True) -> None:
-        self._room = _lazy_buffer(size_bytes)
+        self._room = lazy_buffer(size_bytes)
         self.grows = grows
         self.spent_bytes = 0
 
@@ -135,7 +135,7 @@ class Workspace:
         if plain is None and size < max_bytes:
             if not self.grows:
                 raise WorkspaceFullError
-            plain = self._fill(codec, packed, _lazy_buffer(max_bytes))
+            plain = self._fill(codec, packed, lazy_buffer(max_bytes))
         if plain is None:
             raise _too_large(packed, max_bytes)
         return plain
@@ -151,7 +151,7 @@ class Workspace:
         return room[:size]
 
 
-def _lazy_buffer(size_bytes: int) -> memoryview:
+def lazy_buffer(size_bytes: int) -> memoryview:
     """Only the pages that are written take memory."""
     return memoryview(mmap.mmap(-1, size_bytes, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS))
 

@@ -16,7 +16,7 @@ from raftkafka.record.produced import Rules
 
 try:
     require_suitable()
-    from raftkafka.record._packed import ordinary_size
+    from raftkafka.record._packed import ordinary_size, unfold
 
     IS_COMPILED: Final = True
 except ImportError:  # not compiled for this interpreter
@@ -25,8 +25,11 @@ except ImportError:  # not compiled for this interpreter
     def ordinary_size(*_: object) -> int:  # type: ignore[misc]
         return DECLINED
 
+    def unfold(*_: object) -> int:  # type: ignore[misc]
+        return DECLINED
 
-__all__ = ["DECLINED", "FULL", "IS_COMPILED", "OWN_CODECS", "ordinary_size", "unfolded_size"]
+
+__all__ = ["DECLINED", "FULL", "IS_COMPILED", "OWN_CODECS", "ordinary_size", "unfold_into", "unfolded_size"]
 
 FULL: Final = -1
 """The records do not fit into the room."""
@@ -36,6 +39,21 @@ OWN_CODECS: Final = (SNAPPY, LZ4)
 
 _LARGEST_TIME_AT: Final = 35
 _BY_LIBRARY: Final = {GZIP: "gzip", ZSTD: "zstd"}
+
+
+def unfold_into(codec: int, packed: memoryview, room: memoryview) -> int:
+    """Decompress a record section without a copy, and return its size.
+
+    After FULL or DECLINED, the caller asks `compression.decompress`, which otherwise gives the same bytes.
+    """
+    if codec != ZSTD:
+        return unfold(codec, packed, room)
+    try:
+        return stream_into("zstd", packed, room)
+    except UnfoldsTooFarError:
+        return FULL
+    except CorruptionError:
+        return DECLINED
 
 
 def unfolded_size(batch: memoryview, codec: int, rules: Rules, now_ms: int, room: memoryview) -> int:

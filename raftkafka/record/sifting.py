@@ -41,6 +41,13 @@ class KeyMap(Protocol):
         """Note the keys of the batches, which ascend by offset, until the map is full. Return how many were taken."""
         ...
 
+    def is_superseded(self, header: BatchHeader, /) -> bool:
+        """True if `add` has seen that no record of this batch stays, so that it need not be decompressed again.
+
+        The map keeps one bit per offset for this, for as many offsets as its limit has bytes. False means unknown.
+        """
+        ...
+
     def sift(self, batches: Sequence[Plain], now_ms: int, horizon_ms: int, keeps_tombstones: bool, /) -> list[Sifted]:
         """What stays of each batch without superseded records, records without a key, and expired tombstones.
 
@@ -54,25 +61,48 @@ class PythonKeyMap:
     """The reference for the compiled `KeyMap`. It may pause between two records."""
 
     def __init__(self, limit_bytes: int, entry_bytes: int) -> None:
-        self._left_bytes = max(1, min(limit_bytes, LIMIT_BYTES_MAX))
+        self._left_bytes = self._marks_max = max(1, min(limit_bytes, LIMIT_BYTES_MAX))
         self._entry_bytes = entry_bytes
         self._last: dict[bytes, int] = {}
+        self._marks = bytearray()
+        self._first_offset = 0
+        self._added_offset: int | None = None
 
     def add(self, batches: Sequence[Plain], /) -> int:
         for taken, (header, section) in enumerate(batches):
             if self._left_bytes <= 0:
                 return taken
+            if self._added_offset is None:
+                self._first_offset = header.base_offset
+            elif header.base_offset <= self._added_offset:
+                self._give_up_marks()
             content = _readable(header, section)
+            self._added_offset = header.base_offset if content is None else header.last_offset
             if content is not None:
                 self._add(header, content)
         return len(batches)
 
     def _add(self, header: BatchHeader, content: bytes) -> None:
         for record in sliced(raw_records(content, header)):
+            if abs(header.base_timestamp + record.time_delta) > TIME_MAX_MS:
+                self._give_up_marks()  # this batch stays even if all its records are superseded
             if (key := record.key) is not None:
-                if key not in self._last:
+                if (before := self._last.get(key)) is None:
                     self._left_bytes -= self._entry_bytes + len(key)
+                elif 0 <= (place := before - self._first_offset) < self._marks_max:
+                    self._marks += bytes(max(0, place // 8 + 1 - len(self._marks)))
+                    self._marks[place // 8] |= 1 << place % 8
                 self._last[key] = header.base_offset + record.offset_delta
+
+    def _give_up_marks(self) -> None:
+        self._marks, self._marks_max = bytearray(), 0
+
+    def is_superseded(self, header: BatchHeader, /) -> bool:
+        first, count = header.base_offset - self._first_offset, header.records_count
+        if first < 0 or not 0 < count == header.last_offset_delta + 1 or first + count > 8 * len(self._marks):
+            return False
+        bits = int.from_bytes(self._marks[first // 8 : (first + count + 7) // 8], "little") >> first % 8
+        return ~bits & ((1 << count) - 1) == 0
 
     def sift(self, batches: Sequence[Plain], now_ms: int, horizon_ms: int, keeps_tombstones: bool, /) -> list[Sifted]:
         results: list[Sifted] = []

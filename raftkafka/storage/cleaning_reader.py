@@ -17,7 +17,7 @@ from crc32c import crc32c
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Disk
-from raftkafka.record.compression import UNFOLDED_BYTES_MAX
+from raftkafka.record.compression import UNFOLDED_BYTES_MAX, lazy_buffer
 from raftkafka.record.header import (
     COMPRESSION_MASK,
     CRC_START,
@@ -32,6 +32,7 @@ from raftkafka.record.header import (
     Buffer,
     read_header,
 )
+from raftkafka.record.packed import unfold_into
 from raftkafka.record.rewrite import section_of
 from raftkafka.record.sifting import Plain
 from raftkafka.storage.batches import BATCH_BYTES_MAX
@@ -43,6 +44,8 @@ READ_BYTES: Final = 16 << 20
 STEP_BATCHES_MAX: Final = 4096
 STEP_UNFOLDED_BYTES: Final = 16 << 20
 """A step ends with the batch that reaches this decompressed size."""
+ROOM_AHEAD_BYTES: Final = 8 << 20
+"""A batch that decompresses to more gets a buffer of its own."""
 THREAD_FROM_BYTES: Final = {GZIP: 4 << 10, ZSTD: 4 << 10, SNAPPY: 64 << 10, LZ4: 64 << 10}
 """For each codec, the stored size from which a batch is worth the switches between threads."""
 LOOP_UNFOLDED_BYTES_MAX: Final = 256 << 10
@@ -74,6 +77,8 @@ class CleaningReader:
         self._segments = segments
         self._workers = workers
         self._check = check
+        self._room = lazy_buffer(STEP_UNFOLDED_BYTES + ROOM_AHEAD_BYTES)
+        """Every step reuses it, because fresh memory costs more than decompressing into it."""
 
     async def run(self, work: Callable[[], _T], *, in_thread: bool = False) -> _T:
         result = await (self._workers.in_thread if in_thread else self._workers.in_slices)(work)
@@ -94,7 +99,7 @@ class CleaningReader:
                 if len(chunk) < count:
                     break
                 continue
-            batches, size = await self.run(partial(_verified, chunk, expected))
+            batches, size = await self.run(partial(_verified, chunk, expected, segment.next_offset))
             if not batches:
                 break
             yield batches
@@ -105,12 +110,14 @@ class CleaningReader:
     async def unfolded(
         self, segment: Segment, wanted: Callable[[BatchHeader], bool]
     ) -> AsyncIterator[tuple[list[Batch], list[Plain]]]:
-        """Like `batches`, and also yield the decompressed records of the `wanted` ones."""
+        """Like `batches`, and also yield the decompressed records of the `wanted` ones, valid until the next step."""
         async for batches in self.batches(segment):
             rest, in_thread = batches, are_large(batches)
             while rest:
                 max_bytes = UNFOLDED_BYTES_MAX if in_thread else LOOP_UNFOLDED_BYTES_MAX
-                count, plain = await self.run(partial(_unfold, rest, wanted, max_bytes), in_thread=in_thread)
+                count, plain = await self.run(
+                    partial(_unfold, rest, wanted, self._room, max_bytes), in_thread=in_thread
+                )
                 if count:
                     yield rest[:count], plain
                 rest, in_thread = rest[count:], in_thread or not count
@@ -130,8 +137,8 @@ def _first_size(chunk: memoryview) -> int:
     return length + LENGTH_OVERHEAD
 
 
-def _verified(chunk: memoryview, expected: int) -> tuple[list[Batch], int]:
-    """The intact batches at the start of `chunk`, and their size."""
+def _verified(chunk: memoryview, expected: int, end: int) -> tuple[list[Batch], int]:
+    """The intact batches at the start of `chunk`, and their size. The checksum does not cover their offsets."""
     batches: list[Batch] = []
     at = 0
     for _ in sliced(range(STEP_BATCHES_MAX)):
@@ -140,14 +147,18 @@ def _verified(chunk: memoryview, expected: int) -> tuple[list[Batch], int]:
         except CorruptionError:
             break
         stop = at + header.batch_length + LENGTH_OVERHEAD
-        if stop > len(chunk) or header.base_offset < expected or crc32c(chunk[at + CRC_START : stop]) != header.crc:
+        if stop > len(chunk) or not expected <= header.base_offset < end - header.last_offset_delta:
+            break
+        if crc32c(chunk[at + CRC_START : stop]) != header.crc:
             break
         batches.append((header, chunk[at:stop]))
         at, expected = stop, header.base_offset + header.last_offset_delta + 1
     return batches, at
 
 
-def _unfold(batches: list[Batch], wanted: Callable[[BatchHeader], bool], max_bytes: int) -> tuple[int, list[Plain]]:
+def _unfold(
+    batches: list[Batch], wanted: Callable[[BatchHeader], bool], room: memoryview, max_bytes: int
+) -> tuple[int, list[Plain]]:
     """How many batches make up the next step, and the records of the wanted ones."""
     plain: list[Plain] = []
     size = 0
@@ -160,7 +171,9 @@ def _unfold(batches: list[Batch], wanted: Callable[[BatchHeader], bool], max_byt
         if header.attributes & COMPRESSION_MASK:
             # The checksum is valid, so records that are too large or malformed were sent that way.
             try:
-                section = section_of(content, header, max_bytes=max_bytes)
+                free = room[size : size + min(max_bytes, ROOM_AHEAD_BYTES)]
+                filled = unfold_into(header.compression, content[HEADER_BYTES:], free)
+                section = free[:filled] if filled >= 0 else section_of(content, header, max_bytes=max_bytes)
                 size += len(section)
             except CorruptionError:
                 section = None

@@ -231,13 +231,16 @@ class _Run:
 
     # Second pass
 
+    def _may_stay(self, header: BatchHeader) -> bool:
+        return self._is_live(header) and not self._keys.is_superseded(header)
+
     async def _clean_group(self, group: list[Segment]) -> int:
         """Replace the segments of `group` with a copy that omits superseded records. Return the size of the copy."""
         log = self._log
         copy = self._copy = CleanedCopy(log._disk, log._directory, group[0])
         self._rewritten = len(group) > 1
         for segment in group:
-            async for batches, plain in self._reader.unfolded(segment, self._is_live):
+            async for batches, plain in self._reader.unfolded(segment, self._may_stay):
                 await self._reader.run(partial(self._write, copy, batches, await self._sift(batches, plain)))
         if self._dropped is not None:
             # The last batch says where the segment ends.
@@ -272,6 +275,8 @@ class _Run:
 
     async def _sift(self, batches: list[Batch], plain: list[Plain]) -> dict[int, Sifted]:
         """What stays of the live batches, by base offset. The records are compressed again."""
+        if not plain:
+            return {}
         work = partial(self._keys.sift, plain, self._now_ms, self._horizon_ms, self._unread > 0)
         results = await self._reader.run(work, in_thread=self._compiled)
         self._unread += results.count(None)

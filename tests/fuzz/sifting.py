@@ -32,7 +32,9 @@ def compare(batches, *, limit_bytes, now_ms, horizon_ms, keeps_tombstones, from_
     assert compiled.add(exact) == reference.add(batches), batches
     results = compiled.sift(exact, now_ms, horizon_ms, keeps_tombstones)
     assert results == reference.sift(batches, now_ms, horizon_ms, keeps_tombstones), batches
-    for head, section in exact:
+    for (head, section), result in zip(exact, results, strict=True):
+        assert compiled.is_superseded(head) == reference.is_superseded(head), batches
+        assert result is False or not compiled.is_superseded(head), batches
         for since_ms in (now_ms, TIME_MAX) if section is not None else ():
             asked = head, section, from_delta, since_ms
             assert _sift.find_time(*asked) == sifting.find_time_in_python(*asked), (head, bytes(section))
@@ -58,7 +60,7 @@ def _batch(chance, base_offset):
         put = chance.choice((b"", bytes([chance.choice(BYTES)]), b"\xff" * chance.randrange(11), chance.randbytes(1)))
         section[at : at + chance.choice((0, 1, len(put), len(section)))] = put
     head = header(
-        TIME_MAX - 3 if chance.random() < 0.01 else base_offset,
+        TIME_MAX - 3 if base_offset and chance.random() < 0.01 else base_offset,
         chance.choice((-1, count + 1, count - 1, (1 << 31) - 1)) if chance.random() < 0.03 else count,
         last_delta=max(0, min(delta, 1 << 30) + chance.choice((0, 0, 0, 0, 0, 0, 7, -1))),
         base_ms=time_ms(),

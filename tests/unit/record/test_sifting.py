@@ -36,6 +36,18 @@ def test_exactly_the_last_record_of_each_key_stays(keys):
         assert kept == b"".join(record(at, key=key) for at, key in enumerate(keys[number]) if last[key] == (number, at))
 
 
+@BOTH
+@pytest.mark.parametrize(("base_ms", "known"), [(0, True), (sifting.TIME_MAX_MS + 1, False)])
+def test_a_batch_is_known_to_be_superseded_once_all_its_keys_return(compiled, base_ms, known):
+    many = [bytes([number]) for number in range(20)]
+    batches = [batch_of(3, [b"stays", b"a"]), batch_of(5, many), batch_of(25, [b"a", *many])]
+    batches[1] = fuzz.header(5, 20, base_ms=base_ms), batches[1][1]
+    keys = sifting.key_map(1 << 20, compiled=compiled)
+    keys.add(batches)
+    assert [keys.is_superseded(header) for header, _ in batches] == [False, known, False]
+    assert keys.sift(batches, 0, 0, False)[1] is (False if known else None)
+
+
 def test_keys_with_the_same_hash_are_not_confused():
     """The compiled map uses the low 32 bits of the interpreter's hash."""
     seen = {}

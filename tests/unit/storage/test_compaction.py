@@ -201,6 +201,7 @@ def test_the_compiled_cleaner_writes_the_same_bytes_in_steps_of_any_size(logs, s
         patch.setattr(cleaning_reader, "STEP_BATCHES_MAX", sizes[1])
         patch.setattr(cleaning_reader, "STEP_UNFOLDED_BYTES", sizes[0])
         patch.setattr(cleaning_reader, "LOOP_UNFOLDED_BYTES_MAX", 50)
+        patch.setattr(cleaning_reader, "ROOM_AHEAD_BYTES", sizes[0] // 2)
         assert asyncio.run(play(True)) == expected
 
 
@@ -220,6 +221,33 @@ async def test_keys_and_large_compressed_batches_are_handled_off_the_loop(logs, 
     await clean(log, workers=workers)
     assert sorted(workers.threaded) == ["_packed", "_unfold", "_unfold"] * codecs_in_thread + ["add", "sift"]
     assert list(await everything(log)) == [0, 2, 4, 5, 6]
+
+
+@pytest.mark.parametrize("codec", [1, 2, 3, 4])
+async def test_a_superseded_batch_is_decompressed_only_once(logs, disk, monkeypatch, codec):
+    log = await logs.open(disk, cleanup_policy="compact", segment_ms=10)
+    for number in range(5):
+        put(log, (1, b"%d" % number * 99), (2, b"other" * 99), compression=codec)
+    put(log, (9, b"rolls the segment"), timestamp=9_000)
+    await logs.flush(log, disk)
+    calls, unfold = [], cleaning_reader.unfold_into
+    monkeypatch.setattr(cleaning_reader, "unfold_into", lambda *given: calls.append(1) or unfold(*given))
+    await clean(log)
+    assert len(calls) == 5 + 1
+    assert list(await everything(log)) == [8, 9, 10]
+
+
+async def test_a_batch_with_an_offset_beyond_its_segment_is_damage(logs, disk):
+    log = await logs.open(disk, cleanup_policy="compact", segment_ms=10)
+    for number in range(3):
+        put(log, (number, b"v"), timestamp=1_000 * (number + 1))
+    await logs.flush(log, disk)
+    file = log._segments.first.opened()
+    content = file.read(0, file.size)
+    file.truncate(0)
+    file.append([(1).to_bytes(8, "big") + content[8:]])
+    with pytest.raises(CorruptionError, match="damaged at position 0"):
+        await clean(log)
 
 
 async def filled(logs, disk, count=40, **config):
@@ -384,10 +412,12 @@ async def test_a_full_disk_changes_nothing(logs, disk):
 
 
 @pytest.mark.parametrize("how", ["truncate", "start anew", "close", "offline"])
-@pytest.mark.parametrize("after", range(0, 330, 37))
-async def test_a_cleaning_gives_way_to_a_cut_at_any_time(logs, disk, how, after):
+@pytest.mark.parametrize("eighths", range(9))
+async def test_a_cleaning_gives_way_to_a_cut_at_any_time(logs, disk, how, eighths):
+    undisturbed = []
+    await clean(await filled(logs, logs.disk()), workers=Workers(between=lambda: undisturbed.append(1)))
     log = await filled(logs, disk)
-    pauses = 0
+    pauses, after = 0, (len(undisturbed) - 1) * eighths // 8
 
     def pause():
         nonlocal pauses
