@@ -11,13 +11,19 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-/* Returns -1 and sets errno on failure. Jobs are optional, so they leave the last quarter of the descriptors alone. */
-static inline int own_socket(int socket)
+/* Jobs are optional, so they leave the last quarter of the descriptors alone. */
+static inline rlim_t own_sockets_end(void)
 {
     struct rlimit limit;
+    return getrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_cur / 4 * 3 : RLIM_INFINITY;
+}
+
+/* `end` is from `own_sockets_end`. Returns -1 and sets errno on failure. */
+static inline int own_socket(int socket, rlim_t end)
+{
     int own = fcntl(socket, F_DUPFD_CLOEXEC, 3); /* the lowest free number, so all below it are in use */
 
-    if (own >= 0 && getrlimit(RLIMIT_NOFILE, &limit) == 0 && (rlim_t)own >= limit.rlim_cur / 4 * 3) {
+    if (own >= 0 && (rlim_t)own >= end) {
         close(own);
         errno = EMFILE;
         return -1;

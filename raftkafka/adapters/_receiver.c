@@ -7,6 +7,7 @@
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 
+#include "_job_capsule.h"
 #include "_own_socket.h"
 #include "_receiving.h"
 
@@ -16,63 +17,44 @@ typedef struct {
     pid_t process;
 } Owned;
 
-static void release(Owned *owned)
+static void release(Job *job)
 {
-    if (owned->receiving.job.descriptor >= 0)
-        close(owned->receiving.job.descriptor);
-    PyBuffer_Release(&owned->view);
-    PyMem_Free(owned);
-}
-
-static void release_capsule(PyObject *capsule)
-{
-    release(PyCapsule_GetPointer(capsule, JOB_CAPSULE));
+    if (job->descriptor >= 0)
+        close(job->descriptor);
+    PyBuffer_Release(&((Owned *)job)->view);
 }
 
 static PyObject *prepare(PyObject *Py_UNUSED(module), PyObject *arguments)
 {
     int socket;
     Py_ssize_t needed;
-    PyObject *capsule = NULL;
-    Owned *owned = PyMem_Calloc(1, sizeof *owned);
+    PyObject *capsule;
+    Owned *owned = new_job(sizeof *owned, receive_run, release, &capsule);
     if (owned == NULL)
-        return PyErr_NoMemory();
-    if (!PyArg_ParseTuple(arguments, "iw*n", &socket, &owned->view, &needed)) {
-        PyMem_Free(owned);
         return NULL;
+    if (PyArg_ParseTuple(arguments, "iw*n", &socket, &owned->view, &needed)) {
+        owned->process = getpid();
+        owned->receiving = (Receiving){owned->receiving.job, owned->view.buf, owned->view.len, needed, 0};
+        if (needed < 1 || needed > owned->view.len)
+            PyErr_SetString(PyExc_ValueError, "the needed bytes do not fit into the buffer");
+        else if ((owned->receiving.job.descriptor = own_socket(socket, own_sockets_end())) < 0)
+            PyErr_SetFromErrno(PyExc_OSError);
+        else
+            return capsule;
     }
-    owned->process = getpid();
-    owned->receiving = (Receiving){{.run = receive_run, .descriptor = -1}, owned->view.buf, owned->view.len, needed, 0};
-    if (needed < 1 || needed > owned->view.len)
-        PyErr_SetString(PyExc_ValueError, "the needed bytes do not fit into the buffer");
-    else if ((owned->receiving.job.descriptor = own_socket(socket)) < 0)
-        PyErr_SetFromErrno(PyExc_OSError);
-    else
-        capsule = PyCapsule_New(owned, JOB_CAPSULE, release_capsule);
-    if (capsule == NULL)
-        release(owned);
-    return capsule;
-}
-
-static Owned *owned_of(PyObject *capsule)
-{
-    Job *job = PyCapsule_GetPointer(capsule, JOB_CAPSULE);
-    if (job != NULL && job->run != receive_run) {
-        PyErr_SetString(PyExc_TypeError, "the job belongs to another module");
-        return NULL;
-    }
-    return (Owned *)job;
+    Py_DECREF(capsule);
+    return NULL;
 }
 
 static PyObject *received(PyObject *Py_UNUSED(module), PyObject *capsule)
 {
-    Owned *owned = owned_of(capsule);
+    Owned *owned = job_of(capsule, receive_run);
     return owned == NULL ? NULL : PyLong_FromSsize_t(owned->receiving.received);
 }
 
 static PyObject *interrupt(PyObject *Py_UNUSED(module), PyObject *capsule)
 {
-    Owned *owned = owned_of(capsule);
+    Owned *owned = job_of(capsule, receive_run);
     if (owned == NULL)
         return NULL;
     if (owned->process == getpid()) /* a forked child shares the socket with its parent */

@@ -8,6 +8,7 @@
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 
+#include "_job_capsule.h"
 #include "_own_socket.h"
 #include "_send_group.h"
 #include "_sending.h"
@@ -20,21 +21,16 @@ typedef struct {
     pid_t process;
 } Owned;
 
-static void release(Owned *owned)
+static void release(Job *job)
 {
-    if (owned->sending.job.descriptor >= 0)
-        close(owned->sending.job.descriptor);
+    Owned *owned = (Owned *)job;
+    if (job->descriptor >= 0)
+        close(job->descriptor);
     while (owned->views_count)
         PyBuffer_Release(&owned->views[--owned->views_count]);
     Py_XDECREF(owned->owners);
     PyMem_Free(owned->views);
     PyMem_Free(owned->sending.parts);
-    PyMem_Free(owned);
-}
-
-static void release_capsule(PyObject *capsule)
-{
-    release(PyCapsule_GetPointer(capsule, JOB_CAPSULE));
 }
 
 static Py_buffer *view_of(Owned *owned, PyObject *object)
@@ -111,39 +107,27 @@ static int read_parts(Owned *owned)
 static PyObject *prepare(PyObject *Py_UNUSED(module), PyObject *arguments)
 {
     int socket;
-    PyObject *parts, *capsule = NULL;
+    PyObject *parts, *capsule;
     double trusted_s;
     if (!PyArg_ParseTuple(arguments, "iOd", &socket, &parts, &trusted_s))
         return NULL;
-    Owned *owned = PyMem_Calloc(1, sizeof *owned);
+    Owned *owned = new_job(sizeof *owned, send_run, release, &capsule);
     if (owned == NULL)
-        return PyErr_NoMemory();
+        return NULL;
     owned->process = getpid();
     owned->sending.trusted_s = trusted_s;
     owned->sending.report_at = send_now() + SEND_REPORT_S;
-    owned->sending.job.run = send_run;
-    if ((owned->sending.job.descriptor = own_socket(socket)) < 0)
+    if ((owned->sending.job.descriptor = own_socket(socket, own_sockets_end())) < 0)
         PyErr_SetFromErrno(PyExc_OSError);
     else if ((owned->owners = PySequence_Tuple(parts)) != NULL && read_parts(owned) == 0)
-        capsule = PyCapsule_New(owned, JOB_CAPSULE, release_capsule);
-    if (capsule == NULL)
-        release(owned);
-    return capsule;
-}
-
-static Owned *owned_of(PyObject *capsule)
-{
-    Job *job = PyCapsule_GetPointer(capsule, JOB_CAPSULE);
-    if (job != NULL && job->run != send_run) {
-        PyErr_SetString(PyExc_TypeError, "the job belongs to another module");
-        return NULL;
-    }
-    return (Owned *)job;
+        return capsule;
+    Py_DECREF(capsule);
+    return NULL;
 }
 
 static PyObject *outcome(PyObject *Py_UNUSED(module), PyObject *capsule)
 {
-    Owned *owned = owned_of(capsule);
+    Owned *owned = job_of(capsule, send_run);
     if (owned == NULL)
         return NULL;
     return Py_BuildValue("Lin", (long long)owned->sending.unsent, owned->sending.job.error, (Py_ssize_t)owned->sending.at);
@@ -151,7 +135,7 @@ static PyObject *outcome(PyObject *Py_UNUSED(module), PyObject *capsule)
 
 static PyObject *interrupt(PyObject *Py_UNUSED(module), PyObject *capsule)
 {
-    Owned *owned = owned_of(capsule);
+    Owned *owned = job_of(capsule, send_run);
     if (owned == NULL)
         return NULL;
     if (owned->process == getpid()) /* a forked child shares the socket with its parent */
@@ -164,35 +148,33 @@ static PyObject *interrupt(PyObject *Py_UNUSED(module), PyObject *capsule)
 typedef struct {
     Group group;
     PyObject *owners[GROUP_MAX]; /* bytes */
+    rlim_t sockets_end;
 } OwnedGroup;
 
-static void release_group(PyObject *capsule)
+static void release_group(Job *job)
 {
-    OwnedGroup *owned = PyCapsule_GetPointer(capsule, JOB_CAPSULE);
+    OwnedGroup *owned = (OwnedGroup *)job;
     for (int at = 0; at < owned->group.count; at++) {
         group_close(&owned->group.messages[at]);
         Py_DECREF(owned->owners[at]);
     }
-    PyMem_Free(owned);
 }
 
 static PyObject *new_group(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(none))
 {
-    OwnedGroup *owned = PyMem_Calloc(1, sizeof *owned);
+    PyObject *capsule;
+    OwnedGroup *owned = new_job(sizeof *owned, group_run, release_group, &capsule);
     if (owned == NULL)
-        return PyErr_NoMemory();
-    owned->group.job.run = group_run;
-    PyObject *capsule = PyCapsule_New(owned, JOB_CAPSULE, release_group);
-    if (capsule == NULL)
-        PyMem_Free(owned);
+        return NULL;
+    owned->sockets_end = own_sockets_end();
     return capsule;
 }
 
 static OwnedGroup *group_of(PyObject *capsule)
 {
-    Job *job = PyCapsule_GetPointer(capsule, JOB_CAPSULE);
-    if (job != NULL && (job->run != group_run || job->capsule != NULL)) {
-        PyErr_SetString(PyExc_TypeError, "the job is no group, or it is running");
+    Job *job = job_of(capsule, group_run);
+    if (job != NULL && job->capsule != NULL) {
+        PyErr_SetString(PyExc_TypeError, "the group is running");
         return NULL;
     }
     return (OwnedGroup *)job;
@@ -207,7 +189,7 @@ static PyObject *add(PyObject *Py_UNUSED(module), PyObject *arguments)
         return NULL;
     if (owned->group.count == GROUP_MAX)
         return PyErr_Format(PyExc_ValueError, "the group is full");
-    if ((socket = own_socket(socket)) < 0)
+    if ((socket = own_socket(socket, owned->sockets_end)) < 0)
         return PyErr_SetFromErrno(PyExc_OSError);
     owned->owners[owned->group.count] = Py_NewRef(content);
     owned->group.messages[owned->group.count++] = (Message){socket, PyBytes_AsString(content), PyBytes_Size(content)};

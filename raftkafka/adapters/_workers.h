@@ -1,9 +1,8 @@
 /*
  * A job for the threads of _workers.c. Plain C.
  *
- * A module puts a Job at the start of its own structure, zeroes it, sets `run`, and wraps the pointer in a capsule with
- * the name JOB_CAPSULE. The capsule owns the structure and whatever `run` uses. The pool keeps the capsule until the job
- * has ended or the threads have stopped, and only one thread runs a job at a time.
+ * A module puts a Job at the start of its own structure, which a capsule owns (_job_capsule.h). The pool keeps the capsule
+ * until the job has ended or the threads have stopped, and only one thread runs a job at a time.
  */
 
 #ifndef RAFTKAFKA_WORKERS_H
@@ -22,8 +21,9 @@ typedef enum {
 } JobState;
 
 typedef struct Job {
-    /* It must not touch Python, and should return within a few milliseconds. `scratch` belongs to the thread. */
+    /* It must not touch Python. In a shared pool, it should return within milliseconds. `scratch` belongs to the thread. */
     JobState (*run)(struct Job *job, uint8_t *scratch);
+    void (*release)(struct Job *job); /* frees what the structure owns, with the GIL */
     int descriptor;
     int error; /* an errno; the pool sets it and ends the job if it cannot watch `descriptor` */
 

@@ -1,7 +1,7 @@
 """The threads that run syncs, at the cost of one queue operation and one wake-up of the loop per sync.
 
 Layer 4. A `concurrent.futures` pool costs a lock, two futures and three loop turns per call, which every produce would
-pay with `log.flush.policy=group`. If `_syncs.c` is compiled, plain file syncs run in its threads, which never take the
+pay with `log.flush.policy=group`. If `_syncs.c` is compiled, plain file syncs run in workers, which never take the
 GIL; otherwise the loop and the thread contend for it twice. Invariant: started work finishes even if the caller stops
 waiting.
 
@@ -13,10 +13,12 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import select
 from collections.abc import Callable, Generator, Sequence
+from functools import partial
 from queue import SimpleQueue
 from threading import Thread
-from typing import Any, Final, Protocol, cast
+from typing import Any, Final, Protocol
 
 from raftkafka.adapters.device_sync import sync_content
 from raftkafka.adapters.forks import forget_in_child
@@ -25,7 +27,8 @@ from raftkafka.model.interpreter import require_suitable
 
 try:
     require_suitable()
-    from raftkafka.adapters._syncs import Syncs
+    from raftkafka.adapters import _syncs
+    from raftkafka.adapters._workers import Threads
 
     IS_COMPILED: Final = True
 except ImportError:  # not compiled for this interpreter or system
@@ -85,16 +88,18 @@ class SyncThreads:
         self._threads: list[Thread] = []
         self._jobs: SimpleQueue[_Job | None] = SimpleQueue()
         self._under_way = 0
-        self._syncs = Syncs(threads) if IS_COMPILED and compiled else None
+        # Not the loop's workers: these wait for the device, and finish their jobs even if the loop has closed.
+        self._syncs = Threads(threads) if IS_COMPILED and compiled else None
+        self._syncing = 0
         self._listening: asyncio.AbstractEventLoop | None = None
         forget_in_child(self)
 
     def forget(self) -> None:
         """Reset after a fork. The reader stays registered with the loop, because the parent shares its epoll instance."""
         self._threads, self._jobs, self._under_way = [], SimpleQueue(), 0
-        self._listening = None
+        self._listening, self._syncing = None, 0
         if self._syncs is not None:
-            self._syncs = Syncs(self._threads_max)
+            self._syncs = Threads(self._threads_max)
 
     def sync(self, descriptors: Descriptors, done: Done, then: Done | None) -> ThreadWork:
         """Sync the content of each file. Works like `run`; a failure is a `SyncFailedError`."""
@@ -104,7 +109,9 @@ class SyncThreads:
         if self._listening is not loop:
             self._listen(loop)
         work = ThreadWork(loop=loop)
-        self._syncs.submit(tuple([descriptor for descriptor, _ in descriptors]), (work, descriptors, done, then))
+        job = _syncs.prepare([descriptor for descriptor, _ in descriptors])
+        self._syncs.submit(job, partial(_synced, job, work, descriptors, done, then))
+        self._syncing += 1
         return work
 
     def _listen(self, loop: asyncio.AbstractEventLoop | None) -> None:
@@ -119,11 +126,12 @@ class SyncThreads:
         assert self._syncs is not None
         assert self._listening is not None
         ended = self._syncs.collect()
+        self._syncing -= len(ended)
         # Use separate callbacks, so that an exception in one does not prevent the others.
         for each in ended[1:]:
-            self._listening.call_soon(_synced, *each)
+            self._listening.call_soon(each)
         for each in ended[:1]:
-            _synced(*each)
+            each()
 
     def run(self, call: Callable[[], None], done: Done, then: Done | None = None) -> ThreadWork:
         """Run `call` in a thread, then call `done` on the loop with the failure or None.
@@ -156,14 +164,19 @@ class SyncThreads:
         if self._syncs is not None and self._listening is not None:
             somebody = not self._listening.is_closed()
             self._listen(None)
-            for ended in self._syncs.finish():
-                if somebody:
-                    _synced(*ended)
+            syncs, self._syncs = self._syncs, None
+            poller, ended = select.poll(), list[Callable[[], None]]()
+            poller.register(syncs, select.POLLIN)
+            while len(ended) < self._syncing:
+                poller.poll()
+                ended += syncs.collect()
+            for each in ended if somebody else ():
+                each()
         self._syncs = None
 
 
-def _synced(token: object, error: int, at: int, removed: Sequence[int]) -> None:
-    work, descriptors, done, then = cast(tuple[ThreadWork, Descriptors, Done, Done | None], token)
+def _synced(job: object, work: ThreadWork, descriptors: Descriptors, done: Done, then: Done | None) -> None:
+    error, at, removed = _syncs.outcome(job)
     failure = _failed(descriptors[at][1], os.strerror(error)) if error else None
     for gone in removed:
         if failure is None and not descriptors[gone][1].is_closed:

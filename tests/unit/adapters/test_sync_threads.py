@@ -213,16 +213,11 @@ async def test_nothing_is_kept_of_a_sync_that_has_ended(files):
 
 @needs_compiler
 def test_threads_without_the_lock_take_nothing_but_descriptors():
-    syncs = sync_threads.Syncs(2)
-    for wrong in ([1], ("1",), (1 << 40,), (-1,)):
+    for wrong in (["1"], [1 << 40], [-1]):
         with pytest.raises((TypeError, OverflowError)):
-            syncs.submit(wrong, None)
+            sync_threads._syncs.prepare(wrong)
     with pytest.raises(ValueError, match="threads is between"):
-        sync_threads.Syncs(0)
-    assert list(syncs.collect()) == []
-    assert list(syncs.finish()) == []
-    with pytest.raises(OSError, match=os.strerror(errno.ESHUTDOWN)):
-        syncs.submit((), None)
+        SyncThreads(0)
 
 
 @needs_compiler
@@ -243,11 +238,12 @@ async def test_signals_are_left_to_the_main_thread(files):
 async def test_a_fork_does_not_wait_for_threads_that_it_does_not_have(files):
     threads = SyncThreads(1)
     await threads.sync(files, lambda _: None, None)
-    syncs = threads._syncs
-    assert syncs is not None
+    inherited = [threads._syncs]
+    assert inherited[0] is not None
     child = os.fork()
     if child == 0:
-        syncs.finish()
+        threads.close()
+        inherited.clear()
         os._exit(7)
     _, status = await asyncio.wait_for(asyncio.to_thread(os.waitpid, child, 0), 30)
     assert os.waitstatus_to_exitcode(status) == 7
