@@ -127,10 +127,14 @@ class TlsStream:
         if self._plain:
             self._plain = deque([b"".join(self._plain)])
 
-    def send_now(self, plain: Buffer) -> bool:
-        """Send a few bytes, if nothing is unsent. Return False if the socket is full."""
+    def seal(self, plain: Buffer) -> bytes:
+        """Encrypt a few bytes, if nothing is unsent. The caller sends them, or passes them to `offer` or `keep`."""
         self.tls.write(plain)
-        return self._offer(self._outgoing.read())
+        return self._outgoing.read()
+
+    def keep(self, rest: bytes) -> None:
+        """Take back what the caller of `seal` could not send."""
+        self._sealed = memoryview(rest)
 
     def send(self, piece_bytes: int, pieces_max: int) -> bool:
         """Encrypt and send queued bytes, in pieces. Return False if the socket is full.
@@ -168,12 +172,13 @@ class TlsStream:
     def flush(self) -> bool:
         """Send what is encrypted. Return False if the socket is full."""
         if self._sealed:
-            if not self._offer(self._sealed):
+            if not self.offer(self._sealed):
                 return False
             self._sealed = _NOTHING
-        return not self._outgoing.pending or self._offer(self._outgoing.read())
+        return not self._outgoing.pending or self.offer(self._outgoing.read())
 
-    def _offer(self, sealed: bytes | memoryview) -> bool:
+    def offer(self, sealed: bytes | memoryview) -> bool:
+        """Send encrypted bytes. Return False, and keep the rest, if the socket is full."""
         try:
             count = self.socket.send(sealed)
         except BlockingIOError:

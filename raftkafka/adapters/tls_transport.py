@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from raftkafka.adapters.tls_stream import Buffer, TlsStream
 from raftkafka.adapters.tls_threads import PIECE_MIN_BYTES, TlsThreads
+from raftkafka.ports.sender import AddToGroup
 
 ON_LOOP_BYTES: Final = 2 * PIECE_MIN_BYTES
 """Up to this size, sending takes the event loop no longer than handing the work to a thread."""
@@ -25,9 +26,9 @@ class TlsTransport(asyncio.Transport):
     """It takes over `stream` after the handshake. Writing resumes only when everything is sent."""
 
     __slots__ = (
-        "_closing", "_error", "_fd", "_has_said_goodbye", "_high_bytes", "_is_buffered", "_is_due", "_is_ended",
-        "_is_lent", "_is_paused", "_is_waiting", "_is_watching", "_is_writing_paused", "_loop", "_protocol", "_stream",
-        "_threads",
+        "_add_to_group", "_closing", "_error", "_fd", "_has_said_goodbye", "_high_bytes", "_is_buffered", "_is_due",
+        "_is_ended", "_is_lent", "_is_paused", "_is_waiting", "_is_watching", "_is_writing_paused", "_loop",
+        "_protocol", "_stream", "_threads",
     )  # fmt: skip
 
     def __init__(self, stream: TlsStream, threads: TlsThreads, peer: object) -> None:
@@ -39,7 +40,9 @@ class TlsTransport(asyncio.Transport):
         self.set_protocol(asyncio.Protocol())
         self._high_bytes = PIECE_MIN_BYTES
         self._is_lent = False  # a thread has the stream
-        self._is_watching = self._is_waiting = False  # the loop watches whether the socket is readable, or writable
+        self._is_watching = False  # the loop watches whether the socket is readable
+        self._is_waiting = False  # for the socket to become writable, or for a group to send the last write
+        self._add_to_group: AddToGroup | None = None
         self._is_paused = self._is_writing_paused = self._has_said_goodbye = self._is_ended = False
         self._is_due = False  # `_on_leftover` is scheduled
         self._closing: asyncio.TimerHandle | None = None
@@ -150,11 +153,24 @@ class TlsTransport(asyncio.Transport):
             self.writelines((data,))
             return
         try:
-            if not self._stream.send_now(data):
+            sealed = self._stream.seal(data)
+            if self._add_to_group is not None and self._add_to_group(self, self._fd, sealed):
+                self._is_waiting = True
+            elif not self._stream.offer(sealed):
                 self._wait()
                 self._limit()
         except OSError as error:
             self._end(error)
+
+    def join_groups(self, add: AddToGroup) -> None:
+        self._add_to_group = add
+
+    def on_group_sent(self, rest: bytes) -> None:
+        stream, self._is_waiting = self._stream, False
+        if not self._is_ended and (rest or stream.unsent_bytes or stream.owed_bytes or self._closing is not None):
+            stream.keep(rest)
+            self._guarded(self._send)
+            self._limit()
 
     def writelines(self, list_of_data: Iterable[Buffer]) -> None:
         if self.is_closing():

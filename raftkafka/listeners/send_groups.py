@@ -9,18 +9,14 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from functools import partial
-from typing import Final, Protocol
+from typing import Final
 
 from raftkafka.broker.turns import turns
-from raftkafka.ports.sender import SendGroup
+from raftkafka.ports.sender import GroupMember, SendGroup
 
 WAITING_MIN: Final = 8
 """With fewer jobs waiting, the loop would be idle while the thread sends, and the responses would only be late."""
 GROUP_MAX: Final = 24
-
-
-class Member(Protocol):
-    def on_group_sent(self, rest: bytes) -> None: ...
 
 
 class SendGroups:
@@ -31,11 +27,11 @@ class SendGroups:
     def __init__(self, new_group: Callable[[], SendGroup]) -> None:
         self._new_group = new_group
         self._group: SendGroup | None = None
-        self._members: list[Member] = []
+        self._members: list[GroupMember] = []
         self.waiting = turns().new
         """The jobs that wait for their turn. While there are none, a response is not worth adding."""
 
-    def add(self, member: Member, socket: int, content: bytes) -> bool:
+    def add(self, member: GroupMember, socket: int, content: bytes) -> bool:
         """False if the caller must write `content` itself. Otherwise `member` is called back, but not from here."""
         if len(self._members) == GROUP_MAX:
             self._start()
@@ -59,6 +55,6 @@ class SendGroups:
             group.start(partial(_tell, members))
 
 
-def _tell(members: list[Member], rests: list[bytes]) -> None:
+def _tell(members: list[GroupMember], rests: list[bytes]) -> None:
     for member, rest in zip(members, rests, strict=True):
         member.on_group_sent(rest)

@@ -95,7 +95,7 @@ class BrokerServer:
             gate=gate,
             sender=sender if tls is None else None,
             large_frames=LargeFrames(receiver) if receiver is not None and tls is None else None,
-            groups=SendGroups(new_group) if new_group is not None and sender is not None and tls is None else None,
+            groups=SendGroups(new_group) if new_group is not None and sender is not None else None,
             # With TLS the rate limit delays the handshake, which is the expensive step.
             arrivals=arrivals if tls is None else None,
         )

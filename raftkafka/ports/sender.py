@@ -42,3 +42,17 @@ class SendGroup(Protocol):
     def start(self, done: Callable[[list[bytes]], None]) -> None:
         """`done` gets the unsent rest of each message, on the loop. Until then, the sockets must not be written to."""
         ...
+
+
+class GroupMember(Protocol):
+    def on_group_sent(self, rest: bytes) -> None: ...
+
+
+AddToGroup = Callable[[GroupMember, int, bytes], bool]
+"""(member, socket, content): False if the member must write the content itself. Otherwise it is called back later."""
+
+
+class EncryptingTransport(Protocol):
+    def join_groups(self, add: AddToGroup) -> None:
+        """Offer small writes to `add` once they are encrypted."""
+        ...

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import os
 import random
 import socket
 import ssl
@@ -278,3 +279,29 @@ async def test_pieces_shrink_when_many_connections_send():
         threads.forget(each)
     sizes = [each.send.call_args.args[0] for each in streams]
     assert (sizes[0], sizes[-1]) == (tls_threads.PIECE_MAX_BYTES, tls_threads.PIECE_MIN_BYTES)
+
+
+@pytest.mark.parametrize("sent_bytes", [0, 10, 1 << 20])
+@pytest.mark.parametrize("later_bytes", [0, 5, 1 << 20])
+@pytest.mark.parametrize("closes", [False, True])
+async def test_later_writes_and_the_close_wait_for_a_group(sent_bytes, later_bytes, closes):
+    async with connected() as (server, client):
+        held, transport = [], server.transport
+        transport.join_groups(lambda *message: not held and not held.append(message))
+        transport.write(b"first")
+        transport.write(CONTENT[:later_bytes])
+        if closes:
+            transport.close()
+        await asyncio.sleep(0)
+        [(member, descriptor, sealed)] = held
+        member.on_group_sent(sealed[os.write(descriptor, sealed[:sent_bytes]) :])
+        expected = b"first" + CONTENT[:later_bytes]
+        assert await asyncio.to_thread(read, client, len(expected) + closes) == expected
+
+
+async def test_a_group_may_outlast_its_connection():
+    async with connected() as (server, _):
+        server.transport.join_groups(lambda *_: True)
+        server.transport.write(b"first")
+    server.transport.on_group_sent(b"rest")
+    assert server.transport.get_write_buffer_size() == 0
