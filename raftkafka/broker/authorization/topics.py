@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import partial
+from operator import attrgetter
+from sys import maxsize
 from typing import Final
 
 from raftkafka.broker.authorization.authorizer import Authorizer
@@ -22,6 +24,8 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.record.framing import has_transactional_batch
+from raftkafka.record.header import TRANSACTIONAL
+from raftkafka.storage import kernels
 
 _READ: Final = AclOperation.READ
 _WRITE: Final = AclOperation.WRITE
@@ -30,15 +34,16 @@ _CLUSTER: Final = AclResourceType.CLUSTER
 _TRANSACTIONAL_ID: Final = AclResourceType.TRANSACTIONAL_ID
 _NONE: Final = ErrorCode.NONE
 _REFUSED: Final = ERRORS[_TOPIC]
+_TOPIC_ID_OF: Final = attrgetter("topic_id")
 
 _produce_rows: Final = topic_rows(_WRITE, ProducePartitionResponse)
 
 
 def check_produce(access: Access, request: Produce, proceed: Proceed) -> Outcome:
     """One transactional batch without the right to a transactional id refuses the whole request."""
-    name = request.transactional_id
+    name, rows = request.transactional_id, request.partitions
     if name is None or not access.may(_WRITE, _TRANSACTIONAL_ID, name):
-        for row in sliced_rows(request.partitions):
+        for row in sliced_rows(rows[kernels.chosen().plain_rows(rows, TRANSACTIONAL, maxsize) :]):
             if has_transactional_batch(row.records):
                 access.authorizer.refused(access.context, _WRITE, _TRANSACTIONAL_ID, name or "", api=access.api)
                 # Each row of a merged request was a request of its own, so the handler refuses them one by one.
@@ -47,13 +52,10 @@ def check_produce(access: Access, request: Produce, proceed: Proceed) -> Outcome
         if name is not None:
             # Without the id, the handler refuses the transactional rows of a merged request.
             request = replace(request, transactional_id=None, adds_partitions=False)
-    allowed = None  # the rows of a topic follow each other
-    for row in sliced_rows(request.partitions):
-        if row.topic_id != allowed:
-            topic = access.image.topics.get(row.topic_id)
-            if topic is None or not access.authorizer.allows(access.context, _WRITE, _TOPIC, topic.name):
-                return _produce_partly(access, request, proceed)
-            allowed = row.topic_id
+    for topic_id in sliced_rows([*dict.fromkeys(map(_TOPIC_ID_OF, rows))]):
+        topic = access.image.topics.get(topic_id)
+        if topic is None or not access.authorizer.allows(access.context, _WRITE, _TOPIC, topic.name):
+            return _produce_partly(access, request, proceed)
     return proceed(request)
 
 

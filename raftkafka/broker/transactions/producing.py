@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import replace
 from functools import partial
+from struct import Struct
 from typing import Final
 
 from raftkafka.broker import background
@@ -22,10 +23,11 @@ from raftkafka.model.api.produce import Produce, ProducePartitionResponse, Produ
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import CorruptionError, ErrorCode
 from raftkafka.model.ids import TopicIdPartition
-from raftkafka.model.slices import sliced, sliced_rows
-from raftkafka.record.header import BatchHeader, read_header
+from raftkafka.model.slices import sliced, sliced_rows, sliced_sparsely
+from raftkafka.record.header import HEADER_BYTES, BatchHeader, read_header
 
 _NONE: Final = ErrorCode.NONE
+_producer_of: Final = Struct(">43xqh").unpack_from  # the id and the epoch
 _WHY: Final = {
     ErrorCode.NOT_ENOUGH_REPLICAS: "the transaction's coordinator is unavailable or still completes the previous transaction",
     ErrorCode.CONCURRENT_TRANSACTIONS: "the producer's previous transaction is not complete yet",
@@ -49,7 +51,7 @@ class TransactionalProduce:
 
     def __call__(self, context: RequestContext, request: Produce) -> Outcome:
         name = request.transactional_id
-        if name is None or not (name in self._last or self._is_mixed(request) or self._opening(request)):
+        if name is None or not (name in self._last or self._needs_verifying(request)):
             return self._append(context, request)
         # The views of the records are valid only until this returns.
         kept = tuple(
@@ -63,6 +65,17 @@ class TransactionalProduce:
             self._tasks.start(append())
             return None
         return Pending.of(self._verified(request, append))
+
+    def _needs_verifying(self, request: Produce) -> bool:
+        """The loop passes the usual request, which continues one transaction in all its rows, without parsing headers."""
+        first, find = None, self._replicas.find
+        for row in sliced_sparsely(request.partitions):
+            partition = find((row.topic_id, row.partition))
+            producer = _producer_of(row.records) if len(row.records) >= HEADER_BYTES else (-1, -1)
+            first = first or producer
+            if partition is None or producer != first or not partition.log.producers.is_open(*producer):
+                return self._is_mixed(request) or bool(self._opening(request))
+        return False
 
     def _transactional(self, request: Produce) -> Iterator[tuple[int, Partition, BatchHeader]]:
         """The transactional batches for partitions that this broker leads, with their indexes in the request."""

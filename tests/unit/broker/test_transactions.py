@@ -55,15 +55,20 @@ class Shop:
         return await self.shard.add(AddPartitionsToTxn(**self.ids, topics=()), frozenset({("orders", 0)}))
 
     async def write(self, sequence=0, *, adds=True):
+        return (await self.send(self.row(sequence), adds=adds))[0]
+
+    def row(self, sequence):
         batch = encode_values(
             [b"one"], timestamp_ms=1, producer_id=self.producer_id, producer_epoch=self.epoch, base_sequence=sequence
         )
         set_attributes(batch, 0, TRANSACTIONAL)
         key = self.orders.topic_partition
-        row = ProducePartition(topic_id=key.topic_id, partition=key.partition, records=memoryview(batch))
-        request = Produce(acks=1, timeout_ms=1, partitions=(row,), transactional_id=self.name, adds_partitions=adds)
+        return ProducePartition(topic_id=key.topic_id, partition=key.partition, records=memoryview(batch))
+
+    async def send(self, *rows, adds=True):
+        request = Produce(acks=1, timeout_ms=1, partitions=rows, transactional_id=self.name, adds_partitions=adds)
         answer = self.appends(RequestContext(listener="PLAINTEXT", client_address="test"), request)
-        return (await answer if inspect.isawaitable(answer) else answer).partitions[0].error_code
+        return [each.error_code for each in (await answer if inspect.isawaitable(answer) else answer).partitions]
 
     async def end(self, *, commits=True, version=2):
         code, ended = await self.shard.end(EndTxn(**self.ids, committed=commits, transaction_version=version))
@@ -106,6 +111,17 @@ async def test_every_mix_of_versions_writes_the_marker(shop, adds, version, comm
     assert await shop.end(commits=commits, version=version) is E.NONE
     await shop.reaches(S.COMPLETE_COMMIT if commits else S.COMPLETE_ABORT)
     assert (shop.orders.last_stable_offset, len(shop.orders.log.aborted)) == (2, not commits)
+
+
+@pytest.mark.parametrize("is_open", [True, False])
+async def test_a_request_cannot_write_into_the_transaction_of_another_producer(shop, is_open):
+    other = await Shop(shop.world, shop.orders, "other").init()
+    assert await shop.write() is E.NONE
+    assert not is_open or await other.write() is E.NONE
+    end = shop.orders.log.log_end_offset
+    assert await shop.send(shop.row(1), other.row(int(is_open))) == [E.INVALID_PRODUCER_ID_MAPPING] * 2
+    assert shop.orders.log.log_end_offset == end
+    assert await shop.send(shop.row(1), shop.row(2)) == [E.NONE] * 2
 
 
 async def test_a_decision_of_release_0_2_0_is_finished(shop):

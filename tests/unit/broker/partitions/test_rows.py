@@ -254,6 +254,13 @@ async def test_plain_rows_need_no_append_in_python(policy, replicas, monkeypatch
         assert asyncio.isfuture(answer) == (policy is FlushPolicy.GROUP or len(replicas) > 1)
 
 
+async def test_a_log_that_wants_a_sync_gets_it_under_any_policy():
+    async with running(3) as node:
+        node.partitions[1].log.wants_sync = True
+        node.produce(node.plain_rows())
+        assert [*node.to_flush] == [1]
+
+
 def _damage_log(node, partition):
     partition.log.corruption = CorruptionError("damaged")
 
