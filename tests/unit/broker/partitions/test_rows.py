@@ -5,7 +5,7 @@ import contextvars
 import os
 import resource
 import sys
-from contextlib import asynccontextmanager, contextmanager, suppress
+from contextlib import asynccontextmanager, chdir, contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 from random import Random
@@ -75,10 +75,10 @@ class Node:
             has_lease=lambda: self.has_lease,
         )
 
-    async def add(self, directory, config):
+    async def add(self, config):
         logs = Logs()
         logs.KEY = TopicIdPartition(TOPIC_ID, len(self.partitions))
-        os.mkdir(path := f"{directory}/{len(self.partitions)}")
+        os.mkdir(path := f"./{len(self.partitions)}")
         partition = Partition(
             log=await logs.open(self.disk, path, **config),
             topic="orders",
@@ -124,9 +124,10 @@ _ALONE = {"index": 0, "replicas": (1,), "isr": (1,), "leader": 1}
 async def running(count, policy=FlushPolicy.OS, *, is_compiled=True, **config):
     COMPILED.set(is_compiled)
     node = Node(policy)
-    with TemporaryDirectory() as directory:
+    # Relative paths are equal in every run, and the jitter of a roll depends on the path.
+    with TemporaryDirectory() as directory, chdir(directory):
         for _ in range(count):
-            await node.add(directory, config)
+            await node.add(config)
         for _ in range(2):  # a segment has room from its third batch on
             node.produce(node.plain_rows())
         try:
