@@ -15,6 +15,7 @@ from typing import Final
 
 from raftkafka.broker.turns import in_slices
 from raftkafka.client.admin.admin import Admin
+from raftkafka.client.admin.group_descriptions import GroupDescription
 from raftkafka.client.admin.group_lag import GroupReport, report
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.clients import Clients
@@ -111,14 +112,12 @@ async def reports_of(broker: OwnBroker, admin: Admin, names: Sequence[str]) -> l
     def shows(partition: TopicPartition) -> bool:
         return broker.view.offers(AclOperation.DESCRIBE, AclResourceType.TOPIC, partition.topic)
 
-    groups = [
-        replace(
-            group,
-            members=tuple([replace(each, partitions=tuple(filter(shows, each.partitions))) for each in group.members]),
-        )
-        for group in await admin.describe_consumer_groups(names)
-        if group.state != "Dead"
-    ]
+    def visible(group: GroupDescription) -> GroupDescription:
+        members = [replace(each, partitions=tuple(filter(shows, sliced(each.partitions)))) for each in group.members]
+        return replace(group, members=tuple(members))
+
+    described = await admin.describe_consumer_groups(names)
+    groups = await in_slices(lambda: [visible(each) for each in sliced(described) if each.state != "Dead"])
     # The coordinator may learn of a withdrawn right later than this node.
     reports = await report(admin, groups)
     return await in_slices(

@@ -15,6 +15,7 @@ from raftkafka.model.errors import ProtocolError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_GENERATION, GenerationId, PartitionIndex
 from raftkafka.model.kafka_types import Reader, Writer
+from raftkafka.model.slices import sliced, sliced_sparsely
 
 PROTOCOL_TYPE: Final = "consumer"
 VERSION_MAX: Final = 3
@@ -63,11 +64,13 @@ def encode_subscription(value: Subscription, version: int = VERSION_MAX) -> byte
 
 
 def decode_subscription(raw: bytes) -> Subscription:
-    """Raises:
-    ProtocolError: the subscription is malformed.
+    """May pause.
+
+    Raises:
+        ProtocolError: the subscription is malformed.
     """
     reader = _open(raw)
-    topics = tuple([reader.string() for _ in range(reader.count(2))])
+    topics = tuple([reader.string() for _ in sliced_sparsely(range(reader.count(2)))])
     user_data = reader.nullable_byte_string()
     version = reader.version
     return Subscription(
@@ -91,8 +94,10 @@ def encode_assignment(value: Assignment, version: int = VERSION_MAX) -> bytes:
 
 
 def decode_assignment(raw: bytes) -> Assignment:
-    """Raises:
-    ProtocolError: the assignment is malformed.
+    """May pause.
+
+    Raises:
+        ProtocolError: the assignment is malformed.
     """
     reader = _open(raw)
     partitions = _read_partitions(reader)
@@ -125,7 +130,7 @@ def _write_partitions(writer: Writer, partitions: Iterable[AssignedPartition]) -
 
 def _read_partitions(reader: Reader) -> tuple[AssignedPartition, ...]:
     found: list[AssignedPartition] = []
-    for _ in range(reader.count(_TOPIC_MIN_BYTES)):
+    for _ in sliced(range(reader.count(_TOPIC_MIN_BYTES))):
         topic = reader.string()
-        found.extend((topic, PartitionIndex(index)) for index in reader.int32s())
+        found.extend((topic, PartitionIndex(index)) for index in sliced_sparsely(reader.int32s()))
     return tuple(found)

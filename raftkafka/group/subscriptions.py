@@ -21,7 +21,7 @@ class Subscriptions:
 
     def __init__(self, metadata: Iterable[bytes] | None = None) -> None:
         """`metadata` is that of the members; None if they do not use the consumer protocol."""
-        self._unread = None if metadata is None else dict.fromkeys(metadata)
+        self._unread = None if metadata is None else tuple(metadata)
         self.topics: frozenset[str] | None = None
 
     def read(self) -> None:
@@ -31,7 +31,7 @@ class Subscriptions:
         topics: set[str] = set()
         # Another protocol may use the consumer protocol's name.
         with suppress(ProtocolError):
-            for each in sliced(self._unread):
+            for each in sliced(dict.fromkeys(sliced(self._unread))):  # hashing reads every byte
                 topics.update(decode_subscription(each).topics)
             self.topics = frozenset(topics)
         self._unread = None

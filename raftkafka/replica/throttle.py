@@ -6,6 +6,7 @@ of the ISR. Times are seconds of one monotonic clock.
 
 from __future__ import annotations
 
+from functools import lru_cache
 from typing import Final
 
 UNLIMITED: Final = (1 << 63) - 1
@@ -19,7 +20,13 @@ def is_listed(text: str | None, partition: int, node_id: int) -> bool:
     """True when the list names this partition's replica on this broker."""
     if not text:
         return False
-    return text == "*" or f"{partition}:{node_id}" in text.split(",")
+    return text == "*" or f"{partition}:{node_id}" in _replicas(text)
+
+
+@lru_cache(maxsize=16)
+def _replicas(text: str) -> frozenset[str]:
+    """A fetch asks once for each partition of a topic, and the topic's list may name all of them."""
+    return frozenset(text.split(","))
 
 
 class Throttle:

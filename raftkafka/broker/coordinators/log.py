@@ -74,6 +74,10 @@ class CoordinatorLog(Generic[R]):
         partition = self.partition
         return partition.leader is not None and partition.leader_epoch == self.epoch and self._has_lease()
 
+    @property
+    def batch_max_bytes(self) -> int:
+        return self.partition.log.config.message_max_bytes
+
     def when_committed(self, settle: Settle) -> None:
         """Call `settle` when everything that is in the log now is committed, or this leadership is over."""
         end = self.partition.log.log_end_offset
@@ -142,7 +146,7 @@ class CoordinatorLog(Generic[R]):
 
     def _rows(self, records: Iterable[R]) -> Encoded:
         now_ms = self._clock.now_ms()
-        left = self.partition.log.config.message_max_bytes - HEADER_BYTES
+        left = self.batch_max_bytes - HEADER_BYTES
         rows: list[RecordFields] = []
         for record in records:
             key, value = self._encode(record)

@@ -363,7 +363,10 @@ class GroupShard:
 
         # On timeout the rebalance restarts, and its record follows this one.
         timer = self._loop.call_later(self._commit_timeout_s, lambda: settle(ErrorCode.COORDINATOR_NOT_AVAILABLE))
-        self.log.append([GroupRecord(group_id=group.group_id, value=store.value)], settle)
+        # Encoding cannot pause, and the subscriptions of a large group may be a hundred times as large as a batch.
+        least_bytes = sum([len(each.subscription) + len(each.assignment) for each in store.value.members])
+        rows: Encoded | None = [] if least_bytes > self.log.batch_max_bytes else None
+        self.log.append([GroupRecord(group_id=group.group_id, value=store.value)], settle, rows=rows)
 
     # Timers and waiting requests
 

@@ -1,8 +1,10 @@
-"""Groups as administrators see them. Layer 3, pure."""
+"""Groups as administrators see them. Layer 3."""
 
 from __future__ import annotations
 
+from asyncio.tasks import sleep
 from collections.abc import Mapping
+from typing import Final
 
 from raftkafka.client.types import TopicPartition
 from raftkafka.group.consumer_protocol import PROTOCOL_TYPE, decode_assignment, decode_subscription
@@ -10,6 +12,9 @@ from raftkafka.model.api.groups import DescribedGroup, DescribedMember, GroupEve
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId
+
+BYTES_PER_STEP: Final = 16 << 10
+"""Members are decoded a few at a time, because a node's console runs this client on the node's event loop."""
 
 
 @frozen
@@ -40,9 +45,17 @@ class GroupDescription:
     history: tuple[GroupEvent, ...]
 
 
-def described(group: DescribedGroup, coordinator: NodeId, software: Mapping[str, str]) -> GroupDescription:
+async def described(group: DescribedGroup, coordinator: NodeId, software: Mapping[str, str]) -> GroupDescription:
     """`software` is keyed by member."""
     consumers = group.protocol_type == PROTOCOL_TYPE
+    members: list[MemberDescription] = []
+    step_bytes = 0
+    for each in group.members:
+        if step_bytes >= BYTES_PER_STEP:
+            await sleep(0)
+            step_bytes = 0
+        step_bytes += len(each.member_metadata) + len(each.member_assignment)
+        members.append(_member(each, software.get(each.member_id, ""), consumers=consumers))
     return GroupDescription(
         group_id=group.group_id,
         state=group.group_state,
@@ -50,7 +63,7 @@ def described(group: DescribedGroup, coordinator: NodeId, software: Mapping[str,
         assignor=group.protocol_data,
         generation_id=group.generation_id,
         coordinator=coordinator,
-        members=tuple(_member(each, software.get(each.member_id, ""), consumers=consumers) for each in group.members),
+        members=tuple(members),
         history=group.history,
     )
 

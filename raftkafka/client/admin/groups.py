@@ -74,7 +74,7 @@ class Groups:
         (group,) = response.groups
         _raise(group.error_code, group.error_message or f"group {group_id!r}")
         software = await self._software(coordinator, group.group_id) if group.members else {}
-        return described(group, NodeId(-1) if coordinator.node is None else coordinator.node, software)
+        return await described(group, NodeId(-1) if coordinator.node is None else coordinator.node, software)
 
     async def _software(self, coordinator: Coordinator, group_id: GroupId) -> dict[str, str]:
         """Return each member's client software. Older brokers do not support this request."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
+from itertools import chain
 from typing import Final
 
 from raftkafka.metadata.commands import AlterBrokerConfigs, AlterTopicConfigs
@@ -28,7 +29,7 @@ from raftkafka.model.api.configs import (
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId
 from raftkafka.model.settings import dynamic
-from raftkafka.model.slices import sliced
+from raftkafka.model.slices import sliced, sliced_sparsely
 from raftkafka.model.topics import why_illegal
 
 CONFIGS_PER_REQUEST_MAX: Final = 10_000
@@ -174,10 +175,12 @@ def _changes(
 
 def _listed(before: str, value: str, operation: AlterOperation) -> str:
     items = [each.strip() for each in before.split(",") if each.strip()]
-    named = dict.fromkeys([each.strip() for each in value.split(",") if each.strip()])
+    # Only the result has a limit, so `value` may be far longer than any stored list.
+    named = (name for each in sliced_sparsely(value.split(",")) if (name := each.strip()))
     if operation is AlterOperation.APPEND:
-        return ",".join(dict.fromkeys([*items, *named]))
-    return ",".join([each for each in items if each not in named])
+        return ",".join(dict.fromkeys(chain(items, named)))
+    removed = set(named)
+    return ",".join([each for each in items if each not in removed])
 
 
 def _still_there(image: Image, answer: AlteredResource) -> AlteredResource:

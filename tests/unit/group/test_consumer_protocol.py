@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import contextvars
+from unittest.mock import Mock
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -14,7 +17,9 @@ from raftkafka.group.consumer_protocol import (
     encode_assignment,
     encode_subscription,
 )
+from raftkafka.group.subscriptions import Subscriptions
 from raftkafka.model.errors import ProtocolError
+from raftkafka.model.slices import FEW_ROWS, PAUSE
 
 FULL = Subscription(
     topics=("a", "b"),
@@ -137,3 +142,25 @@ def test_what_kafka_cannot_write_is_the_callers_fault():
         encode_subscription(FULL, 4)
     with pytest.raises(ValueError, match="32768 bytes"):
         encode_subscription(Subscription(topics=("t" * 32768,)))
+
+
+NAMES = tuple(f"t{each:04}" for each in range(100 * FEW_ROWS))
+
+
+@pytest.mark.parametrize(
+    "value",
+    [Subscription(topics=NAMES), Subscription(topics=(), owned_partitions=tuple((each, 0) for each in NAMES))],
+    ids=["topics", "owned partitions"],
+)
+def test_one_large_subscription_is_decoded_with_marks(value):
+    context, marks = contextvars.copy_context(), Mock()
+    context.run(PAUSE.set, marks)
+    assert context.run(decode_subscription, encode_subscription(value)) == value
+    assert marks.call_count >= 100
+
+
+def test_a_new_generation_does_not_read_its_subscriptions():
+    class Unread(bytes):
+        __hash__ = None
+
+    assert Subscriptions([Unread(b"metadata")]).topics is None

@@ -43,3 +43,18 @@ def test_time_that_goes_back_changes_nothing():
 )
 def test_the_list_names_partition_and_broker(text, listed):
     assert is_listed(text, 3, 1) is listed
+
+
+def test_a_list_is_split_once_for_all_its_partitions():
+    splits = []
+
+    class Text(str):
+        __slots__ = ()
+
+        def split(self, separator):
+            splits.append(separator)
+            return super().split(separator)
+
+    text = Text(",".join(f"{each}:1" for each in range(100)))
+    assert all(is_listed(text, each, 1) for each in range(100))
+    assert len(splits) <= 1

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+from unittest.mock import Mock
 
 import pytest
 
 from raftkafka.broker.turns import in_slices
+from raftkafka.group import records
 from raftkafka.group.effects import GroupState
 from raftkafka.group.records import OffsetRecord, is_topic_tombstone
 from raftkafka.metadata.commands import CreateTopic, DeleteTopic
@@ -19,6 +21,7 @@ from raftkafka.model.api.committed_offsets import (
     OffsetFetch,
     OffsetFetchGroup,
 )
+from raftkafka.model.api.group_members import SyncGroup
 from raftkafka.model.api.groups import DeleteGroups
 from raftkafka.model.errors import ErrorCode
 from tests.unit.broker.groups.test_coordinator import CONTEXT, Broker
@@ -171,3 +174,12 @@ async def test_sessions_that_expire_together_are_served_in_slices(world, broker)
     (shard,) = world.groups
     empty = lambda: sum(each.membership.state is GroupState.EMPTY for each in shard)  # noqa: E731
     assert await largest_step(empty, len(GROUPS)) < STEP_MAX
+
+
+async def test_a_group_that_cannot_fit_in_a_batch_is_refused_without_being_encoded(broker, monkeypatch):
+    monkeypatch.setattr(records, "_encode_group", encode := Mock(return_value=b""))
+    metadata = bytes(broker.partition.log.config.message_max_bytes + 1)
+    joined = await broker.join(group_instance_id="large", metadata=metadata)
+    request = SyncGroup(group_id="g", generation_id=joined.generation_id, member_id=joined.member_id, assignments=())
+    assert (await broker.members.sync(CONTEXT, request)).error_code is E.UNKNOWN_SERVER_ERROR
+    encode.assert_not_called()

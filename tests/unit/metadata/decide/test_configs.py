@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import contextvars
+from unittest.mock import Mock
+
 import pytest
 
 from raftkafka.metadata.commands import AlterBrokerConfigs, AlterTopicConfigs
@@ -15,6 +18,7 @@ from raftkafka.model.api.configs import (
     ResourceType,
 )
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.slices import FEW_ROWS, PAUSE
 
 SET, DELETE, APPEND, SUBTRACT = AlterOperation
 
@@ -171,3 +175,14 @@ def test_a_throttle_of_moves_between_directories_changes_nothing(cluster):
     for change in ((throttle, DELETE, None), (throttle, SET, "5")):
         assert answer(cluster, broker("1", change)) == [(ErrorCode.NONE, None)]
     assert not cluster.image.broker_configs.get(1)
+
+
+@pytest.mark.parametrize(("operation", "left"), [(APPEND, "delete,compact"), (SUBTRACT, "delete")])
+def test_a_long_list_is_read_with_marks(cluster, operation, left):
+    cluster.create("t", (1,))
+    context, marks = contextvars.copy_context(), Mock()
+    context.run(PAUSE.set, marks)
+    change = topic("t", ("cleanup.policy", operation, "compact, " * 100 * FEW_ROWS))
+    (command,) = context.run(decide, cluster, change).commands
+    assert command.configs == {"cleanup.policy": left}
+    assert marks.call_count >= 100
