@@ -54,29 +54,32 @@ async def groups_of(admin: Admin, names: Sequence[str], *, history: bool = False
 
 async def report(admin: Admin, groups: Iterable[GroupDescription]) -> list[GroupReport]:
     """Add committed offsets and log end offsets to each group."""
-    groups = list(groups)
-    committed = {each.group_id: await admin.list_consumer_group_offsets(each.group_id) for each in groups}
-    await sleep(0)  # with thousands of partitions, each step here takes tens of milliseconds
-    owners = {
-        each.group_id: {partition: member for member in each.members for partition in member.partitions}
-        for each in groups
-    }
-    everything = {each.group_id: sorted({*committed[each.group_id], *owners[each.group_id]}) for each in groups}
-    await sleep(0)
-    ends = await log_ends(admin, {each for mine in everything.values() for each in mine})
-    reports = []
+    held = []
+    wanted: set[TopicPartition] = set()
     for group in groups:
+        committed = await admin.list_consumer_group_offsets(group.group_id)
+        await sleep(0)  # with thousands of partitions, each step here takes milliseconds
+        owners = {partition: member for member in group.members for partition in member.partitions}
+        partitions = sorted({**committed, **owners})  # these runs are mostly in order already
+        wanted.update(partitions)
+        held.append((group, committed, owners, partitions))
+    await sleep(0)
+    ends = await log_ends(admin, wanted)
+    reports = []
+    count = 0
+    for group, committed, owners, partitions in held:
         rows: list[PartitionReport] = []
-        for each in everything[group.group_id]:
+        for each in partitions:
             rows.append(
                 PartitionReport(
                     partition=each,
-                    current_offset=place.offset if (place := committed[group.group_id].get(each)) else None,
+                    current_offset=place.offset if (place := committed.get(each)) else None,
                     log_end_offset=ends.get(each),
-                    member=owners[group.group_id].get(each),
+                    member=owners.get(each),
                 )
             )
-            if not len(rows) % _ROWS_PER_TURN:
+            count += 1
+            if not count % _ROWS_PER_TURN:
                 await sleep(0)
         reports.append(GroupReport(group=group, partitions=tuple(rows)))
     return reports
