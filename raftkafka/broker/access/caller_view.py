@@ -112,7 +112,7 @@ class View:
     async def ask(self, request: Request) -> Response:
         outcome = await in_slices(self._views.dispatch, self._context, request)
         assert outcome is not None, "only Produce has no answer"
-        return await outcome if isinstance(outcome, Pending) else outcome
+        return await outcome.sliced_result() if isinstance(outcome, Pending) else outcome
 
     def offers(self, operation: int, resource_type: int, name: str = CLUSTER_NAME) -> bool:
         authorizer = self._views.authorizer

@@ -89,4 +89,4 @@ class AuthorizedDispatch:
             await sleep(LOOK_S)
         outcome = await in_slices(self, context, request)
         assert outcome is not None, "only Produce has no answer"
-        return await outcome if isinstance(outcome, Pending) else outcome
+        return await outcome.sliced_result() if isinstance(outcome, Pending) else outcome

@@ -10,6 +10,7 @@ import logging
 from collections.abc import Awaitable, Callable, Generator
 from typing import Any, Final, Self, TypeVar
 
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.api import Response
 from raftkafka.model.errors import ApiError
 
@@ -86,6 +87,16 @@ class Pending(asyncio.Future[_R]):
     def __await__(self) -> Generator[Any, None, _R]:
         yield from super().__await__()
         return self.result()
+
+    async def sliced_result(self) -> _R:
+        """As `await self`, but the changes of `map` run in slices. A task that awaits the response runs them in one step."""
+        if not self._changes:
+            return await self
+        try:
+            await asyncio.wait([self])
+        finally:
+            self.cancel()
+        return self.result() if self.exception() else await in_slices(self.result)
 
     def _notify(self) -> None:
         self._on_cancel = None

@@ -7,6 +7,8 @@ from raftkafka.broker.requests.pending import Pending, mapped
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.topics import CreateTopics
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.slices import sliced
+from tests.unit.broker.pausing import STEP_MAX, largest_step, pause_often
 
 
 async def test_listeners_run_in_the_call_that_completes_the_response():
@@ -64,3 +66,24 @@ async def test_a_bug_after_the_cancellation_is_logged(caplog):
     work.set_exception(KeyError("bug"))
     await asyncio.sleep(0)
     assert "KeyError" in caplog.text
+
+
+async def test_a_task_can_take_the_changes_of_a_response_in_slices():
+    pause_often()
+    pending, rows = Pending(), []
+    pending.map(lambda response: [rows.append(each) or each for each in sliced(response)])
+    taking = asyncio.ensure_future(pending.sliced_result())
+    pending.set_result(range(500))
+    assert await largest_step(lambda: len(rows), 500) < STEP_MAX
+    assert await taking == list(range(500))
+
+
+async def test_a_task_that_takes_a_response_in_slices_passes_on_its_cancellation_and_gets_its_error():
+    cancelled, failed = Pending().map(list), Pending().map(list)
+    first, second = (asyncio.ensure_future(each.sliced_result()) for each in (cancelled, failed))
+    await asyncio.sleep(0)
+    first.cancel()
+    failed.set_exception(ValueError("refused"))
+    with pytest.raises(ValueError, match="refused"):
+        await second
+    assert (first.cancelled(), cancelled.cancelled()) == (True, True)
