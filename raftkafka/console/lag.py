@@ -90,7 +90,7 @@ class LagSamples:
         time_ms = self._clock.now_ms()
         totals: dict[str, int] = {}
         for each in await reports_of(self._broker, admin, names):
-            sample = _sample_of(each, time_ms)
+            sample = await in_slices(_sample_of, each, time_ms)
             totals[each.group.group_id] = sample.total_lag
             self._samples.setdefault(each.group.group_id, deque(maxlen=SAMPLES_MAX)).append(sample)
         self._told(time_ms, totals)
@@ -134,6 +134,6 @@ def total_lag(found: GroupReport) -> int:
 
 def _sample_of(found: GroupReport, time_ms: int) -> LagSample:
     by_topic: dict[str, int] = {}
-    for each in found.partitions:
+    for each in sliced(found.partitions):
         by_topic[each.partition.topic] = by_topic.get(each.partition.topic, 0) + (each.lag or 0)
-    return LagSample(time_ms=time_ms, total_lag=total_lag(found), by_topic=by_topic)
+    return LagSample(time_ms=time_ms, total_lag=sum(by_topic.values()), by_topic=by_topic)
