@@ -129,7 +129,8 @@ async def reports_of(broker: OwnBroker, admin: Admin, names: Sequence[str]) -> l
 
 
 def total_lag(found: GroupReport) -> int:
-    return sum(each.lag or 0 for each in found.partitions)
+    """May pause."""
+    return sum(each.lag or 0 for each in sliced(found.partitions))
 
 
 def _sample_of(found: GroupReport, time_ms: int) -> LagSample:

@@ -149,7 +149,7 @@ async def list_groups(call: Call[GroupsQuery, None]) -> Groups:
     page = found[query.offset : query.offset + query.limit]
     described = {each.group_id: each for each in await admin.describe_consumer_groups(page)}
     reports = await or_none(asyncio.wait_for(reports_of(context.broker, admin, page[:WITH_LAG_MAX]), _LAG_S))
-    lags = {each.group.group_id: total_lag(each) for each in reports or ()}
+    lags = await in_slices(lambda: {each.group.group_id: total_lag(each) for each in reports or ()})
     return Groups(
         total=len(found),
         groups=tuple([_summary(described[name], lags) for name in page if described[name].state != "Dead"]),
@@ -184,7 +184,7 @@ async def get_group(call: Call[NoQuery, None]) -> Group:
             for each in found.group.members
         ),
         offsets=await in_slices(_offsets, found, bounds),
-        total_lag=total_lag(found),
+        total_lag=await in_slices(total_lag, found),
     )
 
 
