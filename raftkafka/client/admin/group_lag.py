@@ -55,13 +55,13 @@ async def groups_of(admin: Admin, names: Sequence[str], *, history: bool = False
 async def report(admin: Admin, groups: Iterable[GroupDescription]) -> list[GroupReport]:
     """Add committed offsets and log end offsets to each group."""
     held = []
-    wanted: set[TopicPartition] = set()
+    wanted: dict[TopicPartition, None] = {}
     for group in groups:
         committed = await admin.list_consumer_group_offsets(group.group_id)
         await sleep(0)  # with thousands of partitions, each step here takes milliseconds
         owners = {partition: member for member in group.members for partition in member.partitions}
         partitions = sorted({**committed, **owners})  # these runs are mostly in order already
-        wanted.update(partitions)
+        wanted |= dict.fromkeys(partitions)
         held.append((group, committed, owners, partitions))
     await sleep(0)
     ends = await log_ends(admin, wanted)
@@ -87,7 +87,7 @@ async def report(admin: Admin, groups: Iterable[GroupDescription]) -> list[Group
 
 async def log_ends(admin: Admin, partitions: Iterable[TopicPartition]) -> dict[TopicPartition, int]:
     """Return the end offsets of the partitions that exist and have a leader."""
-    wanted = sorted(partitions)
+    wanted = list(partitions)
     if not wanted:
         return {}
     await sleep(0)  # as in `report`
@@ -99,6 +99,7 @@ async def log_ends(admin: Admin, partitions: Iterable[TopicPartition]) -> dict[T
         for each in topic.partitions
         if each.leader_id >= 0
     }
+    await sleep(0)
     targets = {each: LATEST for each in wanted if each in led}
     await sleep(0)
     found = await admin.list_offsets(targets)
