@@ -25,6 +25,8 @@ _T = TypeVar("_T")
 
 LOOKS: Final = 16
 """The number of files to examine per descriptor to reclaim, before falling back to a full scan."""
+SPARED_MAX: Final = 256
+"""A scan that has examined so many files takes the next idle one, even if it has grown."""
 KEEP_EVERY: Final = 7
 """At the limit, one of so many new files displaces an old one, so that files which are no longer used leave in time."""
 REGIONS_SHARE: Final = 4
@@ -133,11 +135,11 @@ class OpenFiles:
             else:
                 passing.move_to_end(file)
         # At most two passes: the first may only find that a file has grown since it was opened.
-        for _ in range(min(2 * len(sizes), LOOKS * count) if looks is None else looks):
+        for look in range(min(2 * len(sizes), LOOKS * count) if looks is None else looks):
             if not left or not sizes:
                 break
             file, size = sizes.popitem(last=False)
-            if file.is_idle and file.size == size:
+            if file.is_idle and (file.size == size or look >= SPARED_MAX):
                 passing.pop(file, None)
                 file.rest()
                 left -= 1

@@ -8,6 +8,7 @@ import resource
 import pytest
 
 from raftkafka.adapters.disk import OsDisk
+from raftkafka.adapters.open_files import SPARED_MAX, OpenFiles
 from raftkafka.model.errors import NoDescriptorError, StorageError
 from raftkafka.model.file_region import FileRegion
 from raftkafka.record.build import encode_values
@@ -207,3 +208,25 @@ async def test_files_open_again_once_the_held_ones_are_let_go(disk, tmp_path):
         files[4].read(0, 1)
     regions.clear()
     assert files[4].read(0, 1) == b""
+
+
+def test_room_is_made_without_examining_every_file_that_has_grown():
+    examined = []
+
+    class Grown:
+        size = 0
+
+        @property
+        def is_idle(self):
+            examined.append(self)
+            return True
+
+        def rest(self):
+            pass
+
+    files, budget = [Grown() for _ in range(10 * SPARED_MAX)], OpenFiles(10 * SPARED_MAX + 1)
+    for file in files:
+        budget.opened(file)
+        file.size = 1
+    assert budget.give_back(1, looks=2 * len(files))
+    assert (len(examined), len(budget)) == (SPARED_MAX + 1, len(files) - 1)
