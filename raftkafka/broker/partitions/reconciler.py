@@ -99,6 +99,8 @@ class Reconciler:
         self._told = 0
         """Where the next report of offline replicas resumes, if they do not fit in one."""
         self._may_lead = False
+        self._uncreated: set[TopicIdPartition] = set()
+        """Replicas without a log, which may be created only once the image is current."""
         self.failed: dict[TopicIdPartition, CorruptionError | StorageError] = {}
         """Partitions that cannot be opened, and why; they are tried again at the next change, and after a pause."""
         store.subscribe(self._on_change)
@@ -118,10 +120,10 @@ class Reconciler:
         self._strays_wanted = True
         if not self._may_lead:
             self._may_lead = True
-            image = self._store.image
-            self._logs.image_is_current(image)
-            own = [key for key, state in image.partitions() if self._node_id in state.replicas]
-            self._update({*own, *self._replicas.keys()})
+            self._logs.image_is_current(self._store.image)
+            # Any other replica of this node is still dirty, and gets its role when its log is open.
+            uncreated, self._uncreated = self._uncreated, set()
+            self._update([*self._replicas.keys(), *uncreated, *self.failed])
         self._work.set()
 
     def offline(self) -> tuple[OfflineReplica, ...]:
@@ -357,6 +359,8 @@ class Reconciler:
         del self._dirty[key]
         newest = self._store.image.partition(key)
         waits = newest is not None and self._replicas.get(key) is None and not self._may_create(newest)
+        if waits and not self._may_lead:
+            self._uncreated.add(key)
         if key not in self.failed and not waits and not self._reconcile_open(self._store.image, key):
             self._dirty[key] = None
             self._dirty.move_to_end(key, last=False)
