@@ -6,12 +6,15 @@ decreases.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Final
 
 from raftkafka.model.api.cluster import BrokerEndpoint, MetadataResponse, TopicMetadata
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_EPOCH, NO_NODE, LeaderEpoch, NodeId, PartitionIndex, TopicId
+
+PART_ROWS: Final = 1_000
 
 
 @dataclass(slots=True)
@@ -123,3 +126,22 @@ class ClusterView:
         mine.leader = leader
         mine.leader_epoch = leader_epoch
         return True
+
+
+def in_parts(response: MetadataResponse) -> Iterator[MetadataResponse]:
+    """Responses of about PART_ROWS topics and partitions each, which together have the effect of this one.
+
+    The last partitions of a topic come first. Producers hash keys by the number of partitions, so it must never be short.
+    """
+    topics: list[TopicMetadata] = []
+    rows = 0
+    for topic in response.topics:
+        partitions = topic.partitions
+        for first in reversed(range(0, max(1, len(partitions)), PART_ROWS)):
+            if rows >= PART_ROWS:
+                yield replace(response, topics=tuple(topics))
+                topics, rows = [], 0
+            is_whole = len(partitions) <= PART_ROWS
+            topics.append(topic if is_whole else replace(topic, partitions=partitions[first : first + PART_ROWS]))
+            rows += 1 + len(topics[-1].partitions)
+    yield replace(response, topics=tuple(topics))

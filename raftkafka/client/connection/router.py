@@ -11,13 +11,12 @@ import asyncio
 import logging
 from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import replace
 from random import Random
 from typing import Final
 
 from raftkafka.client.connection.address import Address
 from raftkafka.client.connection.backoff import Backoff
-from raftkafka.client.connection.cluster_view import ClusterView
+from raftkafka.client.connection.cluster_view import ClusterView, in_parts
 from raftkafka.client.connection.missing_partitions import MissingPartitions
 from raftkafka.client.connection.pool import PERMANENT, Channel, ChannelPool, Connect
 from raftkafka.client.types import NotReachableError, OtherBrokerError
@@ -34,7 +33,6 @@ CONTROL: Final = "control"
 METADATA_TIMEOUT_S: Final = 2.0
 REFRESH_BACKOFF: Final = Backoff(first_s=0.02, max_s=0.2)
 CALM_AFTER_S: Final = 1.0
-TOPICS_PER_STEP: Final = 500
 
 
 class Router:
@@ -294,11 +292,12 @@ class Router:
         return moved
 
     async def _apply(self, response: MetadataResponse) -> bool:
-        """A few topics at a time, because a node's console runs this client on the node's event loop."""
-        moved = self.view.apply(replace(response, topics=response.topics[:TOPICS_PER_STEP]))
-        for at in range(TOPICS_PER_STEP, len(response.topics), TOPICS_PER_STEP):
-            await sleep(0)
-            moved |= self.view.apply(replace(response, topics=response.topics[at : at + TOPICS_PER_STEP]))
+        """A few partitions at a time, because a node's console runs this client on the node's event loop."""
+        moved = False
+        for number, part in enumerate(in_parts(response)):
+            if number:
+                await sleep(0)
+            moved |= self.view.apply(part)
         return moved
 
     def _tell_refused(self, error: ApiError) -> None:

@@ -3,7 +3,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from raftkafka.client.connection.cluster_view import ClusterView
+from raftkafka.client.connection.cluster_view import PART_ROWS, ClusterView, in_parts
 from raftkafka.model.api.cluster import BrokerEndpoint, MetadataResponse, PartitionMetadata, TopicMetadata
 from raftkafka.model.errors import ErrorCode
 
@@ -77,3 +77,20 @@ def test_only_led_partitions_are_offered():
     assert list(view.topic("t").led_partitions()) == []
     view.forget_except(())
     assert view.topic("t") is None
+
+
+def test_a_large_response_applied_in_parts_never_shows_too_few_partitions():
+    def topic(name, count):
+        partitions = [PartitionMetadata(partition=at, leader_id=1 + at % 3, leader_epoch=at) for at in range(count)]
+        return TopicMetadata(name=name, topic_id=name.encode() * 16, partitions=tuple(partitions))
+
+    topics = (topic("a", 2), topic("b", 2 * PART_ROWS + 1), *gone().topics, topic("c", 1))
+    response = MetadataResponse(brokers=BROKERS, cluster_id="c", controller_id=1, topics=topics)
+    whole, parted = ClusterView(), ClusterView()
+    whole.apply(response)
+    sizes = []
+    for part in in_parts(response):
+        parted.apply(part)
+        sizes.append(len(parted.topic("b").partitions))
+    assert sizes == [2 * PART_ROWS + 1] * 3
+    assert vars(parted) == vars(whole)
