@@ -27,6 +27,10 @@ IDLE_TIMEOUT_S: Final = 3.0
 UNSENT_MAX_BYTES: Final = 64 << 20
 """A peer with more unsent bytes than this is disconnected. It catches up later from entries or a snapshot."""
 
+TURN_BYTES: Final = 64 << 10
+TURN_FRAMES: Final = 64
+"""After so many bytes or frames the link waits for the next iteration of the loop. A node that catches up gets megabytes."""
+
 _LENGTH: Final = struct.Struct("<I")
 
 
@@ -70,6 +74,7 @@ class Link(asyncio.Protocol):
         self._remote = self._remote_address = "?"
         self._challenged = False
         self._aborted = False
+        self._is_paused = False
         self.timed_out = False
         self.peer: NodeId | None = None
         self.closed: asyncio.Future[None] = self._loop.create_future()
@@ -96,15 +101,29 @@ class Link(asyncio.Protocol):
     def data_received(self, data: bytes) -> None:
         self.heard_at = self._loop.time()
         self._received += data
+        if not self._is_paused:
+            self._take_turn()
+
+    def _take_turn(self) -> None:
         try:
-            self._cut_frames()
+            is_turn_over = self._cut_frames()
         except ProtocolError as error:
             self._refuse(str(error))
+            return
+        if self._transport is None or self._transport.is_closing():
+            return
+        if is_turn_over:
+            self._loop.call_soon(self._take_turn)
+        if is_turn_over != self._is_paused:
+            self._is_paused = is_turn_over
+            (self._transport.pause_reading if is_turn_over else self._transport.resume_reading)()
 
-    def _cut_frames(self) -> None:
-        position = 0
+    def _cut_frames(self) -> bool:
+        """True if the turn is used up."""
+        position = frames = 0
+        is_turn_over = False
         received = self._received
-        while len(received) - position >= _LENGTH.size and not self.is_closing:
+        while len(received) - position >= _LENGTH.size and not is_turn_over and not self.is_closing:
             (length,) = _LENGTH.unpack_from(received, position)
             limit = MESSAGE_MAX_BYTES if self.peer is None else FRAME_MAX_BYTES
             if length > limit:
@@ -113,12 +132,14 @@ class Link(asyncio.Protocol):
             if len(received) < end:
                 break
             frame = bytes(memoryview(received)[position + _LENGTH.size : end])
-            position = end
+            position, frames = end, frames + 1
+            is_turn_over = position >= TURN_BYTES or frames >= TURN_FRAMES
             if self.peer is None:
                 self._on_handshake(frame)
             else:
                 self._owner.link_frame(self, frame)
         del received[:position]
+        return is_turn_over
 
     def _on_handshake(self, frame: bytes) -> None:
         if isinstance(self._auth, NodeAuthClient):

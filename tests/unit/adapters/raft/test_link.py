@@ -23,6 +23,13 @@ class FakeTransport(asyncio.Transport):
         self.written = bytearray()
         self.unsent = 0
         self.aborted = False
+        self.reading = True
+
+    def pause_reading(self):
+        self.reading = False
+
+    def resume_reading(self):
+        self.reading = True
 
     def write(self, data):
         self.written += data
@@ -116,6 +123,18 @@ async def test_frames_arrive_whole_however_they_are_cut():
     for byte in near.take():
         server.data_received(bytes([byte]))
     assert server._owner.frames == [b"one", b"", b"two", b"x" * 3000]
+
+
+@pytest.mark.parametrize(("size", "per_turn"), [(1, links.TURN_FRAMES), (links.TURN_BYTES // 2, 2)])
+async def test_a_burst_of_frames_is_spread_over_turns_in_order(size, per_turn):
+    _, server, _, far = shake_hands()
+    sent = [bytes([number]) * size for number in range(2 * per_turn + 1)]
+    server.data_received(b"".join(map(frame, sent[:-1])))
+    server.data_received(frame(sent[-1]))  # it was read before the pause took effect
+    assert (server._owner.frames, far.reading) == (sent[:per_turn], False)
+    for _ in range(2):
+        await asyncio.sleep(0)
+    assert (server._owner.frames, far.reading) == (sent, True)
 
 
 @pytest.mark.parametrize("limit", ["before", "after"])
