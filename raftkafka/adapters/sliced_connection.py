@@ -12,6 +12,9 @@ from raftkafka.model.errors import ProtocolError
 class SlicedConnection(Connection):
     """Nothing is read while a response is decoded, so responses stay in order."""
 
+    _scratch_bytes = 4 << 10
+    """A response that fits is decoded at once. This much holds about a hundred partitions."""
+
     def _on_whole_frame(self, frame: memoryview) -> None:
         assert self._transport is not None
         self._transport.pause_reading()

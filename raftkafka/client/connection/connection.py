@@ -125,6 +125,8 @@ def _refusal(error: BaseException) -> str | None:
 class Connection(asyncio.BufferedProtocol):
     """Use `Connection.open`. `last_received_at` is loop time; `on_close` callbacks are called once, with the connection."""
 
+    _scratch_bytes = SCRATCH_BYTES
+
     def __init__(
         self, *, client_id: str, response_max_bytes: int = RESPONSE_MAX_BYTES, busy_poll: BusyPoll | None = None
     ) -> None:
@@ -133,7 +135,7 @@ class Connection(asyncio.BufferedProtocol):
         self._session = ClientSession(response_max_bytes=response_max_bytes)
         self._loop = asyncio.get_running_loop()
         self._transport: asyncio.Transport | None = None
-        self._scratch = memoryview(bytearray(SCRATCH_BYTES))
+        self._scratch = memoryview(bytearray(self._scratch_bytes))
         self._own: memoryview | None = None  # the buffer of one frame that is larger than the scratch
         self._end = 0
         self.has_answered = False
@@ -410,7 +412,7 @@ class Connection(asyncio.BufferedProtocol):
     def _on_scratch(self) -> None:
         consumed, needed = self._resolve(self._scratch[: self._end], stable=False)
         rest = self._end - consumed
-        if needed > SCRATCH_BYTES:
+        if needed > self._scratch_bytes:
             # The length was checked against the limit; the frame gets a buffer that its records may keep as views.
             own = self._frame_buffer(needed)
             own[:rest] = self._scratch[consumed : self._end]
