@@ -126,6 +126,8 @@ class Consensus(Protocol):
     async def propose(self, command: bytes, *, timeout_s: float) -> object:
         """Replicate `command` (at most 1 MiB) and return the result of `StateMachine.apply` on this node.
 
+        A commit that is only slow may take longer than `timeout_s`: the wait goes on while this node leads.
+
         Raises:
             NotLeaderError: the command was not proposed.
             OutcomeUnknownError: the command was proposed, but its outcome is unknown.

@@ -348,10 +348,15 @@ class RaftConsensus:
         if parts.journal.refusal is not None:
             # A single node stays leader on a full disk. Refuse proposals so that they do not pile up.
             raise NotLeaderError(f"node {self._node_id} leads Raft, but cannot write: {parts.journal.refusal}")
-        started = self._loop.time()
+        started, term = self._loop.time(), self.term
         future = self._proposals.submit(parts.core, payload, kind)
         parts.kick()
-        result = await self._proposals.outcome(future, timeout_s=self._with_slack(timeout_s))
+
+        def is_under_way() -> bool:
+            # A leader that has lost its majority steps down, so one that still leads is waiting for a disk.
+            return kind == COMMAND_REGULAR and self.is_leader and self.term == term and parts.journal.refusal is None
+
+        result = await self._proposals.outcome(future, timeout_s=self._with_slack(timeout_s), is_under_way=is_under_way)
         self._probe.raft_commit(self._loop.time() - started)
         return result
 

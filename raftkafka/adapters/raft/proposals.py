@@ -15,6 +15,8 @@ from raftkafka.adapters.raft.library import FAIL_REASON
 from raftkafka.ports.consensus import NotLeaderError, OutcomeUnknownError
 
 PROPOSALS_MAX: Final = 10_000
+SLOW_COMMIT_MAX_S: Final = 30.0
+"""A sync takes seconds on a disk that is busy with gigabytes of records. Kafka's clients wait this long."""
 
 _NOT_APPLIED: Final = frozenset(
     {
@@ -50,14 +52,30 @@ class Proposals:
         self._waiting.add(future)
         return future
 
-    async def outcome(self, future: asyncio.Future[object], *, timeout_s: float) -> object:
-        """Return the result of apply. Raises NotLeaderError or OutcomeUnknownError."""
+    async def outcome(
+        self, future: asyncio.Future[object], *, timeout_s: float, is_under_way: Callable[[], bool] = lambda: False
+    ) -> object:
+        """Return the result of apply. The timeout starts again while `is_under_way`, for up to `SLOW_COMMIT_MAX_S`.
+
+        Raises:
+            NotLeaderError, OutcomeUnknownError: see `ports.consensus`.
+        """
+        loop = asyncio.get_running_loop()
+        began = loop.time()
+
+        def expire() -> None:
+            nonlocal timer
+            waited_s = loop.time() - began
+            if waited_s < SLOW_COMMIT_MAX_S and is_under_way():
+                timer = loop.call_later(timeout_s, expire)
+            elif not future.done():
+                future.set_exception(OutcomeUnknownError(f"not committed within {waited_s:.1f} s"))
+
+        timer = loop.call_later(timeout_s, expire)
         try:
-            async with asyncio.timeout(timeout_s):
-                return await future
-        except TimeoutError as error:
-            raise OutcomeUnknownError(f"not committed within {timeout_s} s") from error
+            return await future
         finally:
+            timer.cancel()
             self._waiting.discard(future)
 
     def skipped(self, core: RaftCore) -> None:

@@ -430,3 +430,23 @@ def test_idle_voters_wake_up_for_heartbeats_only(monkeypatch):
     # Per heartbeat: the leader's timer, two receiving followers, two responses, and each follower's own timer.
     heartbeats = 10_000 / world.settings.raft_heartbeat_ms
     assert 3 * heartbeats < turns < 5.5 * heartbeats + 2 * 100
+
+
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_a_proposal_outlasts_slow_disks_but_not_disks_that_hang(nodes):
+    world = World(seed=10, nodes=nodes)
+
+    def syncs_take(seconds):
+        for node in world.nodes.values():
+            node.disk.sync_s = (seconds, seconds)
+
+    async def scenario():
+        leader = await formed(world)
+        syncs_take(5)
+        await propose(world, leader, b"slow", timeout_s=2)
+        assert [command for _, command in leader.machine.log] == [b"slow"]
+        syncs_take(100)
+        with pytest.raises(OutcomeUnknownError, match="not committed within"):
+            await world.inside(leader.node_id, leader.consensus.propose(b"hangs", timeout_s=2), timeout_s=90)
+
+    world.run(scenario())
