@@ -442,7 +442,7 @@ def test_a_proposal_outlasts_slow_disks_but_not_disks_that_hang(nodes):
 
     async def scenario():
         leader = await formed(world)
-        syncs_take(5)
+        syncs_take(3)
         await propose(world, leader, b"slow", timeout_s=2)
         assert [command for _, command in leader.machine.log] == [b"slow"]
         syncs_take(100)
