@@ -24,7 +24,8 @@ static inline void relock(PyThreadState *unlocked)
 
 enum { SEGMENT_MAX_BYTES, TIMESTAMP_MAX, OFFSET_MAX, BATCH_MAX_BYTES, BEFORE_MAX_MS, AFTER_MAX_MS, NEEDS_KEYS, ROOM_FIELDS };
 
-/* The caller sets the first two lines, keeps those objects alive, and zeroes the rest. */
+/* The caller sets the first two lines, keeps those objects alive, and zeroes the rest. It may set `bytes` instead of
+ * `records`, which only an incomplete write needs. */
 typedef struct {
     PyObject *segment, *records, *now;
     int64_t now_ms, offset, epoch;
@@ -45,7 +46,7 @@ static int begin_append(Append *append, PyObject *room, PyObject *table)
     }
     memcpy(append->room, PyBytes_AS_STRING(room), sizeof(append->room));
     return get_number(append->segment, &names[SIZE], &append->size) &&
-           PyObject_GetBuffer(append->records, &append->bytes, PyBUF_SIMPLE) == 0 &&
+           (append->bytes.buf != NULL || PyObject_GetBuffer(append->records, &append->bytes, PyBUF_SIMPLE) == 0) &&
            append->bytes.len <= append->room[SEGMENT_MAX_BYTES] - append->size &&
            (append->file = get_attribute(append->segment, &names[SEGMENT_FILE])) != NULL && append->file != Py_None &&
            get_number(append->file, &names[SIZE], &file_size) && file_size == append->size &&

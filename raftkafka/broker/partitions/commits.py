@@ -7,6 +7,7 @@ that is not known to be committed is reported with an unknown outcome (I18).
 from __future__ import annotations
 
 import asyncio
+from abc import ABC, abstractmethod
 from collections.abc import Callable
 from math import inf
 from typing import Final
@@ -34,12 +35,12 @@ class PendingProduces:
 
     def __init__(self, has_lease: Callable[[], bool]) -> None:
         self.has_lease = has_lease
-        self.deadlines: dict[PendingProduce, float] = {}
+        self.deadlines: dict[Commits, float] = {}
         self._loop = asyncio.get_running_loop()
         self._timer: asyncio.TimerHandle | None = None
         self._due_at = inf
 
-    def add(self, request: PendingProduce, timeout_s: float) -> None:
+    def add(self, request: Commits, timeout_s: float) -> None:
         deadline = self.deadlines[request] = self._loop.time() + (min(WAIT_MAX_S, timeout_s))
         if deadline < self._due_at:
             self._wake_at(deadline)
@@ -64,28 +65,19 @@ class PendingProduces:
             self._wake_at(due_at)
 
 
-class PendingProduce:
-    """The answer to one request while some of its batches wait for their commit."""
+class Commits(ABC):
+    """The batches of one request that wait for their commit. A row is known by its `position`."""
 
-    __slots__ = ("_all", "_answer", "_open", "_responses")
+    __slots__ = ("_all", "_open")
 
-    def __init__(self, responses: list[ProducePartitionResponse], waiting: PendingProduces) -> None:
-        self._responses = responses
+    def __init__(self, waiting: PendingProduces) -> None:
         self._all = waiting
         self._open: dict[int, Partition] = {}
-        self._answer: Pending[ProduceResponse] | None = None
 
     def await_commit(self, partition: Partition, position: int, end: int) -> None:
         """Row `position` waits for the high watermark of `partition` to reach `end`. It must still be below it."""
         self._open[position] = partition
         partition.waiting_commits.add(end - 1, self._done, position)
-
-    def start(self, timeout_s: float) -> ProduceResponse | Pending[ProduceResponse]:
-        if not self._open:
-            return ProduceResponse(partitions=tuple(self._responses))
-        self._answer = Pending()
-        self._all.add(self, timeout_s)
-        return self._answer
 
     def expire(self) -> None:
         """Time out the request. The batches stay in the log and may still be committed."""
@@ -97,16 +89,43 @@ class PendingProduce:
     def _done(self, position: int, code: ErrorCode) -> None:
         del self._open[position]
         if code is not _NONE:
-            self._fail(position, code)
+            self.fail(position, code, UNKNOWN_OUTCOME)
         elif not self._all.has_lease():
             # The lease expired while the batch waited for a sync: another broker may already lead.
-            self._fail(position, ErrorCode.NOT_LEADER_OR_FOLLOWER)
-        if not self._open and self._answer is not None:
-            del self._all.deadlines[self]
-            self._answer.set_result(ProduceResponse(partitions=tuple(self._responses)))
+            self.fail(position, ErrorCode.NOT_LEADER_OR_FOLLOWER, UNKNOWN_OUTCOME)
+        if not self._open and self._all.deadlines.pop(self, None) is not None:
+            self._finish()
 
-    def _fail(self, position: int, code: ErrorCode) -> None:
+    @abstractmethod
+    def fail(self, position: int, code: ErrorCode, message: str | None) -> None:
+        """Replace the success of a row by an error."""
+
+    @abstractmethod
+    def _finish(self) -> None:
+        """No row waits any longer. It is called only after `PendingProduces.add`."""
+
+
+class PendingProduce(Commits):
+    """The answer to a decoded request while some of its batches wait for their commit."""
+
+    __slots__ = ("_answer", "_responses")
+
+    def __init__(self, responses: list[ProducePartitionResponse], waiting: PendingProduces) -> None:
+        Commits.__init__(self, waiting)
+        self._responses = responses
+
+    def start(self, timeout_s: float) -> ProduceResponse | Pending[ProduceResponse]:
+        if not self._open:
+            return ProduceResponse(partitions=tuple(self._responses))
+        self._answer: Pending[ProduceResponse] = Pending()
+        self._all.add(self, timeout_s)
+        return self._answer
+
+    def fail(self, position: int, code: ErrorCode, message: str | None) -> None:
         response = self._responses[position]
         self._responses[position] = ProducePartitionResponse(
-            topic_id=response.topic_id, partition=response.partition, error_code=code, error_message=UNKNOWN_OUTCOME
+            topic_id=response.topic_id, partition=response.partition, error_code=code, error_message=message
         )
+
+    def _finish(self) -> None:
+        self._answer.set_result(ProduceResponse(partitions=tuple(self._responses)))
