@@ -20,6 +20,7 @@ COMPILED = (
     "storage._runs",
     "wire.kafka._produce",
     "broker.partitions._rows",
+    "listeners._frames",
     "client.producer._fast",
     "adapters._syncs",
     "adapters._workers",

@@ -57,6 +57,7 @@ COMPILED: Final = (
     "raftkafka/storage/_runs.",
     "raftkafka/wire/kafka/_produce.",
     "raftkafka/broker/partitions/_rows.",
+    "raftkafka/listeners/_frames.",
     "raftkafka/client/producer/_fast.",
     "raftkafka/model/_frozen.",
     "raftkafka/adapters/_syncs.",

@@ -32,6 +32,7 @@ from raftkafka.wire.opening import speaks_kafka
 from raftkafka.wire.session import Incoming, ServerSession, api_name
 
 if TYPE_CHECKING:
+    from raftkafka.listeners.plain_frames import PlainFrames
     from raftkafka.wire.kafka.session import KafkaSession
 
 _LOG: Final = logging.getLogger("raftkafka.network")
@@ -75,7 +76,7 @@ class Exchange:
 
     __slots__ = (
         "_appending", "_around", "_context", "_dispatch", "_gate", "_hold", "_login", "_now", "_outlet",
-        "_owner", "_responses", "_ring", "_session", "_settings", "active_at", "answered", "appending_bytes",
+        "_owner", "_plain", "_responses", "_ring", "_session", "_settings", "active_at", "answered", "appending_bytes",
         "authentication", "has_request", "speaks_kafka", "waits",
     )  # fmt: skip
 
@@ -100,6 +101,7 @@ class Exchange:
         self._outlet = outlet
         self._now = asyncio.get_running_loop().time
         self._session: ServerSession | KafkaSession = ServerSession(request_max_bytes=around.first_request_max_bytes)
+        self._plain: PlainFrames | None = None
         self._hold = Hold(context, resume=partial(self.resume, HELD), give_up=owner.close)
         self._appending: asyncio.Future[object] | None = None  # see `RequestContext.appending`
         self.authentication = ConnectionAuthentication(around, context, owner.complain)
@@ -119,7 +121,7 @@ class Exchange:
             return True
         if not responses.slots:
             return False
-        if responses.requests >= self._settings.in_flight_max or responses.parts >= PARTS_WAITING_MAX:
+        if len(responses.slots) >= self._settings.in_flight_max or responses.parts >= PARTS_WAITING_MAX:
             return True
         pending = responses.slots[-1].incoming.api_key
         return pending in WRITES and self.speaks_kafka and not is_same_api(self._ring.unread(), pending)
@@ -143,32 +145,48 @@ class Exchange:
 
     def take(self) -> bool:
         """Dispatch the received requests within the limits and the slice. True if requests may be left."""
-        ring, context = self._ring, self._context
+        ring = self._ring
         if not self.has_request and not self._session.opened:
             self._choose_protocol()
+        plain = self._plain
         while not self.is_full():
-            try:
-                requests, consumed, needed = self._session.receive(ring.unread(), 1)
-            except ProtocolError as error:
-                self._refuse(error)
-                return False
-            if requests:
-                if not self._answer(requests[0]):
-                    return True
-                # Only now: a Produce request holds views of the bytes.
+            view = ring.unread()
+            if plain is not None and plain.is_plain(view) and (consumed := self._take_plain(plain, view)):
                 ring.consume(consumed)
-                if context.appending is not None:
-                    self._await_append(requests[0], consumed)
-            elif consumed:
-                ring.consume(consumed)
-            else:
-                ring.reserve(needed)
-                return False
+            elif (is_left := self._take_one(view)) is not None:
+                return is_left
             if not ring.unread_bytes:
                 return False
             if self._owner.is_slice_over():
                 break
         return True
+
+    def _take_plain(self, plain: PlainFrames, view: memoryview) -> int:
+        """The first request and one after a hold go to the dispatch, which notes the client and ends the hold."""
+        session: KafkaSession = self._session  # type: ignore[assignment]
+        self.active_at = now = self._now()
+        if now >= self._login.served_until or session.bare_tokens or not self.has_request or self._hold.passed:
+            return 0
+        frames_max = self._settings.in_flight_max - len(self._responses.slots)
+        return plain.take(view, session.request_max_bytes, frames_max, now)
+
+    def _take_one(self, view: memoryview) -> bool | None:
+        """None if bytes were consumed. Otherwise the result of `take`."""
+        try:
+            requests, consumed, needed = self._session.receive(view, 1)
+        except ProtocolError as error:
+            self._refuse(error)
+            return False
+        if not consumed:
+            self._ring.reserve(needed)
+            return False
+        if requests and not self._answer(requests[0]):
+            return True
+        # Only now: a Produce request holds views of the bytes.
+        self._ring.consume(consumed)
+        if self._context.appending is not None:
+            self._await_append(requests[0], consumed)
+        return None
 
     def _answer(self, incoming: Incoming) -> bool:
         """False if the request must stay in the receive buffer."""
@@ -188,7 +206,6 @@ class Exchange:
         self.has_request = True
         context.client_id = incoming.client_id
         context.kafka_version = incoming.kafka_version
-        context.requests = incoming.requests
         if request is None or incoming.api_key in _ANSWERED_HERE:
             self._answer_here(incoming, request)
             return True
@@ -239,6 +256,7 @@ class Exchange:
         if around.names is None or not speaks_kafka(self._ring.unread()):
             return
         # Loaded with the first Kafka client.
+        from raftkafka.listeners import plain_frames
         from raftkafka.wire.kafka.session import KafkaSession
 
         self._session = KafkaSession(
@@ -246,8 +264,15 @@ class Exchange:
             names=around.names if around.names_for is None else around.names_for(self._context),
             listener=around.listener,
         )
-        if around.merges_produce:
-            self._session.merge_max = lambda: self._settings.in_flight_max - self._responses.requests
+        if around.plain_writes is not None and plain_frames.is_available():
+            self._plain = plain_frames.PlainFrames(
+                around.plain_writes,
+                self._context,
+                responses=self._responses,
+                probe=around.probe,
+                wake=self._owner.wake,
+                close=self._owner.close,
+            )
         self._context.software = ("", "")
         self.speaks_kafka = True
         around.probe.kafka_connections(around.listener, 1)

@@ -22,9 +22,9 @@ class Slot:
 
     __slots__ = ("bytes", "frame", "incoming", "parts", "pending", "reserved")
 
-    def __init__(self, incoming: Incoming, pending: Pending[Any] | None) -> None:
+    def __init__(self, incoming: Incoming, pending: Pending[Any] | None, parts: int) -> None:
         self.incoming = incoming
-        self.parts = incoming.parts
+        self.parts = parts
         self.pending = pending
         self.reserved: Reserved | None = None
         self.frame: Sequence[FramePart] | None = None
@@ -34,15 +34,13 @@ class Slot:
 class ResponseQueue:
     """The attributes are read-only. They are plain attributes because every request reads them."""
 
-    __slots__ = ("_taken_bytes", "bytes", "parts", "requests", "reserved", "sendable", "sendable_bytes", "slots")
+    __slots__ = ("_taken_bytes", "bytes", "parts", "reserved", "sendable", "sendable_bytes", "slots")
 
     def __init__(self) -> None:
         self.slots: deque[Slot] = deque()
         """The first response that is not ready, and all responses behind it."""
-        self.requests = 0
-        """The requests in `slots`. A merged Produce counts as the requests that the client has sent."""
         self.parts = 0
-        """The partitions and topics of these requests."""
+        """The partitions and topics of the requests in `slots`."""
         self.bytes = 0
         """The size of all frames that have not been taken."""
         self.sendable_bytes = 0
@@ -63,12 +61,11 @@ class ResponseQueue:
             if reserved is not None:
                 self.reserved.append((self._taken_bytes + self.sendable_bytes, reserved))
 
-    def reserve(self, incoming: Incoming, pending: Pending[Any] | None) -> Slot:
-        """Keep the next place for a response that `fill` brings later."""
-        slot = Slot(incoming, pending)
+    def reserve(self, incoming: Incoming, pending: Pending[Any] | None, parts: int | None = None) -> Slot:
+        """Keep the next place for a response that `fill` brings later. `parts` replaces those of `incoming`."""
+        slot = Slot(incoming, pending, incoming.parts if parts is None else parts)
         self.slots.append(slot)
         self.parts += slot.parts
-        self.requests += incoming.requests
         return slot
 
     def fill(self, slot: Slot, frame: Sequence[FramePart], reserved: Reserved | None = None) -> None:
@@ -80,7 +77,6 @@ class ResponseQueue:
         while slots and (ready := slots[0].frame) is not None:
             first = slots.popleft()
             self.parts -= first.parts
-            self.requests -= first.incoming.requests
             self.sendable_bytes += first.bytes
             self.sendable += ready
             if first.reserved is not None:
@@ -132,7 +128,7 @@ class ResponseQueue:
     def drop(self) -> None:
         """Forget all responses, and cancel those that are pending."""
         slots, self.slots, self.sendable = self.slots, deque(), []
-        self.requests = self.parts = self.bytes = self.sendable_bytes = 0
+        self.parts = self.bytes = self.sendable_bytes = 0
         self.reserved.clear()
         for slot in slots:
             if slot.pending is not None:

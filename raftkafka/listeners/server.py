@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Final
 
 from raftkafka.broker.access.audit import Refusals
+from raftkafka.broker.requests.plain_writes import PlainWrites
 from raftkafka.listeners.arrivals import Arrivals
 from raftkafka.listeners.connection import ServerConnection
 from raftkafka.listeners.held_bytes import HELD_MAX_BYTES, HeldBytes
@@ -57,7 +58,7 @@ class BrokerServer:
         names_for: Callable[[RequestContext], TopicNames] | None = None,
         arrivals: Arrivals | None = None,
         on_closed: Callable[[RequestContext, str], None] | None = None,
-        merges_produce: bool = False,
+        plain_writes: PlainWrites | None = None,
         gate: Gate | None = None,
         sender: Sender | None = None,
         new_group: Callable[[], SendGroup] | None = None,
@@ -91,7 +92,7 @@ class BrokerServer:
             refusals=Refusals(),
             names_for=names_for,
             on_closed=on_closed,
-            merges_produce=merges_produce,
+            plain_writes=plain_writes,
             gate=gate,
             sender=sender if tls is None else None,
             large_frames=LargeFrames(receiver) if receiver is not None and tls is None else None,

@@ -8,6 +8,7 @@ from typing import Any, Protocol
 
 from raftkafka.broker.access.audit import Refusals
 from raftkafka.broker.requests.pending import Outcome
+from raftkafka.broker.requests.plain_writes import PlainWrites
 from raftkafka.listeners.arrivals import Arrivals
 from raftkafka.listeners.held_bytes import HeldBytes
 from raftkafka.listeners.hold import Gate
@@ -68,8 +69,8 @@ class ConnectionSurroundings:
     arrivals: Arrivals | None
     on_closed: Callable[[RequestContext, str], None] | None
     """Called with the reason for which the node closed the connection, or with an empty string."""
-    merges_produce: bool
-    """Whether small pipelined Produce requests of a Kafka client may reach the dispatch as one."""
+    plain_writes: PlainWrites | None
+    """None where every Produce request must reach the dispatch."""
     gate: Gate | None
     """None where no request waits for the node."""
     sender: Sender | None

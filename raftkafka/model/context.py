@@ -32,8 +32,6 @@ class RequestContext:
     """The user that the client has logged in as."""
     kafka_version: int = -1
     """The version of the current request in Kafka's protocol, -1 in the native one. It is valid until the handler suspends."""
-    requests: int = 1
-    """How many of the client's requests were merged into the current one. It is valid until the handler suspends."""
     software: tuple[str, str] = NATIVE_SOFTWARE
     """Name and version of the client library (KIP-511); empty if a Kafka client does not report them."""
     unanswered: ErrorCode = ErrorCode.NONE

@@ -64,8 +64,6 @@ class Incoming:
 
     __slots__ = ("api", "api_key", "client_id", "correlation_id", "error", "parts", "request", "version")
     kafka_version = -1
-    requests = 1
-    """How many of the client's requests were merged into this one."""
     names_unknown = False
     """Whether the request names a topic that this node does not know. Native requests carry ids, which are not resolved."""
 

@@ -62,6 +62,7 @@ class Proposals:
         """
         loop = asyncio.get_running_loop()
         began = loop.time()
+        timer: asyncio.TimerHandle
 
         def expire() -> None:
             nonlocal timer

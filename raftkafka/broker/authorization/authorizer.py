@@ -28,6 +28,9 @@ CACHED_NAME_MAX_CHARS: Final = 255
 LISTINGS_MAX: Final = 128
 """The number of cached lists of visible topics."""
 
+_WRITE: Final = AclOperation.WRITE
+_TOPIC: Final = AclResourceType.TOPIC
+
 
 class Authorizer:
     """Follows the ACLs of the image in `store`."""
@@ -83,6 +86,11 @@ class Authorizer:
             decisions[name] = decision
             self._weight += 1
         return decision
+
+    def is_known_writer(self, context: RequestContext, topic: str) -> bool:
+        """Whether `allows` has granted the right to write to the topic under the current ACLs. It does not pause."""
+        known = self._decisions.get((spellings_of(context.principal), context.client_host, _WRITE, _TOPIC))
+        return known is not None and known[0].get(topic, False)
 
     def visible_topics(self, context: RequestContext, topics: tuple[TopicMetadata, ...]) -> tuple[TopicMetadata, ...]:
         """The topics that the caller may describe. Callers with equal rights share the result. May pause."""

@@ -46,11 +46,8 @@ def check_produce(access: Access, request: Produce, proceed: Proceed) -> Outcome
         for row in sliced_rows(rows[kernels.chosen().plain_rows(rows, TRANSACTIONAL, maxsize) :]):
             if has_transactional_batch(row.records):
                 access.authorizer.refused(access.context, _WRITE, _TRANSACTIONAL_ID, name or "", api=access.api)
-                # Each row of a merged request was a request of its own, so the handler refuses them one by one.
-                if access.context.requests == 1:
-                    return _refused_transaction(access, request)
+                return _refused_transaction(access, request)
         if name is not None:
-            # Without the id, the handler refuses the transactional rows of a merged request.
             request = replace(request, transactional_id=None, adds_partitions=False)
     for topic_id in sliced_rows([*dict.fromkeys(map(_TOPIC_ID_OF, rows))]):
         topic = access.image.topics.get(topic_id)

@@ -1,5 +1,5 @@
 /*
- * Reads the attributes that an append depends on, for several rows at once. It is a part of _rows.c.
+ * Reads the attributes that an append depends on, for several rows at once. It is a part of _row.h.
  *
  * With many partitions, nearly every object is a cache miss. One attribute is therefore read for all rows before the
  * next one, so that the processor waits for several misses at a time.
@@ -69,7 +69,7 @@ static PyObject *find_partition(PyObject *partitions, PyObject *topic_id, PyObje
 }
 
 /* Sets the parts up to PARTITION. False if this node has no such partition, or with an exception. */
-static int find_row(PyObject *partitions, PyObject *wanted, Row *row)
+static inline int find_row(PyObject *partitions, PyObject *wanted, Row *row)
 {
     PyObject **parts = row->parts;
 

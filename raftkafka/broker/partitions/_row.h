@@ -1,8 +1,9 @@
 /*
- * One row of a Produce request: whether it is plain, and what follows its write. It is a part of _rows.c.
+ * One row of a Produce request: whether it is plain, and what follows its write. _rows.c and
+ * listeners/_frames.c include it.
  *
- * `begin_row` has the conditions of ProduceHandler._append_row, Partition.append and Log.append_as_leader, and `end_row`
- * has their effects.
+ * `admits_row` has the conditions of ProduceHandler._append_row, Partition.append and Log.append_as_leader, and
+ * `account_row` has their effects.
  */
 
 #include "_parts.h"
@@ -14,33 +15,21 @@ static const char *const row_texts[ROW_NAMES] = {
     "verdict", "add", "log_end_offset", "_counted", "high_watermark"};
 static Name row_names[ROW_NAMES];
 
-enum { ROW_TYPE, CHECKED_TYPE, RESPONSE_TYPE, NO_ERROR, ABSENT, LARGE_BYTES, MODELS };
+#define ANY_EPOCH (-1)
 
-/* The arguments of a call, borrowed. */
-typedef struct {
-    PyObject *const *models;
-    PyObject *partitions, *rows, *responses, *unsettled, *now;
-    int64_t now_ms, large_bytes;
-} Request;
+static int prepare_rows(void)
+{
+    crc32c_prepare();
+    return intern_all(texts, names, NAMES) && intern_all(row_texts, row_names, ROW_NAMES) && name_parts();
+}
 
 /* ---- Before the write. False without an exception leaves the row to the Python code. ---- */
 
-static int has_no_verdict(PyObject *wanted)
-{
-    PyObject *verdict = get_attribute(wanted, &row_names[VERDICT]);
-
-    Py_XDECREF(verdict);
-    return verdict == Py_None;
-}
-
 /* Whether the partition takes writes of clients with any `acks`, in the epoch that the row asks for. Sets `epoch`. */
-static int is_led(PyObject *const *parts, int64_t *epoch)
+static int is_led(PyObject *const *parts, int64_t asked, int64_t *epoch)
 {
-    int64_t asked;
-
     return parts[LEADER] != Py_None && parts[OFFLINE] == Py_None && parts[IS_INTERNAL] == Py_False &&
-           parts[CAN_COMMIT] == Py_True && as_number(parts[LED_EPOCH], epoch) && as_number(parts[ASKED_EPOCH], &asked) &&
-           (asked == -1 || asked == *epoch);
+           parts[CAN_COMMIT] == Py_True && as_number(parts[LED_EPOCH], epoch) && (asked == ANY_EPOCH || asked == *epoch);
 }
 
 /* Whether the log takes appends and has begun the leader's epoch. */
@@ -51,22 +40,19 @@ static int is_writable(PyObject *const *parts, int64_t epoch)
     return parts[FAILURE] == Py_None && parts[CORRUPTION] == Py_None && as_number(parts[LATEST], &latest) && latest == epoch;
 }
 
-/* Whether the row is plain. It changes nothing. */
-static int begin_row(const Request *request, Row *row)
+/* Whether the row is plain. The caller has set its records and the time. It changes nothing. */
+static int admits_row(Row *row, int64_t asked_epoch, int is_checked)
 {
-    PyObject *const *parts = row->parts, *type = (PyObject *)Py_TYPE(parts[WANTED]);
-    int is_checked = type == request->models[CHECKED_TYPE];
+    PyObject *const *parts = row->parts;
     Append *append = &row->append;
 
     append->segment = parts[ACTIVE];
-    append->records = parts[BATCH];
-    append->now = request->now;
-    append->now_ms = request->now_ms;
-    return (is_checked ? has_no_verdict(parts[WANTED]) : type == request->models[ROW_TYPE]) &&
-           is_led(parts, &append->epoch) && is_writable(parts, append->epoch) && as_number(parts[LOG_END], &append->offset) &&
-           begin_append(append, parts[ROOM], parts[PRODUCERS]) && append->bytes.len < request->large_bytes &&
+    return is_led(parts, asked_epoch, &append->epoch) && is_writable(parts, append->epoch) &&
+           as_number(parts[LOG_END], &append->offset) && begin_append(append, parts[ROOM], parts[PRODUCERS]) &&
            admits_produced(append, is_checked, &row->run);
 }
+
+static inline void stamp_row(const Row *row) { stamp(row->append.bytes.buf, row->append.offset, row->append.epoch); }
 
 /* ---- After the write. False means an exception. ---- */
 
@@ -103,42 +89,23 @@ static int add_item(PyObject *list, PyObject *item)
     return is_added;
 }
 
-/* Commits the row, or hands it back as unsettled. */
-static int settle(const Request *request, const Row *row, PyObject *end)
+/* Accounts for the written batch, and returns the offset after it. The parts keep their values from before. */
+static PyObject *account_row(Row *row)
 {
-    PyObject *leader = row->parts[LEADER], *position;
+    PyObject *end = account(&row->append) ? PyLong_FromLongLong(row->run.next_offset) : NULL;
 
-    if (commits_at_once(row->parts))
-        return set_attribute(leader, &row_names[LEADER_END], end) && set_attribute(leader, &row_names[COUNTED], end) &&
-               set_attribute(leader, &row_names[HIGH_WATERMARK], end);
-    if (PyErr_Occurred())
-        return 0;
-    position = PyLong_FromSsize_t(PyList_GET_SIZE(request->responses));
-    return add_item(request->unsettled, new_tuple((PyObject *[]){Py_NewRef(row->parts[PARTITION]), position, Py_NewRef(end)}, 3));
+    if (end != NULL && !(set_attribute(row->parts[LOG], &part_names[LOG_END], end) &&
+                         (row->parts[TAIL] == Py_None || add_to_tail(row, end)) &&
+                         count_more(row, BYTES_IN, row->append.bytes.len) && count_more(row, RECORDS_IN, row->run.records)))
+        Py_CLEAR(end);
+    return end;
 }
 
-static PyObject *new_response(const Request *request, PyObject *const *parts)
+/* Only if `commits_at_once`. */
+static int commit(const Row *row, PyObject *end)
 {
-    PyObject *absent = request->models[ABSENT];
-    PyObject *values[RESPONSE_FIELDS] = {parts[TOPIC_ID], parts[INDEX], request->models[NO_ERROR], parts[LOG_END], absent,
-                                         parts[LOG_START], absent, absent, Py_None};
+    PyObject *leader = row->parts[LEADER];
 
-    for (int at = 0; at < RESPONSE_FIELDS; at++)
-        Py_INCREF(values[at]);
-    return new_value(request->models[RESPONSE_TYPE], row_names, values, RESPONSE_FIELDS);
-}
-
-/* Completes the write, accounts for the batch, and adds the response. The parts keep their values from before. */
-static int end_row(const Request *request, Row *row)
-{
-    PyObject *end = NULL;
-    int is_done = end_write(&row->append) && account(&row->append) &&
-                  (end = PyLong_FromLongLong(row->run.next_offset)) != NULL &&
-                  set_attribute(row->parts[LOG], &part_names[LOG_END], end) &&
-                  (row->parts[TAIL] == Py_None || add_to_tail(row, end)) && count_more(row, BYTES_IN, row->append.bytes.len) &&
-                  count_more(row, RECORDS_IN, row->run.records) && settle(request, row, end) &&
-                  add_item(request->responses, new_response(request, row->parts));
-
-    Py_XDECREF(end);
-    return is_done;
+    return set_attribute(leader, &row_names[LEADER_END], end) && set_attribute(leader, &row_names[COUNTED], end) &&
+           set_attribute(leader, &row_names[HIGH_WATERMARK], end);
 }

@@ -17,6 +17,77 @@
 #define RUN_ROWS 32
 #define RUN_BYTES (128 << 10) /* what has been checked is still in the cache when it is written */
 
+enum { ROW_TYPE, CHECKED_TYPE, RESPONSE_TYPE, NO_ERROR, ABSENT, LARGE_BYTES, MODELS };
+
+/* The arguments of a call, borrowed. */
+typedef struct {
+    PyObject *const *models;
+    PyObject *partitions, *rows, *responses, *unsettled, *now;
+    int64_t now_ms, large_bytes;
+} Request;
+
+/* ---- One row ---- */
+
+static int has_no_verdict(PyObject *wanted)
+{
+    PyObject *verdict = get_attribute(wanted, &row_names[VERDICT]);
+
+    Py_XDECREF(verdict);
+    return verdict == Py_None;
+}
+
+/* Whether the row is plain. False may mean an exception. */
+static int begin_row(const Request *request, Row *row)
+{
+    PyObject *const *parts = row->parts, *type = (PyObject *)Py_TYPE(parts[WANTED]);
+    int is_checked = type == request->models[CHECKED_TYPE];
+    int64_t asked_epoch;
+    Py_ssize_t size;
+
+    row->append.records = parts[BATCH];
+    row->append.now = request->now;
+    row->append.now_ms = request->now_ms;
+    return (is_checked ? has_no_verdict(parts[WANTED]) : type == request->models[ROW_TYPE]) &&
+           (size = PyObject_Size(parts[BATCH])) >= 0 && size < request->large_bytes &&
+           as_number(parts[ASKED_EPOCH], &asked_epoch) && admits_row(row, asked_epoch, is_checked);
+}
+
+/* Commits the row, or hands it back as unsettled. */
+static int settle(const Request *request, const Row *row, PyObject *end)
+{
+    PyObject *position;
+
+    if (commits_at_once(row->parts))
+        return commit(row, end);
+    if (PyErr_Occurred())
+        return 0;
+    position = PyLong_FromSsize_t(PyList_GET_SIZE(request->responses));
+    return add_item(request->unsettled, new_tuple((PyObject *[]){Py_NewRef(row->parts[PARTITION]), position, Py_NewRef(end)}, 3));
+}
+
+static PyObject *new_response(const Request *request, PyObject *const *parts)
+{
+    PyObject *absent = request->models[ABSENT];
+    PyObject *values[RESPONSE_FIELDS] = {parts[TOPIC_ID], parts[INDEX], request->models[NO_ERROR], parts[LOG_END], absent,
+                                         parts[LOG_START], absent, absent, Py_None};
+
+    for (int at = 0; at < RESPONSE_FIELDS; at++)
+        Py_INCREF(values[at]);
+    return new_value(request->models[RESPONSE_TYPE], row_names, values, RESPONSE_FIELDS);
+}
+
+/* Completes the write, accounts for the batch, and adds the response. False means an exception. */
+static int end_row(const Request *request, Row *row)
+{
+    PyObject *end = end_write(&row->append) ? account_row(row) : NULL;
+    int is_done = end != NULL && settle(request, row, end) && add_item(request->responses, new_response(request, row->parts));
+
+    Py_XDECREF(end);
+    return is_done;
+}
+
+/* ---- Runs ---- */
+
 /* The first `found` rows must be released, and the first `plain` ones may be written. */
 typedef struct {
     Row rows[RUN_ROWS];
@@ -66,8 +137,6 @@ static int check_run(const Request *request, Run *run)
     }
     return 1;
 }
-
-static inline void stamp_row(const Row *row) { stamp(row->append.bytes.buf, row->append.offset, row->append.epoch); }
 
 /* False means an exception. An incomplete write is completed last, because reopening a file may close other idle ones. */
 static int append_run(const Request *request, Run *run)
@@ -175,9 +244,5 @@ static struct PyModuleDef definition = {
 
 PyMODINIT_FUNC PyInit__rows(void)
 {
-    crc32c_prepare();
-    if (!intern_all(texts, names, NAMES) || !intern_all(row_texts, row_names, ROW_NAMES) || !intern_all(row_texts, key_names, 2) ||
-        !name_parts())
-        return NULL;
-    return PyModule_Create(&definition);
+    return prepare_rows() && intern_all(row_texts, key_names, 2) ? PyModule_Create(&definition) : NULL;
 }

@@ -28,6 +28,8 @@ class ReplicaTable:
         self._partitions: dict[tuple[TopicId, PartitionIndex], Partition] = {}
         self.find: Callable[[tuple[TopicId, PartitionIndex]], Partition | None] = self._partitions.get
         """As `get`, without the cost of a Python call."""
+        self.by_key = self._partitions
+        """For compiled code, which only reads it."""
         kernels = row_kernels()
         self._leads_all = partial(kernels.leads_all, self._partitions)
         self.append_plain = partial(kernels.append_plain, self._partitions)

@@ -55,32 +55,24 @@ class Dispatch:
             api, handler, response_type, is_pure = self._handlers[type(request)]
         except KeyError:
             raise ApiError(ErrorCode.UNSUPPORTED_VERSION, f"{type(request).__name__} is not served here") from None
-        # Other requests may be dispatched late, when the context already describes a newer one.
-        requests = context.requests if response_type is ProduceResponse else 1
         if context.kafka_version >= 0:
-            self._probe.kafka_request(api, requests)
+            self._probe.kafka_request(api, 1)
         began = self._now()
         if self._quotas.active and not context.is_node:
             metered = partial(self._metered, context, request, adapted(handler, is_pure=is_pure))
             outcome: Any = self._quotas.timed(context, metered)
         else:
             outcome = handler(context, request)
-        if type(outcome) is response_type and requests == 1:
+        if type(outcome) is response_type:
             self._probe.request(api, error_of(outcome), self._now() - began)
         elif type(outcome) is Pending or type(outcome := outcome_of(outcome, is_pure)) is Pending:
-            outcome.map(partial(self._counted, api, began, requests))
+            outcome.map(partial(self._counted, api, began))
         else:
-            self._counted(api, began, requests, outcome)
+            self._counted(api, began, outcome)
         return outcome  # type: ignore[no-any-return]
 
-    def _counted(self, api: str, began: float, requests: int, response: Any) -> Any:
-        """Each row of a merged Produce counts as the request that it was."""
-        seconds = self._now() - began
-        if requests == 1:
-            self._probe.request(api, error_of(response), seconds)
-        else:
-            for code in [_NONE] * requests if response is None else map(_CODE_OF, response.partitions):
-                self._probe.request(api, code, seconds)
+    def _counted(self, api: str, began: float, response: Any) -> Any:
+        self._probe.request(api, error_of(response), self._now() - began)
         return response
 
     def _metered(

@@ -14,6 +14,7 @@ from raftkafka.adapters.tracing import Tracing
 from raftkafka.broker.handlers import all_routes
 from raftkafka.broker.requests.client_quotas import ClientQuotas
 from raftkafka.broker.requests.dispatch import Dispatch
+from raftkafka.broker.requests.plain_writes import PlainWrites
 from raftkafka.broker.requests.services import Services
 from raftkafka.listeners.arrivals import Arrivals
 from raftkafka.listeners.hold import Gate
@@ -42,19 +43,15 @@ def build_listeners(
 ) -> tuple[BrokerServer, ...]:
     settings = given.settings
     routes = all_routes(services)
-    dispatch: AnyDispatch = Dispatch(
-        routes,
-        client_quotas=ClientQuotas(
-            store=given.store,
-            probe=given.probe,
-            now=given.now,
-            window_num=settings.quota_window_num,
-            window_size_s=settings.quota_window_size_s,
-            spent_s=time.perf_counter,
-        ),
+    quotas = ClientQuotas(
+        store=given.store,
         probe=given.probe,
         now=given.now,
+        window_num=settings.quota_window_num,
+        window_size_s=settings.quota_window_size_s,
+        spent_s=time.perf_counter,
     )
+    dispatch: AnyDispatch = Dispatch(routes, client_quotas=quotas, probe=given.probe, now=given.now)
     more: Mapping[str, Any] = {}
     if security.authorizer is not None:
         # Imported only when authorization is enabled.
@@ -74,6 +71,10 @@ def build_listeners(
         dispatch = interceptor.wrap(dispatch, services)
     if tracing is not None:
         dispatch = _traced(given, dispatch, tracing)
+    plain_writes = None
+    if interceptor is None and tracing is None:  # injected faults and spans need each request
+        may_write = None if security.authorizer is None else security.authorizer.is_known_writer
+        plain_writes = PlainWrites(services, quotas=quotas, may_write=may_write)
 
     return tuple(
         [
@@ -91,8 +92,7 @@ def build_listeners(
                 logins=security.logins.get(listener.name),
                 arrivals=_arrivals(given, listener),
                 on_closed=None if interceptor is None else interceptor.closed,
-                # Injected faults and spans apply to each request as the client sent it.
-                merges_produce=interceptor is None and tracing is None,
+                plain_writes=plain_writes,
                 gate=gate,
                 sender=SENDER,
                 receiver=RECEIVER if usable_cores() > 1 else None,

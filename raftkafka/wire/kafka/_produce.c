@@ -14,8 +14,6 @@
 #include "_produce.h"
 
 #define ELEMENTS_MAX 5000 /* this code cannot pause, so it leaves larger requests to the Python code */
-#define COUNT_BYTES_MAX 5
-#define ROW_BYTES_MAX 36
 
 enum { TOPIC_ID, PARTITION, LEADER_EPOCH, RECORDS, ACKS, TIMEOUT_MS, PARTITIONS, TRANSACTIONAL_ID, ADDS_PARTITIONS,
        TOPIC_NAME, ERROR_CODE, BASE_OFFSET, APPEND_TIME, LOG_START_OFFSET, THROTTLE_TIME, NAMES };
@@ -177,24 +175,6 @@ static PyObject *read_frame(PyObject *module, PyObject *const *arguments, Py_ssi
 
 /* ---- The response ---- */
 
-static uint8_t *put_number(uint8_t *to, int size, int64_t number)
-{
-    while (size-- > 0)
-        *to++ = (uint8_t)((uint64_t)number >> 8 * size);
-    return to;
-}
-
-static uint8_t *put_count(uint8_t *to, int64_t version, int64_t count)
-{
-    if (version < FLEXIBLE)
-        return put_number(to, 4, count);
-    for (count++; count >= 0x80; count >>= 7)
-        *to++ = (uint8_t)(count | 0x80);
-    return put_number(to, 1, count);
-}
-
-static uint8_t *put_no_tags(uint8_t *to, int64_t version) { return put_number(to, version >= FLEXIBLE, 0); }
-
 static int has_equal(PyObject *owner, Name *name, PyObject *expected)
 {
     PyObject *value = get_attribute(owner, name);
@@ -214,14 +194,7 @@ static uint8_t *put_row(uint8_t *to, int64_t version, PyObject *row, PyObject *t
         !get_number(row, &names[BASE_OFFSET], &base_offset) || !get_number(row, &names[APPEND_TIME], &time_ms) ||
         !get_number(row, &names[LOG_START_OFFSET], &start_offset))
         return NULL;
-    to = put_number(put_number(put_number(put_number(to, 4, partition), 2, 0), 8, base_offset), 8, time_ms);
-    if (version >= START_FROM)
-        to = put_number(to, 8, start_offset);
-    if (version >= MESSAGES_FROM) { /* no record errors, and a null message */
-        to = put_count(to, version, 0);
-        to = version >= FLEXIBLE ? put_number(to, 1, 0) : put_number(to, 2, -1);
-    }
-    return put_no_tags(to, version);
+    return put_success(to, version, partition, base_offset, time_ms, start_offset);
 }
 
 /* Writes one topic with its rows from `*next` on, if they fit below `end`. */
@@ -238,8 +211,7 @@ static uint8_t *put_topic(uint8_t *to, const uint8_t *end, int64_t version, PyOb
         PyBytes_GET_SIZE(key) + COUNT_BYTES_MAX + count * ROW_BYTES_MAX + 1 > end - to) {
         to = NULL;
     } else {
-        memcpy(to, PyBytes_AS_STRING(key), (size_t)PyBytes_GET_SIZE(key));
-        to = put_count(to + PyBytes_GET_SIZE(key), version, count);
+        to = put_topic_head(to, version, (Span){(const uint8_t *)PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key)}, count);
     }
     for (Py_ssize_t at = 0; to != NULL && at < count; at++)
         to = put_row(to, version, PyTuple_GET_ITEM(rows, (*next)++), PyTuple_GET_ITEM(topic, ASKED_TOPIC_ID),
@@ -251,7 +223,6 @@ static uint8_t *put_topic(uint8_t *to, const uint8_t *end, int64_t version, PyOb
 /* `topics` and `rows` are tuples. */
 static PyObject *write_response(int64_t correlation_id, int64_t version, PyObject *topics, PyObject *rows, int64_t throttle_ms)
 {
-    enum { HEAD_BYTES_MAX = 9 + COUNT_BYTES_MAX, TAIL_BYTES_MAX = 5 };
     Py_ssize_t count = PyTuple_GET_SIZE(topics), next = 0, size = HEAD_BYTES_MAX + PyTuple_GET_SIZE(rows) * ROW_BYTES_MAX;
     PyObject *frame = NULL;
     uint8_t *start, *to;
@@ -266,12 +237,11 @@ static PyObject *write_response(int64_t correlation_id, int64_t version, PyObjec
     }
     if ((start = PyMem_Malloc((size_t)size + TAIL_BYTES_MAX)) == NULL)
         return PyErr_NoMemory();
-    to = put_count(put_no_tags(put_number(start + 4, 4, correlation_id), version), version, count);
+    to = put_head(start, version, correlation_id, count);
     for (Py_ssize_t at = 0; to != NULL && at < count; at++)
         to = put_topic(to, start + size, version, PyTuple_GET_ITEM(topics, at), rows, &next);
     if (to != NULL && next == PyTuple_GET_SIZE(rows)) {
-        to = put_no_tags(put_number(to, 4, throttle_ms), version);
-        put_number(start, 4, to - start - 4);
+        to = put_end(start, to, version, throttle_ms);
         frame = new_bytes((Span){start, to - start});
     }
     PyMem_Free(start);

@@ -1,5 +1,5 @@
 /*
- * Reads the parts of an ordinary Produce request, versions 3 to 13. Plain C.
+ * Reads the parts of an ordinary Produce request and writes those of its response, versions 3 to 13. Plain C.
  *
  * Call read_head, then for each topic read_topic, its rows with read_row, and read_no_tags; then read_no_tags again.
  * A function returns false for anything malformed or unusual, such as a tagged field or a null array.
@@ -12,10 +12,13 @@
 
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 enum { SERVED_FROM = 3, START_FROM = 5, ZSTD_FROM = 7, MESSAGES_FROM = 8, FLEXIBLE = 9, ADDS_PARTITIONS_FROM = 12,
        BY_ID = 13, HIGH = 13 };
-enum { UUID_BYTES = 16, ATTRIBUTES_AT = 22, ZSTD = 4 };
+enum { UUID_BYTES = 16, ATTRIBUTES_AT = 22, ZSTD = 4, CODEC_OR_TRANSACTION = 0x17 };
+enum { COUNT_BYTES_MAX = 5, HEAD_BYTES_MAX = 9 + COUNT_BYTES_MAX, ROW_BYTES_MAX = 36, TAIL_BYTES_MAX = 5 };
+enum { PLAIN_ELEMENTS_MAX = 256, PLAIN_BYTES_MAX = 2 << 20 };
 
 typedef struct {
     const uint8_t *at, *end;
@@ -126,6 +129,106 @@ static inline int read_row(Cursor *cursor, int64_t *index, Span *records)
     return read_number(cursor, 4, index) && read_length(cursor, 4, &size) && take(cursor, size, records) &&
            read_no_tags(cursor) &&
            !(cursor->version < ZSTD_FROM && size > ATTRIBUTES_AT && (records->start[ATTRIBUTES_AT] & 7) == ZSTD);
+}
+
+/* ---- Plain frames ---- */
+
+typedef struct {
+    Head head;
+    int64_t rows, response_bytes; /* an upper bound of a response without errors */
+} Plain;
+
+static inline int is_ascii(Span text)
+{
+    uint8_t all = 0;
+
+    for (int64_t at = 0; at < text.size; at++)
+        all |= text.start[at];
+    return all < 0x80;
+}
+
+/*
+ * Whether the cursor is at a small, complete frame without a transactional id, in which every topic has rows and no
+ * batch is compressed or transactional. If so, the cursor is left as by read_head, and reading the rest succeeds.
+ */
+static inline int read_plain(Cursor *cursor, int64_t size_max, Plain *plain)
+{
+    Span key, name, records;
+    int64_t rows, index;
+    Cursor rest;
+
+    cursor->elements_left = PLAIN_ELEMENTS_MAX;
+    if (!read_head(cursor, size_max < PLAIN_BYTES_MAX ? size_max : PLAIN_BYTES_MAX, &plain->head) ||
+        plain->head.transactional_id.start != NULL || plain->head.topics == 0 || !is_ascii(plain->head.client_id))
+        return 0;
+    rest = *cursor;
+    plain->rows = 0;
+    plain->response_bytes = HEAD_BYTES_MAX + TAIL_BYTES_MAX;
+    for (int64_t topics = plain->head.topics; topics > 0; topics--) {
+        if (!read_topic(&rest, &key, &name, &rows) || rows == 0)
+            return 0;
+        plain->rows += rows;
+        plain->response_bytes += key.size + COUNT_BYTES_MAX + rows * ROW_BYTES_MAX + 1;
+        for (; rows > 0; rows--)
+            if (!read_row(&rest, &index, &records) || records.size <= ATTRIBUTES_AT ||
+                records.start[ATTRIBUTES_AT] & CODEC_OR_TRANSACTION)
+                return 0;
+        if (!read_no_tags(&rest))
+            return 0;
+    }
+    return read_no_tags(&rest);
+}
+
+/* ---- The response. Each function returns the end of what it has written; the caller provides the room. ---- */
+
+static inline uint8_t *put_number(uint8_t *to, int size, int64_t number)
+{
+    while (size-- > 0)
+        *to++ = (uint8_t)((uint64_t)number >> 8 * size);
+    return to;
+}
+
+static inline uint8_t *put_count(uint8_t *to, int64_t version, int64_t count)
+{
+    if (version < FLEXIBLE)
+        return put_number(to, 4, count);
+    for (count++; count >= 0x80; count >>= 7)
+        *to++ = (uint8_t)(count | 0x80);
+    return put_number(to, 1, count);
+}
+
+static inline uint8_t *put_no_tags(uint8_t *to, int64_t version) { return put_number(to, version >= FLEXIBLE, 0); }
+
+static inline uint8_t *put_head(uint8_t *start, int64_t version, int64_t correlation_id, int64_t topics)
+{
+    return put_count(put_no_tags(put_number(start + 4, 4, correlation_id), version), version, topics);
+}
+
+static inline uint8_t *put_topic_head(uint8_t *to, int64_t version, Span key, int64_t rows)
+{
+    memcpy(to, key.start, (size_t)key.size);
+    return put_count(to + key.size, version, rows);
+}
+
+static inline uint8_t *put_success(uint8_t *to, int64_t version, int64_t index, int64_t base_offset, int64_t time_ms,
+                                   int64_t start_offset)
+{
+    to = put_number(put_number(put_number(put_number(to, 4, index), 2, 0), 8, base_offset), 8, time_ms);
+    if (version >= START_FROM)
+        to = put_number(to, 8, start_offset);
+    if (version >= MESSAGES_FROM) { /* no record errors, and a null message */
+        to = put_count(to, version, 0);
+        to = version >= FLEXIBLE ? put_number(to, 1, 0) : put_number(to, 2, -1);
+    }
+    return put_no_tags(to, version);
+}
+
+/* It also writes the size of the frame that begins at `start`. */
+static inline uint8_t *put_end(uint8_t *start, uint8_t *to, int64_t version, int64_t throttle_ms)
+{
+    to = put_no_tags(put_number(to, 4, throttle_ms), version);
+    put_number(start, 4, to - start - 4);
+    return to;
 }
 
 #endif

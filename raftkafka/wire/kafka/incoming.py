@@ -29,14 +29,3 @@ class KafkaIncoming(Incoming):
     def parts(self) -> int:  # type: ignore[override]
         """Computed on demand, because only a response that waits needs it."""
         return len(getattr(self.request, "partitions", None) or getattr(self.request, "topics", None) or (1,))
-
-
-class MergedProduce(KafkaIncoming):
-    """Several Produce requests for one partition. `request` has a row for each of the `correlation_ids`."""
-
-    __slots__ = ("correlation_ids", "requests")
-
-    def __init__(self, correlation_ids: list[int], version: int, client_id: str, request: Request, asked: Any) -> None:
-        super().__init__(correlation_ids[0], 0, version, client_id, request, asked)
-        self.correlation_ids = correlation_ids
-        self.requests = len(correlation_ids)

@@ -132,6 +132,20 @@ def write(topics: list[Asked], response: ProduceResponse, version: int, addresse
     return b"".join(out)
 
 
+def with_errors(frame: bytes, version: int, errors: Mapping[int, tuple[ErrorCode, str | None]]) -> bytes:
+    """Replace successful rows of an encoded response, each given by its position, by errors with their messages."""
+    success_bytes = len(_partition(0, None, _NONE, version))
+    parts: list[bytes] = []
+    done = 4
+    for position, (code, message) in sorted(errors.items()):
+        index = PartitionIndex(int.from_bytes(frame[position : position + 4], "big"))
+        row = ProducePartitionResponse(topic_id=TopicId(b""), partition=index, error_code=code, error_message=message)
+        parts += frame[done:position], _partition(index, row, _NONE, version)
+        done = position + success_bytes
+    body = b"".join([*parts, frame[done:]])
+    return len(body).to_bytes(4, "big") + body
+
+
 def endpoints(leaders: Iterable[NodeId], addresses: Addresses) -> bytes:
     """The tagged fields at the end of a response: the addresses of the leaders that it names (KIP-951)."""
     known = [(node_id, found) for node_id in leaders if node_id >= 0 and (found := addresses(node_id)) is not None]

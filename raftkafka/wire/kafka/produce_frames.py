@@ -1,11 +1,6 @@
 """Decodes and encodes whole frames of ordinary Produce requests, compiled (`_produce.c`) or in Python.
 
 Layer 2. A request is ordinary if it is well-formed, all its topics exist and no row is refused for its form.
-
-Small consecutive requests for the same partition are merged into one request with a row for each, so they share one
-pass through the connection and the dispatch. Invariants: each row succeeds or fails alone and gets its own response
-frame; only requests that have already arrived are merged. Different partitions are never merged, because a stalled
-partition would delay the acknowledgements of the others.
 """
 
 from __future__ import annotations
@@ -22,13 +17,7 @@ from raftkafka.record.compiled import COMPILED
 from raftkafka.wire.kafka import produce
 from raftkafka.wire.kafka.api import TopicNames
 from raftkafka.wire.kafka.cursor import Cursor
-from raftkafka.wire.kafka.incoming import KafkaIncoming, MergedProduce
 from raftkafka.wire.kafka.produce import Asked
-
-MERGED_BYTES_MAX: Final = 16 << 10
-"""Kafka's default `batch.size`, so merged requests exceed a quota by no more than an ordinary batch does."""
-SMALL_BYTES: Final = MERGED_BYTES_MAX // 2
-"""A larger request begins no merge, because a second one of its size would not fit."""
 
 _HEAD: Final = Struct(">ihhih")  # size, API key, version, correlation id, length of the client id
 
@@ -73,24 +62,3 @@ except ImportError:  # the module was not compiled for this interpreter
 
 def chosen() -> tuple[ReadFrame, WriteFrame]:
     return FASTEST if COMPILED.get() else IN_PYTHON
-
-
-def merged(
-    first: Decoded, view: memoryview, read: Callable[[memoryview], Decoded | None], merge_max: int
-) -> tuple[KafkaIncoming, int]:
-    """The request `first` of `view` with up to `merge_max - 1` that follow it, and the end of the last one."""
-    correlation_id, version, client_id, request, topics, end = first
-    correlation_ids, rows = [correlation_id], [*request.partitions]
-    if len(rows) == 1 and request.transactional_id is None:
-        same = version, client_id, topics, request.acks, request.timeout_ms, None
-        while len(rows) < merge_max and (found := read(view[end:MERGED_BYTES_MAX])) is not None:
-            next_id, next_version, next_client, other, next_topics, size = found
-            if (next_version, next_client, next_topics, other.acks, other.timeout_ms, other.transactional_id) != same:
-                break
-            rows += other.partitions
-            correlation_ids.append(next_id)
-            end += size
-    if len(correlation_ids) == 1:
-        return KafkaIncoming(correlation_id, 0, version, client_id, request, topics), end
-    request = Produce(acks=request.acks, timeout_ms=request.timeout_ms, partitions=tuple(rows))
-    return MergedProduce(correlation_ids, version, client_id, request, topics), end

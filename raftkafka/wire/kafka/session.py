@@ -8,7 +8,6 @@ protocol has no response for those cases.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
 from struct import Struct
 from typing import Final
 
@@ -27,12 +26,11 @@ from raftkafka.model.features import (
 )
 from raftkafka.model.ids import NodeId
 from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer, copied
-from raftkafka.model.slices import sliced_rows
 from raftkafka.wire.kafka import fetch, produce, produce_frames
 from raftkafka.wire.kafka.api import TopicNames, request_reader, response_writer
 from raftkafka.wire.kafka.apis import API_VERSIONS, API_VERSIONS_HIGH, APIS, FETCH, PRODUCE, VERSIONS
 from raftkafka.wire.kafka.cursor import Cursor
-from raftkafka.wire.kafka.incoming import KafkaIncoming, MergedProduce
+from raftkafka.wire.kafka.incoming import KafkaIncoming
 from raftkafka.wire.kafka.noted_names import NotedNames
 from raftkafka.wire.native.codec import Buffer
 from raftkafka.wire.session import Incoming, Received
@@ -63,8 +61,6 @@ class KafkaSession:
         self.rows_max = ELEMENTS_MAX
         self.bare_tokens = False
         """True while SASL messages are exchanged without request and response headers."""
-        self.merge_max: Callable[[], int] = lambda: 1
-        """How many Produce requests may be merged now; see `produce_frames`."""
         self._names = names
         self._listener = listener
         self._read_produce, self._write_produce = produce_frames.chosen()
@@ -75,12 +71,7 @@ class KafkaSession:
             found = self._read_produce(view, self._names, self.rows_max, self.request_max_bytes)
             if found is not None:
                 correlation_id, version, client_id, request, topics, end = found
-                if end == len(view) or end > produce_frames.SMALL_BYTES or (merge_max := self.merge_max()) < 2:
-                    return Received(
-                        [KafkaIncoming(correlation_id, PRODUCE, version, client_id, request, topics)], end, 0
-                    )
-                incoming, end = produce_frames.merged(found, view, self._next_produce, merge_max)
-                return Received([incoming], end, 0)
+                return Received([KafkaIncoming(correlation_id, PRODUCE, version, client_id, request, topics)], end, 0)
         requests: list[Incoming] = []
         consumed, size = 0, len(view)
         needed = 0
@@ -106,9 +97,6 @@ class KafkaSession:
                 raise
             consumed = end
         return Received(requests, consumed, needed)
-
-    def _next_produce(self, view: memoryview) -> produce_frames.Decoded | None:
-        return self._read_produce(view, self._names, self.rows_max, self.request_max_bytes)
 
     def _request(self, frame: memoryview) -> KafkaIncoming:
         if len(frame) < _FRAME.size:
@@ -179,27 +167,9 @@ class KafkaSession:
             return False
         return error is not ErrorCode.NONE or any(topic.missing or topic.refused for topic in incoming.asked)
 
-    def _encode_merged(self, incoming: MergedProduce, response: Response | ApiError) -> list[Buffer]:
-        """A frame for each merged request, all in one buffer."""
-        asked, version = incoming.asked, incoming.version
-        if isinstance(response, ApiError):
-            response = produce.refused(asked * incoming.requests, response.code)
-        assert isinstance(response, ProduceResponse)
-        tags = b"\0" if version >= produce.FLEXIBLE else b""
-        frames: list[Buffer] = []
-        for correlation_id, row in zip(sliced_rows(incoming.correlation_ids), response.partitions, strict=True):
-            one = ProduceResponse(partitions=(row,), throttle_time_ms=response.throttle_time_ms)
-            if (frame := self._write_produce(correlation_id, version, asked, one)) is not None:
-                frames.append(frame)
-            else:
-                frames += _frame(correlation_id, tags, [produce.write(asked, one, version, self._address)])
-        return [b"".join(frames)]
-
     def encode_response(self, incoming: Incoming, response: Response | ApiError) -> list[Buffer]:
         """The frame that answers `incoming`; records are not copied."""
-        if type(incoming) is not KafkaIncoming:
-            assert isinstance(incoming, MergedProduce)
-            return self._encode_merged(incoming, response)
+        assert isinstance(incoming, KafkaIncoming)
         if type(response) is ProduceResponse:
             whole_frame = self._write_produce(incoming.correlation_id, incoming.version, incoming.asked, response)
             if whole_frame is not None:

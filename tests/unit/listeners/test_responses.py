@@ -7,8 +7,8 @@ from raftkafka.listeners.responses import ResponseQueue
 from raftkafka.model.file_region import FileRegion
 
 
-def request(parts=1, requests=1):
-    return SimpleNamespace(parts=parts, requests=requests)
+def request(parts=1):
+    return SimpleNamespace(parts=parts)
 
 
 def sent(queue, max_bytes=100):
@@ -18,14 +18,14 @@ def sent(queue, max_bytes=100):
 def test_responses_leave_in_the_order_of_their_requests():
     queue = ResponseQueue()
     queue.add(request(), [b"a"])
-    second, third = queue.reserve(request(parts=5), None), queue.reserve(request(requests=3), None)
+    second, third = queue.reserve(request(parts=5), None), queue.reserve(request(), None)
     queue.add(request(), [b"d", b"d"])
     queue.fill(third, [b"c"])
     assert sent(queue) == b"a"
-    assert (queue.requests, queue.parts, queue.bytes, queue.sendable_bytes) == (5, 7, 3, 0)
+    assert (len(queue.slots), queue.parts, queue.bytes, queue.sendable_bytes) == (3, 7, 3, 0)
     queue.fill(second, [b"b"])
     assert sent(queue) == b"bcdd"
-    assert (queue.requests, queue.parts, queue.bytes, len(queue.slots)) == (0, 0, 0, 0)
+    assert (queue.parts, queue.bytes, len(queue.slots)) == (0, 0, 0)
 
 
 @pytest.mark.parametrize("max_bytes", range(1, 12))
@@ -47,7 +47,7 @@ async def test_dropping_the_queue_cancels_its_pending_responses():
     queue.add(request(), [b"c"])
     queue.drop()
     assert pending.cancelled()
-    assert (sent(queue), queue.requests, queue.parts, queue.bytes) == (b"", 0, 0, 0)
+    assert (sent(queue), len(queue.slots), queue.parts, queue.bytes) == (b"", 0, 0, 0)
 
 
 def test_a_region_is_never_split():

@@ -83,7 +83,6 @@ class Wire:
             probe=NullProbe(),
             names=Names(),
             logins=ClientLogins(sasl, store=MetadataStore(), cover=lambda: b"cover", check_token=self.check),
-            merges_produce=True,
             gate=self.gate,
         )
         self.connection = self.loop.run_until_complete(self.connect(server))
@@ -105,7 +104,7 @@ class Wire:
     # The node
 
     def dispatch(self, context, request):
-        self.served += [(context.principal, self.loop.now, self.checking, len(self.verdicts))] * context.requests
+        self.served.append((context.principal, self.loop.now, self.checking, len(self.verdicts)))
 
     def gate(self, context, request, is_kafka, names_unknown, passed):
         self.gated += 1
@@ -216,7 +215,7 @@ class Wire:
 
 
 class Sessions(RuleBasedStateMachine):
-    """Messages queue up until `run`, so they also arrive pipelined, merged, and during a check or a hold."""
+    """Messages queue up until `run`, so they also arrive pipelined, and during a check or a hold."""
 
     wire = None
 

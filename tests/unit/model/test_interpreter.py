@@ -48,6 +48,7 @@ def test_the_versions_that_are_supported_have_all(monkeypatch: pytest.MonkeyPatc
         "raftkafka.storage._runs",
         "raftkafka.wire.kafka._produce",
         "raftkafka.broker.partitions._rows",
+        "raftkafka.listeners._frames",
         "raftkafka.client.producer._fast",
         "raftkafka.adapters._syncs",
         "raftkafka.adapters._workers",
@@ -65,6 +66,7 @@ def test_the_versions_that_are_supported_have_all(monkeypatch: pytest.MonkeyPatc
         "raftkafka.storage._runs",
         "raftkafka.wire.kafka._produce",
         "raftkafka.broker.partitions._rows",
+        "raftkafka.listeners._frames",
         "raftkafka.client.producer._fast",
         "raftkafka.model._frozen",
     ]

@@ -44,6 +44,33 @@ static void read_request(Cursor *cursor)
     read_no_tags(cursor);
 }
 
+/* What read_plain accepts can be read without checks, and its response fits the room that it has announced. */
+static void answer_plain(Cursor cursor)
+{
+    int64_t rows, index;
+    Span key, name, records;
+    Plain plain;
+
+    if (!read_plain(&cursor, FRAME_BYTES_MAX, &plain))
+        return;
+    uint8_t *start = malloc((size_t)plain.response_bytes);
+    uint8_t *to = put_head(start, cursor.version, plain.head.correlation_id, plain.head.topics);
+
+    REQUIRE(plain.rows > 0 && plain.rows < PLAIN_ELEMENTS_MAX);
+    for (; plain.head.topics > 0; plain.head.topics--) {
+        REQUIRE(read_topic(&cursor, &key, &name, &rows));
+        to = put_topic_head(to, cursor.version, key, rows);
+        for (; rows > 0; rows--, plain.rows--) {
+            REQUIRE(read_row(&cursor, &index, &records));
+            to = put_success(to, cursor.version, index, INT64_MAX, -1, 0);
+        }
+        REQUIRE(read_no_tags(&cursor));
+        to = put_no_tags(to, cursor.version);
+    }
+    REQUIRE(plain.rows == 0 && put_end(start, to, cursor.version, 0) <= start + plain.response_bytes);
+    free(start);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size)
 {
     if (size < 1)
@@ -53,6 +80,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size)
 
     if (input[0] & FITS_LENGTH && size >= 4)
         put_32(frame, (uint32_t)size - 4);
+    answer_plain(cursor);
     checked_up_to = frame;
     read_request(&cursor);
     REQUIRE(cursor.at >= frame && cursor.at <= cursor.end && cursor.end <= frame + size);

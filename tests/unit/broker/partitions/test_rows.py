@@ -63,9 +63,9 @@ class Watcher:
 class Node:
     """Node 1 with a handler and partitions on real files. It is their flusher, and syncs only when a test says so."""
 
-    def __init__(self, policy):
+    def __init__(self, policy, disk=None):
         self.policy = policy
-        self.replicas, self.tails, self.disk = ReplicaTable(), TailMemory(), UnsyncedDisk()
+        self.replicas, self.tails, self.disk = ReplicaTable(), TailMemory(), disk or UnsyncedDisk()
         self.partitions, self.watchers, self.answers, self.to_flush = [], [], [], {}
         self.has_lease = True
         self.handler = ProduceHandler(
@@ -78,7 +78,7 @@ class Node:
     async def add(self, config):
         logs = Logs()
         logs.KEY = TopicIdPartition(TOPIC_ID, len(self.partitions))
-        os.mkdir(path := f"./{len(self.partitions)}")
+        self.disk.make_dir(path := f"./{len(self.partitions)}")
         partition = Partition(
             log=await logs.open(self.disk, path, **config),
             topic="orders",

@@ -59,11 +59,6 @@ async def test_every_api_but_the_connections_own_is_served(dispatch):
     assert set(dispatch._handlers) == set(requests().values()) - OF_THE_CONNECTION
 
 
-async def test_a_late_request_is_not_mistaken_for_a_merged_produce(world, dispatch):
-    await dispatch(RequestContext(listener="PLAINTEXT", client_address="test", requests=5), DescribeCluster())
-    assert len(world.requests) == 1
-
-
 async def test_anything_else_is_refused(dispatch):
     with pytest.raises(ApiError) as refused:
         dispatch(CONTEXT, ApiVersions())

@@ -1,11 +1,7 @@
-"""The compiled Produce codec agrees with the Python one.
-
-Merged Produce requests mean the same as single ones, and get the same responses.
-"""
+"""The compiled Produce codec agrees with the Python one."""
 
 from __future__ import annotations
 
-import random
 import uuid
 from contextlib import suppress
 from dataclasses import replace
@@ -15,13 +11,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftkafka.model.api.produce import ProducePartitionResponse, ProduceResponse
-from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
-from raftkafka.wire.kafka.produce_frames import FASTEST, IN_PYTHON, MERGED_BYTES_MAX, read_frame
+from raftkafka.model.errors import ErrorCode, ProtocolError
+from raftkafka.wire.kafka.produce_frames import FASTEST, IN_PYTHON, read_frame
 from tests.example_counts import examples
 from tests.kafka_messages import REQUESTS, built
 from tests.unit.wire.kafka.test_session import ORDERS, Names, framed, session
-
-VERSIONS = range(7, 14)
 
 
 def produce(version, number=0, *, partition=3, records=b"two books", acks=-1, transactional_id=None):
@@ -31,10 +25,9 @@ def produce(version, number=0, *, partition=3, records=b"two books", acks=-1, tr
     return bytes(framed(message, number))
 
 
-def decoded(stream, merge_max):
+def decoded(stream):
     """The requests before the first incomplete or malformed frame."""
     server, view, found = session(), memoryview(bytearray(stream)), []
-    server.merge_max = lambda: merge_max
     with suppress(ProtocolError):
         while (received := server.receive(view, limit=1)).consumed:
             found += received.requests
@@ -42,71 +35,10 @@ def decoded(stream, merge_max):
     return found
 
 
-def sizes(*frames, merge_max=100):
-    return [each.requests for each in decoded(b"".join(frames), merge_max)]
-
-
-def exchange(stream, merge_max):
-    """The rows that reach the broker, and the bytes that the client gets if rows of odd length are refused."""
-    rows, sent = [], []
-    for incoming in decoded(stream, merge_max):
-        if incoming.api_key:
-            break
-        answers = []
-        for row in incoming.request.partitions:
-            rows.append((incoming.client_id, replace(incoming.request, partitions=(row,))))
-            code = ErrorCode.CORRUPT_MESSAGE if len(row.records) % 2 else ErrorCode.NONE
-            answers.append(
-                ProducePartitionResponse(
-                    topic_id=ORDERS, partition=row.partition, base_offset=len(rows), error_code=code
-                )
-            )
-        sent += session().encode_response(incoming, ProduceResponse(partitions=tuple(answers), throttle_time_ms=4))
-    return rows, b"".join(sent)
-
-
-@pytest.mark.parametrize("version", VERSIONS)
-def test_merging_changes_nothing_even_in_a_damaged_or_cut_stream(version):
-    rng = random.Random(version)
-    frames = [produce(version, n, partition=n // 5, records=rng.randbytes(rng.randrange(1, 200))) for n in range(8)]
-    whole = b"".join(frames)
-    assert sizes(whole) == [5, 3]
-    assert exchange(whole, 100) == exchange(whole, 0)
-    for at in range(sum(map(len, frames[:2])), sum(map(len, frames[:3]))):
-        for stream in (whole[:at], whole[:at] + bytes([whole[at] ^ 1 << rng.randrange(8)]) + whole[at + 1 :]):
-            assert exchange(stream, 100) == exchange(stream, 0), at
-
-
-@pytest.mark.parametrize("version", VERSIONS)
-def test_an_error_of_the_whole_request_answers_every_frame(version):
-    stream, error = b"".join(produce(version, n) for n in range(4)), ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    merged, single = (
-        b"".join(part for each in decoded(stream, merge_max) for part in session().encode_response(each, error))
-        for merge_max in (100, 0)
-    )
-    assert merged == single
-
-
-@pytest.mark.parametrize(
-    "other", [produce(9, acks=1), produce(9, partition=4), produce(10)], ids=["acks", "partition", "version"]
-)
-def test_a_different_request_is_not_merged(other):
-    assert sizes(produce(9) * 3, other) == [3, 1]
-
-
-def test_transactional_requests_are_not_merged():
-    assert sizes(produce(9, transactional_id="billing") * 3) == [1, 1, 1]
-
-
-def test_merging_is_bounded_by_count_and_bytes():
-    assert sizes(produce(9) * 6, merge_max=2) == [2, 2, 2]
-    assert sizes(produce(9, records=bytes(MERGED_BYTES_MAX // 3)) * 6) == [2, 2, 2]
-
-
 def test_no_batch_for_an_unknown_topic_id_reaches_the_broker_whole():
     """The log of a deleted topic may still be open, and must not acknowledge a write."""
     stream = b"".join(produce(13, n, records=bytes(100)) for n in range(3)).replace(ORDERS, bytes(range(100, 116)))
-    rows = [row for each in decoded(stream, 100) for row in each.request.partitions]
+    rows = [row for each in decoded(stream) for row in each.request.partitions]
     assert [len(row.records) for row in rows] == [23, 23, 23]
 
 
@@ -150,7 +82,7 @@ def test_the_compiled_decoder_agrees_even_on_damaged_frames(frame, elements_max,
 @settings(max_examples=examples(500))
 @given(frames(), st.tuples(INT64, INT64, INT64), st.sampled_from(["", "", "error", "reversed", "short", "long"]))
 def test_the_compiled_encoder_agrees(frame, numbers, oddity):
-    [incoming] = decoded(frame, 1)
+    [incoming] = decoded(frame)
     rows = [
         ProducePartitionResponse(
             topic_id=row.topic_id,

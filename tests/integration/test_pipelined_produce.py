@@ -1,4 +1,4 @@
-"""Pipelined Produce requests that a node merges keep their own results, responses and metrics."""
+"""Pipelined Produce requests keep their own results, responses and metrics."""
 
 from __future__ import annotations
 
@@ -64,10 +64,10 @@ async def test_a_damaged_batch_fails_alone_with_any_acks_and_under_a_quota(new_c
         assert_stored_from(COUNT, await responses(cluster, [request(n, acks) for acks in (0, 1) for n in range(COUNT)]))
         durable = [request(n, -1) for n in range(COUNT)]
         assert_stored_from(2 * COUNT - 1, await responses(cluster, durable))
-        await admin.alter_client_quotas([quota("shop", producer=100.0)])
+        await admin.alter_client_quotas([quota("shop", producer=140.0)])
     throttled = await responses(cluster, durable)
     assert_stored_from(3 * COUNT - 2, throttled)
-    assert throttled[1].throttle_time_ms == throttled[-1].throttle_time_ms > 0
+    assert throttled[0].throttle_time_ms == 0 < max(each.throttle_time_ms for each in throttled)
     assert produce_metric(cluster, "kafka_requests_total") == 4 * COUNT
     assert produce_metric(cluster, "request_duration_seconds_count") == 4 * COUNT
     assert produce_metric(cluster, "request_errors_total") == 3

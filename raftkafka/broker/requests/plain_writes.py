@@ -1,0 +1,55 @@
+"""Decides when a connection may append Produce frames without the dispatch (ADR 43).
+
+Layer 3. Invariant (I2): nothing is granted in advance. The connection asks `is_open` before each call, and the call asks
+`writable` for each topic, so a write that the dispatch would hold, refuse or throttle always goes to the dispatch.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+
+from raftkafka.broker.partitions.commits import PendingProduces
+from raftkafka.broker.requests.client_quotas import ClientQuotas
+from raftkafka.broker.requests.services import Services
+from raftkafka.model.context import RequestContext
+from raftkafka.model.ids import TopicId
+
+MayWrite = Callable[[RequestContext, str], bool]
+"""Whether a client is known to have the right to write to a topic. It does not pause."""
+
+
+class PlainWrites:
+    """`may_write` is None without an authorizer."""
+
+    __slots__ = ("_has_lease", "_has_started", "_may_write", "_quotas", "_store", "now_ms", "partitions", "waiting")
+
+    def __init__(self, services: Services, *, quotas: ClientQuotas, may_write: MayWrite | None) -> None:
+        self._store = services.store
+        self._has_lease = services.has_lease
+        self._has_started = services.has_started
+        self._quotas = quotas
+        self._may_write = may_write
+        self.now_ms = services.clock.now_ms
+        self.partitions = services.replicas.by_key
+        self.waiting = PendingProduces(services.has_lease)
+
+    def is_open(self) -> bool:
+        return not self._quotas.active and self._has_lease() and self._has_started()
+
+    def writable_by(self, context: RequestContext) -> Callable[[str | bytes], TopicId | None]:
+        """A function that takes the name or the id of a topic, and returns the id if the client may write to it."""
+        return self._existing if self._may_write is None else partial(self._permitted, self._may_write, context)
+
+    def _existing(self, key: str | bytes) -> TopicId | None:
+        image = self._store.image
+        if isinstance(key, str):
+            return image.topic_ids.get(key)
+        topic = image.topics.get(key)  # type: ignore[call-overload]
+        return None if topic is None else TopicId(key)
+
+    def _permitted(self, may_write: MayWrite, context: RequestContext, key: str | bytes) -> TopicId | None:
+        topic_id = self._existing(key)
+        return (
+            topic_id if topic_id is not None and may_write(context, self._store.image.topics[topic_id].name) else None
+        )

@@ -1,0 +1,18 @@
+from collections.abc import Callable
+
+from raftkafka.broker.partitions.rows import Partitions
+from raftkafka.listeners.plain_frames import Unsettled
+from raftkafka.model.errors import StorageError
+from raftkafka.model.ids import TopicId
+
+def append_frames(
+    storage_error: type[StorageError],
+    partitions: Partitions,
+    writable: Callable[[str | bytes], TopicId | None],
+    view: memoryview,
+    size_max: int,
+    frames_max: int,
+    now_ms: int,
+    /,
+) -> tuple[int, int, bytes, list[Unsettled] | None]: ...
+def is_plain(view: memoryview, /) -> bool: ...

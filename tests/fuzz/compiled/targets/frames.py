@@ -1,0 +1,86 @@
+"""Produce frames on a connection. Nodes with and without the call for plain frames must answer and store the same.
+
+An input has a byte of flags, and the frames. The checksums of the batches in them are repaired.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from functools import cache
+from types import SimpleNamespace
+
+from crc32c import crc32c
+
+from raftkafka.model.settings.values import FlushPolicy
+from raftkafka.record.build import encode_records
+from tests.fuzz.compiled.inputs import FITS_LENGTH, KEEPS_CHECKSUMS, exact
+from tests.unit.broker.partitions.test_rows import Node, lead
+from tests.unit.listeners.test_plain_frames import Client, frame, plain
+from tests.unit.storage.conftest import Logs
+from tests.unit.storage.test_kernels import NOW_MS
+
+MODULES = ("raftkafka.listeners._frames",)
+_SYNCS, _IS_REPLICATED = 4, 8
+
+
+def seeds():
+    def numbered(sequence):
+        records = [(b"k", b"v", NOW_MS, ())]
+        return [(1, encode_records(records, producer_id=5, producer_epoch=0, base_sequence=sequence))]
+
+    for version in range(3, 14):
+        flags = version % 4 * _SYNCS
+        yield bytes([flags | FITS_LENGTH]) + frame(plain(0), plain(1, 2), version=version)
+        yield bytes([flags]) + b"".join(frame(numbered(at), version=version, acks=at - 1) for at in range(3))
+
+
+def check(content):
+    flags, frames = content[0] if content else 0, bytearray(content[1:])
+    if flags & FITS_LENGTH and len(frames) >= 4:
+        frames[:4] = (len(frames) - 4).to_bytes(4)
+    at = -1
+    while not flags & KEEPS_CHECKSUMS and (at := frames.find(bytes(8), at + 1)) >= 0:
+        size = 12 + int.from_bytes(frames[at + 8 : at + 12])
+        if 61 <= size <= len(frames) - at and frames[at + 16] == 2:
+            frames[at + 17 : at + 21] = crc32c(frames[at + 21 : at + size]).to_bytes(4)
+    compiled, dispatched = (_loop().run_until_complete(_history(flags, bytes(frames), each)) for each in (True, False))
+    assert compiled == dispatched
+
+
+@cache
+def _loop():
+    logging.disable(logging.WARNING)
+    return asyncio.new_event_loop()
+
+
+async def _history(flags, frames, takes_frames):
+    node = Node(FlushPolicy.GROUP if flags & _SYNCS else FlushPolicy.OS, Logs().disk())
+    for _ in range(3):
+        await node.add({})
+    if flags & _IS_REPLICATED:
+        lead(node.partitions[1], replicas=(1, 2), isr=(1, 2))
+    for _ in range(2):
+        node.produce(node.plain_rows())
+    client = await Client.connect(node, takes_frames=takes_frames, receive_ring_bytes=1 << 16)
+    if takes_frames:
+        # The receive buffer is a mapping, in which AddressSanitizer would notice no read beyond a frame.
+        exchange, taking = client.connection._exchange, client.connection._exchange._plain
+        exchange._plain = SimpleNamespace(is_plain=_on_copy(taking.is_plain), take=_on_copy(taking.take))
+    await client.send(frames)
+    state = repr(client.state())
+    for each in node.partitions:
+        each.close()
+    client.connection.connection_lost(None)
+    await client.settle()
+    for timer in [*asyncio.get_running_loop()._scheduled]:
+        timer.cancel()
+    return state
+
+
+def _on_copy(function):
+    def call(view, *more):
+        with exact(view) as copy:
+            return function(copy, *more)
+
+    return call

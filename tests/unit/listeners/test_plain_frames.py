@@ -1,0 +1,289 @@
+"""Plain Produce frames get the same responses, logs and metrics from the compiled call as from the dispatch."""
+
+import asyncio
+import sys
+import uuid
+from dataclasses import replace
+from random import Random
+from types import SimpleNamespace
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from raftkafka.broker.handlers.produce_checks import CheckingProduce
+from raftkafka.broker.requests.dispatch import Dispatch
+from raftkafka.broker.requests.plain_writes import PlainWrites
+from raftkafka.broker.turns import turns
+from raftkafka.listeners import plain_frames
+from raftkafka.listeners.connection import ServerConnection
+from raftkafka.listeners.server import BrokerServer
+from raftkafka.model.api.produce import Produce
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.settings.values import FlushPolicy, Listener, NetworkSettings
+from raftkafka.ports.probe import NullProbe
+from raftkafka.record.build import encode_values
+from tests.example_counts import examples
+from tests.kafka_messages import REQUESTS, built, response_class
+from tests.unit.broker.partitions.test_rows import REFUSALS, TOPIC_ID, change, files_up_to, lead, row, running
+from tests.unit.storage.test_kernels import CONFIGS, NOW_MS, damage, random_batch
+from tests.unit.wire.kafka.test_session import Names, framed
+
+pytestmark = pytest.mark.skipif(not plain_frames.is_available(), reason="no compiler was there")
+
+
+class Orders(Names):
+    def topic_id(self, name):
+        return TOPIC_ID if name == "orders" else None
+
+    def topic_name(self, topic_id):
+        return "orders" if topic_id == TOPIC_ID else None
+
+
+class Client(NullProbe):
+    """A connection to a node of test_rows.py, without a socket. It is also the transport and the probe."""
+
+    def __init__(self, node, *, takes_frames=True, may_write=None, **network):
+        self.node, self.written, self.is_closed = node, b"", False
+        self.received, self.counted, self.dispatched = 0, [], 0
+        self.quotas = SimpleNamespace(active=False)
+        clock = SimpleNamespace(now_ms=lambda: NOW_MS)
+        self.checking = CheckingProduce(node.handler, replicas=node.replicas, clock=clock)
+        image = SimpleNamespace(topic_ids={"orders": TOPIC_ID}, topics={TOPIC_ID: SimpleNamespace(name="orders")})
+        services = SimpleNamespace(
+            store=SimpleNamespace(image=image),
+            replicas=node.replicas,
+            clock=clock,
+            has_lease=lambda: node.has_lease,
+            has_started=lambda: True,
+        )
+        no_quotas = SimpleNamespace(active=False)
+        self.server = BrokerServer(
+            listener=Listener(name="PLAINTEXT", host="127.0.0.1", port=0),
+            dispatch=Dispatch({Produce: self.produce}, client_quotas=no_quotas, probe=self, now=lambda: 0.0),
+            settings=NetworkSettings(**network),
+            node_id=1,
+            cluster_secret=b"secret",
+            probe=self,
+            names=Orders(),
+            plain_writes=PlainWrites(services, quotas=self.quotas, may_write=may_write) if takes_frames else None,
+        )
+        self.connection = ServerConnection(self.server._surroundings)
+        self.connection.connection_made(self)
+
+    @classmethod
+    async def connect(cls, node, **options):
+        client = cls(node, **options)
+        await client.send(bytes(framed(built(REQUESTS[18], 0))))
+        client.written = b""
+        return client
+
+    def produce(self, context, request):
+        self.dispatched += 1
+        return self.checking(context, request)
+
+    async def send(self, *frames):
+        content = b"".join(frames)
+        while content and not self.is_closed:
+            buffer = self.connection.get_buffer(-1)
+            count = min(len(buffer), len(content))
+            buffer[:count], content = content[:count], content[count:]
+            self.connection.buffer_updated(count)
+            await self.settle()
+
+    async def settle(self):
+        while turns().new or self.connection._job.function is not None:
+            await asyncio.sleep(0)
+
+    def rows(self, version=9):
+        """The codes and offsets of each response since the last call."""
+        found = []
+        while self.written:
+            size = 4 + int.from_bytes(self.written[:4])
+            response = response_class(REQUESTS[0]).decode(self.written[4:size], version=version, header=True)
+            rows = [each for topic in response.responses for each in topic.partition_responses]
+            found.append([(each.error_code, each.base_offset) for each in rows])
+            self.written = self.written[size:]
+        return found
+
+    def state(self):
+        return self.written, self.is_closed, self.received, sorted(self.counted), self.node.state()
+
+    def kafka_request(self, api, count):
+        self.received += count
+
+    def request(self, api, error, seconds):
+        self.counted.append((api, error))
+
+    def get_extra_info(self, name):
+        return ("192.0.2.7", 4711)
+
+    def write(self, content):
+        self.written += content
+
+    def is_closing(self):
+        return self.is_closed
+
+    def close(self):
+        self.is_closed = True
+
+    abort = close
+    set_write_buffer_limits = pause_reading = resume_reading = get_write_buffer_size = lambda *_, **__: 0
+
+
+def frame(*topics, version=9, acks=-1, timeout_ms=60_000, name="orders", **fields):
+    """Each topic is a list of (partition, batch)."""
+    topic_id = uuid.UUID(bytes=TOPIC_ID if name == "orders" else bytes(16))
+    data = [
+        {"name": name, "topic_id": topic_id, "partition_data": [{"index": at, "records": bytes(b)} for at, b in rows]}
+        for rows in topics
+    ]
+    fields = {"transactional_id": None, "acks": acks, "timeout_ms": timeout_ms, "topic_data": data} | fields
+    return bytes(framed(built(REQUESTS[0], version, **fields)))
+
+
+def plain(*indexes, value=b"v"):
+    return [(at, encode_values([value], timestamp_ms=NOW_MS)) for at in indexes]
+
+
+def random_frame(rng, node):
+    indexes = rng.sample(range(len(node.partitions)), rng.choice([1, 1, 2, 4]))
+    indexes += rng.choice([[]] * 20 + [indexes[:1], [99], [-1]])
+    rows = plain(*indexes)
+    for at, index in enumerate(indexes):
+        if index in range(len(node.partitions)) and rng.random() < 0.4:
+            rows[at] = index, random_batch(rng, node.partitions[index].log.producers)
+        if rng.random() < 0.02:
+            damage(rng, rows[at][1])
+    split = rng.choice([0, 0, 0, 1])
+    return frame(
+        *([rows[:1], rows[1:]] if split else [rows]),
+        version=rng.randint(3, 13),
+        acks=rng.choice([-1, -1, -1, 1, 1, 1, 0]),
+        name="orders" if rng.random() < 0.98 else "other",
+    )
+
+
+async def history(seed, policy, config, *, is_compiled):
+    rng, states = Random(seed), []
+    async with running(5, policy, is_compiled=is_compiled, **config) as node:
+        client = None
+        for _ in range(25):
+            if client is None or client.is_closed:
+                client = await Client.connect(node, in_flight_max=rng.choice([3, 1_000, 1_000]))
+            node.has_lease = rng.random() < 0.97
+            for _ in range(rng.randrange(3)):
+                change(rng, node)
+                await client.settle()
+            await client.send(*[random_frame(rng, node) for _ in range(rng.choice([1, 1, 4]))])
+            states.append(repr(client.state()))
+    return states
+
+
+@settings(max_examples=examples(100), deadline=None)
+@given(st.integers(0, 1 << 30), st.sampled_from([FlushPolicy.OS, FlushPolicy.GROUP]), st.just({}) | CONFIGS)
+def test_both_paths_answer_store_and_count_the_same(seed, policy, config):
+    compiled, in_python = (asyncio.run(history(seed, policy, config, is_compiled=each)) for each in (True, False))
+    for one, other in zip(compiled, in_python, strict=True):
+        assert one == other
+
+
+@pytest.mark.parametrize("version", range(3, 14))
+async def test_plain_frames_need_no_dispatch(version):
+    async with running(130) as node:
+        client = await Client.connect(node)
+        await client.send(frame(plain(*range(130)), version=version), *[frame(plain(7), version=version)] * 100)
+        assert client.rows(version) == [[(0, 2)] * 130] + [[(0, offset)] for offset in range(3, 103)]
+        assert (client.dispatched, client.received, len(client.counted)) == (0, 101, 101)
+
+
+async def test_a_stalled_partition_delays_no_earlier_response():
+    async with running(2) as node:
+        lead(node.partitions[1], replicas=(1, 2), isr=(1, 2))
+        node.produce(node.plain_rows())
+        client = await Client.connect(node)
+        await client.send(frame(plain(0)), frame(plain(0, 1), timeout_ms=50), frame(plain(0)))
+        assert client.rows() == [[(0, 3)]]
+        while not client.written:
+            await asyncio.sleep(0.01)
+        assert client.rows() == [[(0, 4), (ErrorCode.REQUEST_TIMED_OUT, -1)], [(0, 5)]]
+        assert client.dispatched == 0
+
+
+async def test_a_batch_that_commits_after_the_lease_has_ended_is_not_acknowledged():
+    async with running(1, FlushPolicy.GROUP) as node:
+        [partition], client = node.partitions, await Client.connect(node)
+        await client.send(frame(plain(0)))
+        assert client.rows() == []
+        node.has_lease = False
+        files, end = partition.files_to_sync()
+        partition.on_flushed(end, files)
+        await client.settle()
+        assert (client.rows(), client.dispatched) == ([[(ErrorCode.NOT_LEADER_OR_FOLLOWER, -1)]], 0)
+
+
+@pytest.mark.parametrize("name", [each for each in REFUSALS if each != "new epoch"])
+async def test_a_change_between_two_frames_refuses_the_second(name):
+    cause, code = REFUSALS[name]
+    async with running(1) as node:
+        client = await Client.connect(node)
+        await client.send(frame(plain(0)))
+        cause(node, node.partitions[0])
+        await client.send(frame(plain(0)))
+        assert (client.rows(), client.dispatched) == ([[(0, 2)], [(code, -1)]], 1)
+
+
+async def test_quotas_unknown_rights_and_transactions_are_left_to_the_dispatch():
+    async with running(1) as node:
+        writers = {"orders"}
+        client = await Client.connect(node, may_write=lambda context, topic: topic in writers)
+        await client.send(frame(plain(0)), frame(plain(0), version=13))
+        assert client.dispatched == 0
+        await client.send(frame(plain(0), transactional_id="billing"))
+        client.quotas.active = True
+        await client.send(frame(plain(0)))
+        client.quotas.active = False
+        writers.clear()
+        await client.send(frame(plain(0)), frame(plain(0), version=13))
+        assert client.dispatched == 4
+
+
+async def test_no_more_frames_wait_than_the_limit_allows():
+    async with running(1, FlushPolicy.GROUP) as node:
+        client = await Client.connect(node, in_flight_max=3)
+        await client.send(frame(plain(0)) * 10)
+        assert node.partitions[0].log.log_end_offset == 5
+
+
+@pytest.mark.parametrize("written_bytes", [0, 10])
+@pytest.mark.parametrize(("version", "acks"), [(3, 1), (8, -1), (12, -1), (9, 0)])
+async def test_a_failed_write_refuses_only_its_row_and_later_ones_of_its_log(version, acks, written_bytes):
+    states = []
+    for takes_frames in (True, False):
+        async with running(3) as node:
+            node.produce([row(1, encode_values([bytes(5_000)], timestamp_ms=NOW_MS))])
+            client, log = await Client.connect(node, takes_frames=takes_frames), node.partitions[1].log
+            with files_up_to(log.size_bytes + written_bytes):
+                await client.send(frame(plain(0, 1, 2), version=version, acks=acks), frame(plain(1), version=version))
+            states.append(repr(client.state()))
+            assert client.dispatched == (acks != 0) + (not takes_frames)
+            assert client.is_closed == (acks == 0)
+            code = ErrorCode.KAFKA_STORAGE_ERROR if version > 3 else ErrorCode.NOT_LEADER_OR_FOLLOWER
+            assert client.rows(version) == ([[(0, 2), (code, -1), (0, 2)], [(code, -1)]] if acks else [])
+    assert states[0] == states[1]
+
+
+async def test_no_reference_is_kept_or_lost():
+    async with running(6) as node:
+        lead(node.partitions[1], replicas=(1, 2), isr=(1, 2))
+        node.produce(node.plain_rows())
+        node.partitions[5].log.reconfigure(replace(node.partitions[5].log.config, message_max_bytes=10))
+        client = await Client.connect(node)
+        parts = [(each, each.log, each.log.producers, each.log._segments.active) for each in node.partitions]
+        counted = [TOPIC_ID, *[each for some in parts for each in some]]
+        before = [*map(sys.getrefcount, counted)]
+        for rows in (plain(0), plain(0, 1, 2, 3), plain(0, 99), plain(0, 0), plain(0, 1, 5)):
+            with memoryview(bytearray(frame(rows, acks=1))) as view:  # its end raises while a buffer is exported
+                client.connection._exchange._plain.take(view, 1 << 20, 10, 0.0)
+        assert [*map(sys.getrefcount, counted)] == before
+        assert [each.log.log_end_offset for each in node.partitions] == [5, 4, 4, 4, 3, 3]
