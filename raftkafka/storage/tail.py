@@ -8,6 +8,7 @@ within `TailMemory`; a follower that misses the tail reads the log.
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
+from collections.abc import Callable
 from itertools import accumulate
 from typing import Final
 
@@ -19,12 +20,19 @@ APPEND_OVERHEAD_BYTES: Final = 100
 
 
 class TailMemory:
-    """The bytes that the tails of a node may still take."""
+    """What the tails of a node hold together, and the bytes that they may still take."""
 
-    __slots__ = ("free_bytes",)
+    __slots__ = ("alarm", "alarm_at", "appended", "appends", "free_bytes", "size_bytes")
 
     def __init__(self, size_bytes: int = MEMORY_BYTES) -> None:
-        self.free_bytes = size_bytes
+        self.size_bytes = self.free_bytes = size_bytes
+        self.appends = 0
+        """The appends that the tails hold now."""
+        self.appended = 0
+        """The appends that they have ever taken."""
+        self.alarm_at = -1
+        self.alarm: Callable[[], None] = lambda: None
+        """Called when `appended` reaches `alarm_at`, in the middle of an append. It must only schedule work."""
 
 
 class LogTail:
@@ -51,6 +59,10 @@ class LogTail:
         memory.free_bytes = free_bytes
         self._appends.append(bytes(records))
         self._starts.append(first_offset)
+        memory.appends += 1
+        memory.appended += 1
+        if memory.appended == memory.alarm_at:
+            memory.alarm()
 
     def since(self, offset: int, max_bytes: int) -> tuple[list[bytes], int]:
         """The appends from `offset` on that fit in `max_bytes`, and their size. Empty unless one begins at `offset`."""
@@ -68,7 +80,9 @@ class LogTail:
     def drop_below(self, offset: int) -> None:
         """Forget the appends that begin below `offset`."""
         if count := bisect_left(self._starts, offset):
-            self._memory.free_bytes += sum(map(len, self._appends[:count])) + count * APPEND_OVERHEAD_BYTES
+            memory = self._memory
+            memory.appends -= count
+            memory.free_bytes += sum(map(len, self._appends[:count])) + count * APPEND_OVERHEAD_BYTES
             del self._appends[:count], self._starts[:count]
 
     def clear(self) -> None:

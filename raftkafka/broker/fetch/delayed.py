@@ -62,11 +62,20 @@ class DelayedFetch:
 
     def wait(self) -> Pending[FetchResponse]:
         """The first attempt has found too few records, or no memory."""
+        self._start_waiting()
+        self._wait()
+        return self.pending
+
+    def postpone(self) -> Pending[FetchResponse]:
+        """Leave even the first attempt to the lane `woken`."""
+        self._start_waiting()
+        self.wake()
+        return self.pending
+
+    def _start_waiting(self) -> None:
         self._fetch.session.delayed = self
         wait_s = min(self._fetch.max_wait_s, WAIT_MAX_S)
         self._timer = asyncio.get_running_loop().call_later(wait_s, self._time_is_up, wait_s)
-        self._wait()
-        return self.pending
 
     def read_deferred(self) -> Pending[FetchResponse]:
         """The attempt has found records that threads must read."""

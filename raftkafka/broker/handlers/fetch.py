@@ -21,6 +21,7 @@ from raftkafka.broker.fetch.request import FetchRequest
 from raftkafka.broker.fetch.session import FetchRow, FetchSession, Topics
 from raftkafka.broker.fetch.sessions import FetchSessions
 from raftkafka.broker.handlers.controller import NodesOnly
+from raftkafka.broker.replication.gathering import Gathering
 from raftkafka.broker.replication.progress import note_idle, note_progress
 from raftkafka.broker.requests.pending import Pending
 from raftkafka.broker.requests.services import Routes, Services
@@ -36,6 +37,7 @@ from raftkafka.model.settings.values import ReplicaSelector, Settings
 from raftkafka.model.slices import sliced
 from raftkafka.ports.probe import NullProbe, Probe
 from raftkafka.replica.fetch_session import FINAL_EPOCH, NO_SESSION
+from raftkafka.storage.tail import TailMemory
 
 BY_ID_FROM: Final = 13
 """The first version of Kafka's Fetch that has topic ids instead of names."""
@@ -49,6 +51,7 @@ class FetchHandler:
         *,
         reader: FetchReader,
         sessions: FetchSessions,
+        tails: TailMemory,
         memory_max_bytes: int = Settings().fetch_memory_max_bytes,
         probe: Probe | None = None,
         paces: bool = True,
@@ -61,7 +64,9 @@ class FetchHandler:
         self._probe.watch_fetch_memory(self.memory.statistics)
         self._now = asyncio.get_running_loop().time
         # Followers do not queue behind consumers, nor consumers that keep up behind those that read a backlog.
-        self._followers, self._woken, self._granted = Lane(in_reserved_slices), Lane(in_slices), Lane(in_slices)
+        self._followers = Gathering(in_reserved_slices, tails)
+        self._woken, self._granted = Lane(in_slices), Lane(in_slices)
+        self._tails = tails
         self._nodes = NodesOnly()
         reader.store.subscribe(self._on_change)
 
@@ -86,16 +91,22 @@ class FetchHandler:
             # As in Kafka, a session ends with its last partition, and the request is served without one.
             self._sessions.close(session)
             return self(context, replace(request, session_id=NO_SESSION, session_epoch=FINAL_EPOCH, forgotten=()))
-        if request.replica_id != NO_NODE:
-            note_progress(self.reader.replicas, session, request)
+        gathers = request.replica_id != NO_NODE and self._note_progress(session, request)
         if not whole and (idle := session.rounds.due(session.rows.values(), now)):
             _look_at(idle, session, request)
         fetch = FetchRequest(self.reader, context, request, session, self.memory.reservation(context))
         try:
-            return self._begin(fetch, now)
+            return self._delayed_for_follower(fetch).postpone() if gathers else self._begin(fetch, now)
         except BaseException:
             fetch.abandon()
             raise
+
+    def _note_progress(self, session: FetchSession, request: Fetch) -> bool:
+        """Record how far a follower is. Return whether its response should wait for further appends."""
+        uncommitted = self._tails.appends
+        keeps_up = note_progress(self.reader.replicas, session, request)
+        may_wait = keeps_up and request.session_epoch > 0 and request.max_wait_ms > 0 and not session.hurries
+        return may_wait and self._followers.delays(request.replica_id, uncommitted)
 
     def _begin(self, fetch: FetchRequest, asked_at: float) -> FetchResponse | Pending[FetchResponse]:
         context = fetch.context
@@ -107,17 +118,23 @@ class FetchHandler:
             response = fetch.answer()
             if is_paced:
                 self._pace(asked_at, fetch)
+            elif fetch.session.is_follower:
+                self._note_answer(fetch)
             return response
         if waits and not fetch.lacks_memory:
             context.pace, is_paced = None, False
-        is_follower = fetch.session.is_follower
-        delayed = DelayedFetch(
-            fetch,
-            woken=self._followers if is_follower else self._woken,
-            granted=self._followers if is_follower else self._granted,
-            on_answer=partial(self._pace, asked_at) if is_paced else None,
-        )
+        if fetch.session.is_follower:
+            delayed = self._delayed_for_follower(fetch)
+        else:
+            on_answer = partial(self._pace, asked_at) if is_paced else None
+            delayed = DelayedFetch(fetch, woken=self._woken, granted=self._granted, on_answer=on_answer)
         return delayed.wait() if waits or fetch.lacks_memory else delayed.read_deferred()
+
+    def _delayed_for_follower(self, fetch: FetchRequest) -> DelayedFetch:
+        return DelayedFetch(fetch, woken=self._followers, granted=self._followers, on_answer=self._note_answer)
+
+    def _note_answer(self, fetch: FetchRequest) -> None:
+        self._followers.note_answer(fetch.session.replica_id)
 
     def _on_change(self, image: Image, changes: Changes) -> None:
         topics = bool(changes.topics_created or changes.topics_deleted)
@@ -180,6 +197,7 @@ def routes(services: Services) -> Routes:
     handler = FetchHandler(
         reader=reader,
         sessions=sessions,
+        tails=services.log_dirs.tail_memory,
         memory_max_bytes=settings.fetch_memory_max_bytes,
         probe=services.probe,
         paces=settings.network.fetch_pacing,

@@ -91,7 +91,7 @@ class LogDirs:
         self._on_all_failed = on_all_failed
         self._dirs: list[OpenLogDir] = []
         self._open_segments = OpenSegments(settings.log.open_segments_max)
-        self._tail_memory = TailMemory()
+        self.tail_memory = TailMemory()
         self._dir_of: dict[TopicIdPartition, OpenLogDir] = {}
         self.found = FoundLogs(node_id=settings.node_id, dirs=self._dirs, dir_of=self._dir_of, new_id=new_id)
         self._broker_epoch = NO_BROKER_EPOCH
@@ -256,7 +256,7 @@ class LogDirs:
             went_offline=self._went_offline,
             device_failed=self.device_failed,
             space=opened.space,
-            tail_memory=self._tail_memory,
+            tail_memory=self.tail_memory,
         )
         opened.partitions[key] = partition
         opened.drop_offsets([name])

@@ -14,13 +14,15 @@ from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.slices import sliced_rows
 
 
-def note_progress(replicas: ReplicaTable, session: FetchSession, request: Fetch) -> None:
-    """Record the positions that a follower's request lists."""
-    rows = session.rows
+def note_progress(replicas: ReplicaTable, session: FetchSession, request: Fetch) -> bool:
+    """Record the positions that a follower's request lists. Return whether it has all that is committed there."""
+    rows, keeps_up = session.rows, True
     for wanted in sliced_rows(request.partitions):
         row = rows.get((wanted.topic_id, wanted.partition))
         if row is not None and (partition := replicas.get(row.key)) is not None:
             _note(row, partition, request)
+            keeps_up = keeps_up and wanted.fetch_offset >= partition.high_watermark
+    return keeps_up
 
 
 def note_idle(row: FetchRow, partition: Partition, request: Fetch) -> None:

@@ -325,7 +325,8 @@ class World:
             replicas=self.replicas, store=self.store, clock=self.clock, has_lease=lambda: self.lease
         )
         self.sessions = FetchSessions(slots=settings.fetch_session_slots, random=Random(2))
-        self.fetch = FetchHandler(reader=FetchReader(replicas=self.replicas, store=self.store), sessions=self.sessions)
+        reader = FetchReader(replicas=self.replicas, store=self.store)
+        self.fetch = FetchHandler(reader=reader, sessions=self.sessions, tails=self.logs.tail_memory)
 
     def open_log_dirs(self) -> LogDirs:
         if self.live.file is not self.settings:

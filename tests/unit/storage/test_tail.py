@@ -33,7 +33,7 @@ def test_it_returns_whole_consecutive_appends_within_the_limits(steps, max_bytes
             assert size <= max_bytes
             assert not size or {offset, offset + size} <= {*starts, len(log)}
     tail.clear()
-    assert memory.free_bytes == MEMORY_BYTES
+    assert (memory.free_bytes, memory.appends) == (MEMORY_BYTES, 0)
 
 
 def test_it_never_spans_an_append_that_it_has_not_seen():

@@ -55,7 +55,7 @@ async def test_new_appends_are_served_without_a_read(world, orders, follower, re
         b"",
     ]
     assert [each.high_watermark for each in (first, rest, watermark)] == [0, 1, 3]
-    assert world.logs._tail_memory.free_bytes == MEMORY_BYTES
+    assert world.logs.tail_memory.free_bytes == MEMORY_BYTES
 
 
 async def test_the_limit_of_a_partition_holds_and_a_first_batch_may_exceed_it(world, orders, follower):
@@ -69,7 +69,7 @@ async def test_the_limit_of_a_partition_holds_and_a_first_batch_may_exceed_it(wo
 
 async def test_without_memory_the_follower_reads_the_log(world, orders, follower, reads):
     world.send(orders, acks=1)
-    world.logs._tail_memory.free_bytes = 0
+    world.logs.tail_memory.free_bytes = 0
     world.send(orders, acks=1)
     world.send(orders, acks=1)
     (entry,) = follower.ask().partitions
@@ -92,7 +92,7 @@ async def test_a_follower_that_diverges_is_not_served_from_the_tail(world, order
 @pytest.mark.parametrize("how", ["another leader", "offline", "deleted"])
 async def test_the_tail_ends_with_the_leadership(world, orders, follower, how):
     world.send(orders, acks=1)
-    assert world.logs._tail_memory.free_bytes < MEMORY_BYTES
+    assert world.logs.tail_memory.free_bytes < MEMORY_BYTES
     if how == "another leader":
         world.set_leader(orders.topic_partition, 2)
     elif how == "offline":
@@ -102,4 +102,4 @@ async def test_the_tail_ends_with_the_leadership(world, orders, follower, how):
     await asyncio.sleep(0.1)
     (entry,) = follower.ask().partitions
     assert (entry.error_code is not ErrorCode.NONE, len(entry.records)) == (True, 0)
-    assert (orders.log.tail, world.logs._tail_memory.free_bytes) == (None, MEMORY_BYTES)
+    assert (orders.log.tail, world.logs.tail_memory.free_bytes) == (None, MEMORY_BYTES)
