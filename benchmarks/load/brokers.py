@@ -18,6 +18,12 @@ from tests.conformance.apache_kafka import MISSING, ApacheKafka
 
 _DELETES_AT_ONCE: Final = {"log.segment.delete.delay.ms": "0"}
 """Kafka would keep the files of a finished workload for a minute, and write them to disk during the next one."""
+_PATIENT: Final = {
+    "broker.session.timeout.ms": "120000",
+    "controller.quorum.fetch.timeout.ms": "60000",
+    "replica.lag.time.max.ms": "120000",
+}
+"""Several JVMs starve each other while they compile. A leader that moved then would fail the run."""
 _IDLE_CORES: Final = 0.25
 _IDLE_STEP_S: Final = 0.1
 _IDLE_STEPS_MAX: Final = 30
@@ -79,6 +85,7 @@ def apache_kafka(count: int, directory: Path, settings: Mapping[str, str]) -> It
     shared = {
         **stores,
         **_DELETES_AT_ONCE,
+        **(_PATIENT if count > 1 else {}),
         "ssl.keystore.type": "PEM",
         "ssl.truststore.type": "PEM",
         "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
