@@ -64,6 +64,7 @@ COMPILED: Final = (
     "raftkafka/adapters/_workers.",
     "raftkafka/adapters/_sender.",
     "raftkafka/adapters/_receiver.",
+    "raftkafka/adapters/_tls.",
 )
 EPOCH: Final = 1577836800
 """The timestamp of all files: the start of 2020, which every zip tool accepts."""

@@ -8,12 +8,13 @@
 #include <Python.h>
 
 #include "_job_capsule.h"
-#include "_own_socket.h"
+#include "_job_socket.h"
 #include "_receiving.h"
 
 typedef struct {
     Receiving receiving;
     Py_buffer view;
+    PyObject *cipher;
     pid_t process;
 } Owned;
 
@@ -22,24 +23,23 @@ static void release(Job *job)
     if (job->descriptor >= 0)
         close(job->descriptor);
     PyBuffer_Release(&((Owned *)job)->view);
+    Py_XDECREF(((Owned *)job)->cipher);
 }
 
 static PyObject *prepare(PyObject *Py_UNUSED(module), PyObject *arguments)
 {
-    int socket;
     Py_ssize_t needed;
-    PyObject *capsule;
+    PyObject *socket, *capsule;
     Owned *owned = new_job(sizeof *owned, receive_run, release, &capsule);
     if (owned == NULL)
         return NULL;
-    if (PyArg_ParseTuple(arguments, "iw*n", &socket, &owned->view, &needed)) {
+    if (PyArg_ParseTuple(arguments, "Ow*n", &socket, &owned->view, &needed)) {
         owned->process = getpid();
-        owned->receiving = (Receiving){owned->receiving.job, owned->view.buf, owned->view.len, needed, 0};
+        Receiving *receiving = &owned->receiving;
+        *receiving = (Receiving){receiving->job, owned->view.buf, owned->view.len, needed, 0, NULL};
         if (needed < 1 || needed > owned->view.len)
             PyErr_SetString(PyExc_ValueError, "the needed bytes do not fit into the buffer");
-        else if ((owned->receiving.job.descriptor = own_socket(socket, own_sockets_end())) < 0)
-            PyErr_SetFromErrno(PyExc_OSError);
-        else
+        else if ((receiving->job.descriptor = job_socket(socket, own_sockets_end(), &receiving->cipher, &owned->cipher)) >= 0)
             return capsule;
     }
     Py_DECREF(capsule);

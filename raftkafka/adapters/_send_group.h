@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "_cipher.h"
 #include "_workers.h"
 
 #define GROUP_MAX 64
@@ -18,6 +19,7 @@ typedef struct {
     int socket; /* a descriptor of its own, or -1 */
     const char *unsent;
     ssize_t size;
+    Cipher *cipher; /* or NULL */
 } Message;
 
 typedef struct {
@@ -40,7 +42,10 @@ static JobState group_run(Job *job, uint8_t *scratch)
 
     (void)scratch;
     for (Message *message = group->messages; message < group->messages + group->count; message++) {
-        ssize_t count = send(message->socket, message->unsent, (size_t)message->size, MSG_NOSIGNAL | MSG_DONTWAIT);
+        struct iovec vector = {(void *)message->unsent, (size_t)message->size};
+        ssize_t count = message->cipher != NULL
+                            ? message->cipher->send(message->cipher, message->socket, &vector, 1, 0)
+                            : send(message->socket, vector.iov_base, vector.iov_len, MSG_NOSIGNAL | MSG_DONTWAIT);
         if (count > 0) {
             message->unsent += count;
             message->size -= count;

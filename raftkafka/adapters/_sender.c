@@ -9,13 +9,14 @@
 #include <Python.h>
 
 #include "_job_capsule.h"
-#include "_own_socket.h"
+#include "_job_socket.h"
 #include "_send_group.h"
 #include "_sending.h"
 
 typedef struct {
     Sending sending;
     PyObject *owners; /* a tuple of the buffers and regions */
+    PyObject *cipher;
     Py_buffer *views; /* one for a buffer, two for a region */
     size_t views_count;
     pid_t process;
@@ -29,6 +30,7 @@ static void release(Job *job)
     while (owned->views_count)
         PyBuffer_Release(&owned->views[--owned->views_count]);
     Py_XDECREF(owned->owners);
+    Py_XDECREF(owned->cipher);
     PyMem_Free(owned->views);
     PyMem_Free(owned->sending.parts);
 }
@@ -106,10 +108,9 @@ static int read_parts(Owned *owned)
 
 static PyObject *prepare(PyObject *Py_UNUSED(module), PyObject *arguments)
 {
-    int socket;
-    PyObject *parts, *capsule;
+    PyObject *socket, *parts, *capsule;
     double trusted_s;
-    if (!PyArg_ParseTuple(arguments, "iOd", &socket, &parts, &trusted_s))
+    if (!PyArg_ParseTuple(arguments, "OOd", &socket, &parts, &trusted_s))
         return NULL;
     Owned *owned = new_job(sizeof *owned, send_run, release, &capsule);
     if (owned == NULL)
@@ -117,9 +118,8 @@ static PyObject *prepare(PyObject *Py_UNUSED(module), PyObject *arguments)
     owned->process = getpid();
     owned->sending.trusted_s = trusted_s;
     owned->sending.report_at = send_now() + SEND_REPORT_S;
-    if ((owned->sending.job.descriptor = own_socket(socket, own_sockets_end())) < 0)
-        PyErr_SetFromErrno(PyExc_OSError);
-    else if ((owned->owners = PySequence_Tuple(parts)) != NULL && read_parts(owned) == 0)
+    owned->sending.job.descriptor = job_socket(socket, own_sockets_end(), &owned->sending.cipher, &owned->cipher);
+    if (owned->sending.job.descriptor >= 0 && (owned->owners = PySequence_Tuple(parts)) != NULL && read_parts(owned) == 0)
         return capsule;
     Py_DECREF(capsule);
     return NULL;
@@ -148,6 +148,7 @@ static PyObject *interrupt(PyObject *Py_UNUSED(module), PyObject *capsule)
 typedef struct {
     Group group;
     PyObject *owners[GROUP_MAX]; /* bytes */
+    PyObject *ciphers[GROUP_MAX];
     rlim_t sockets_end;
 } OwnedGroup;
 
@@ -157,6 +158,7 @@ static void release_group(Job *job)
     for (int at = 0; at < owned->group.count; at++) {
         group_close(&owned->group.messages[at]);
         Py_DECREF(owned->owners[at]);
+        Py_XDECREF(owned->ciphers[at]);
     }
 }
 
@@ -182,17 +184,18 @@ static OwnedGroup *group_of(PyObject *capsule)
 
 static PyObject *add(PyObject *Py_UNUSED(module), PyObject *arguments)
 {
-    PyObject *capsule, *content;
-    int socket;
+    PyObject *capsule, *socket, *content;
+    Cipher *cipher;
     OwnedGroup *owned;
-    if (!PyArg_ParseTuple(arguments, "OiS", &capsule, &socket, &content) || (owned = group_of(capsule)) == NULL)
+    if (!PyArg_ParseTuple(arguments, "OOS", &capsule, &socket, &content) || (owned = group_of(capsule)) == NULL)
         return NULL;
     if (owned->group.count == GROUP_MAX)
         return PyErr_Format(PyExc_ValueError, "the group is full");
-    if ((socket = own_socket(socket, owned->sockets_end)) < 0)
-        return PyErr_SetFromErrno(PyExc_OSError);
+    int own = job_socket(socket, owned->sockets_end, &cipher, &owned->ciphers[owned->group.count]);
+    if (own < 0)
+        return NULL;
     owned->owners[owned->group.count] = Py_NewRef(content);
-    owned->group.messages[owned->group.count++] = (Message){socket, PyBytes_AsString(content), PyBytes_Size(content)};
+    owned->group.messages[owned->group.count++] = (Message){own, PyBytes_AsString(content), PyBytes_Size(content), cipher};
     Py_RETURN_NONE;
 }
 

@@ -17,10 +17,12 @@
 #include <time.h>
 
 #include "../storage/_runs.h"
+#include "_cipher.h"
 #include "_workers.h"
 
 #define SEND_STEP_BYTES (2 << 20) /* after this much, other jobs get the thread */
 #define SEND_BUFFERS_MAX 256      /* in one system call */
+#define SEND_PIECE_BYTES (64 << 10) /* of a region, read at once to be encrypted */
 #define SEND_REPORT_S 0.25        /* a job that has sent a part ends after this time, to report its progress */
 
 enum { SEND_TRUNCATED = -1, SEND_DAMAGED = -2 }; /* in `job.error`, besides an errno of the socket */
@@ -46,6 +48,7 @@ typedef struct {
     int64_t unsent;
     double trusted_s, report_at;
     int corks, is_corked;
+    Cipher *cipher; /* or NULL */
 } Sending;
 
 static inline double send_now(void)
@@ -65,7 +68,7 @@ static inline void send_set_cork(Sending *sending, int is_corked)
     sending->is_corked = is_corked;
 }
 
-/* Both functions return what the system call returns, and set `wanted` to what they have asked for. */
+/* These functions return what the system call returns, and set `wanted` to what they have asked for. */
 static inline ssize_t send_buffers(Sending *sending, int64_t *wanted)
 {
     struct iovec vectors[SEND_BUFFERS_MAX];
@@ -82,8 +85,25 @@ static inline ssize_t send_buffers(Sending *sending, int64_t *wanted)
         if (!is_whole)
             break;
     }
+    if (sending->cipher != NULL)
+        return sending->cipher->send(sending->cipher, sending->job.descriptor, vectors, count, *wanted < sending->unsent);
     struct msghdr message = {.msg_iov = vectors, .msg_iovlen = count};
     return sendmsg(sending->job.descriptor, &message, MSG_NOSIGNAL | (*wanted < sending->unsent ? MSG_MORE : 0));
+}
+
+static inline ssize_t send_encrypted(Sending *sending, int64_t *wanted, uint8_t *scratch)
+{
+    const Part *region = &sending->parts[sending->at];
+    int64_t size = region->size - sending->at_byte < SEND_PIECE_BYTES ? region->size - sending->at_byte : SEND_PIECE_BYTES;
+
+    if ((*wanted = pread(region->file, scratch, (size_t)size, (off_t)(region->position + sending->at_byte))) < 0)
+        return -1;
+    if (*wanted == 0 || send_is_truncated(region)) {
+        errno = SEND_TRUNCATED;
+        return -1;
+    }
+    struct iovec piece = {scratch, (size_t)*wanted};
+    return sending->cipher->send(sending->cipher, sending->job.descriptor, &piece, 1, *wanted < sending->unsent);
 }
 
 static inline ssize_t send_region(Sending *sending, int64_t *wanted, uint8_t *scratch)
@@ -99,6 +119,8 @@ static inline ssize_t send_region(Sending *sending, int64_t *wanted, uint8_t *sc
         errno = send_is_truncated(region) ? SEND_TRUNCATED : SEND_DAMAGED;
         return -1;
     }
+    if (sending->cipher != NULL)
+        return send_encrypted(sending, wanted, scratch);
     off_t position = (off_t)(region->position + sending->at_byte);
     *wanted = region->size - sending->at_byte < SEND_STEP_BYTES ? region->size - sending->at_byte : SEND_STEP_BYTES;
     ssize_t count = sendfile(sending->job.descriptor, region->file, &position, (size_t)*wanted);

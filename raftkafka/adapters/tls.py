@@ -18,6 +18,7 @@ from typing import Final
 
 from cryptography import x509
 
+from raftkafka.adapters import tls_stream
 from raftkafka.adapters.tls_server import TlsServer, bound_sockets
 from raftkafka.client.connection import openssl
 from raftkafka.client.connection.stores import anchors_of, keys_of
@@ -120,6 +121,10 @@ class ListenerTls:
             refused=refused,
             delay_s=delay_s,
         )
+
+    @property
+    def suits_workers(self) -> bool:
+        return tls_stream.IS_COMPILED
 
     def server_context(self) -> ssl.SSLContext:
         self._renew()

@@ -18,9 +18,8 @@ from contextlib import suppress
 from time import time
 from typing import Final
 
-from raftkafka.adapters.tls_stream import TlsStream
-from raftkafka.adapters.tls_threads import TlsThreads
-from raftkafka.adapters.tls_transport import TlsTransport
+from raftkafka.adapters.tls_stream import PIECE_BYTES, TlsStream, open_stream
+from raftkafka.adapters.tls_transport import AcceptedSocket, TlsTransport
 
 _log = logging.getLogger("raftkafka.network")
 
@@ -95,7 +94,7 @@ class TlsServer:
         self._places = asyncio.Semaphore(HANDSHAKES_MAX)
         self._places_of: dict[str, asyncio.Semaphore] = {}
         self._starts = asyncio.Semaphore(STARTS_MAX)
-        self._threads = TlsThreads()
+        self._shared = memoryview(bytearray(PIECE_BYTES))
         for each in sockets:
             self._loop.add_reader(each, self._accept, each)
 
@@ -117,6 +116,7 @@ class TlsServer:
                     address, f"{self._addresses[address]} connections from this address wait for a TLS handshake"
                 )
                 continue
+            connection = AcceptedSocket(connection)
             connection.setblocking(False)
             self._addresses[address] += 1
             if address not in self._places_of:
@@ -129,7 +129,7 @@ class TlsServer:
         if listening.fileno() >= 0:
             self._loop.add_reader(listening, self._accept, listening)
 
-    async def _admit(self, connection: socket.socket, peer: tuple[object, ...]) -> None:
+    async def _admit(self, connection: AcceptedSocket, peer: tuple[object, ...]) -> None:
         address = str(peer[0])
         try:
             # On macOS this fails if the client has already reset the connection.
@@ -148,9 +148,9 @@ class TlsServer:
                 await self._starts.acquire()
                 self._loop.call_soon(self._starts.release)
                 limit.reschedule(self._loop.time() + self._timeout_s)
-                stream = TlsStream(connection, self._context(), self._threads.landing)
-                await self._shake_hands(stream)
-                transport = TlsTransport(stream, self._threads, peer)
+                stream = open_stream(connection, self._context())
+                await self._shake_hands(connection, stream)
+                transport = TlsTransport(connection, stream, self._shared, peer)
         except (OSError, TimeoutError) as error:
             connection.close()
             self._refused(address, why_failed(error))
@@ -164,27 +164,30 @@ class TlsServer:
             if not self._addresses[address]:
                 del self._addresses[address], self._places_of[address]
 
-    async def _shake_hands(self, stream: TlsStream) -> None:
+    async def _shake_hands(self, connection: socket.socket, stream: TlsStream) -> None:
         while True:
             try:
-                is_done = stream.shake_hands()
+                stream.shake_hands()
+                is_done = True
+            except ssl.SSLWantReadError:
+                is_done = False
             except ssl.SSLError:
                 with suppress(OSError):
                     stream.flush()  # the alert tells the client why
                 raise
             while not stream.flush():
-                await self._ready(stream.socket, to_write=True)
+                await self._ready(connection, to_write=True)
             if is_done:
                 return
-            await self._ready(stream.socket)
+            await self._ready(connection)
 
     async def _ready(self, connection: socket.socket, *, to_write: bool = False) -> None:
-        loop, ready = self._loop, asyncio.Event()
-        (loop.add_writer if to_write else loop.add_reader)(connection.fileno(), ready.set)
+        loop, ready, descriptor = self._loop, asyncio.Event(), int(connection.fileno())
+        (loop.add_writer if to_write else loop.add_reader)(descriptor, ready.set)
         try:
             await ready.wait()
         finally:
-            (loop.remove_writer if to_write else loop.remove_reader)(connection.fileno())
+            (loop.remove_writer if to_write else loop.remove_reader)(descriptor)
 
     def _start(self, transport: TlsTransport, address: str) -> None:
         """The protocol is created only now. Until then, the client has no buffer and is unknown to the listener."""

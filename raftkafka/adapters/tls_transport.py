@@ -1,48 +1,72 @@
-"""The asyncio transport of an accepted TLS connection. Large writes are encrypted and sent in threads (ADR 42).
+"""The asyncio transport of an accepted TLS connection. Layer 4.
 
-Layer 4. Invariants: while a thread has the stream, the event loop only adds to its queue, and does not close it. Bytes
-leave in the order of the writes. A view that is passed to `write` must not change until it is sent.
+It reads and writes on the event loop. As without TLS, a protocol may give the socket's descriptor to the workers for a
+while (ADR 42). Invariants: bytes leave in the order of the writes. A view that is passed to `write` must not change until
+it is sent.
 """
 
 from __future__ import annotations
 
 import asyncio
 import socket
+from collections import deque
 from collections.abc import Callable, Iterable
 from typing import Any, Final
 
 from raftkafka.adapters.tls_stream import Buffer, TlsStream
-from raftkafka.adapters.tls_threads import PIECE_MIN_BYTES, TlsThreads
-from raftkafka.ports.sender import AddToGroup
 
-ON_LOOP_BYTES: Final = 2 * PIECE_MIN_BYTES
-"""Up to this size, sending takes the event loop no longer than handing the work to a thread."""
-OWED_MAX_BYTES: Final = 64 << 10
-"""A peer that provokes alerts without reading them is cut off."""
+STEP_BYTES: Final = 256 << 10
+"""The loop encrypts no more than this for a connection before it serves others."""
+HIGH_BYTES: Final = 64 << 10
 CLOSE_TIMEOUT_S: Final = 30.0
 
 
+class EncryptedSocket(int):
+    """The descriptor of a socket with TLS. A job that gets it moves bytes only through `cipher` (`_job_socket.h`)."""
+
+    cipher: object
+
+
+class AcceptedSocket(socket.socket):
+    """It takes over a socket with TLS. Its descriptor carries the cipher, so the caller of a job cannot leave that out."""
+
+    __slots__ = ("cipher",)
+
+    def __init__(self, accepted: socket.socket) -> None:
+        super().__init__(accepted.family, accepted.type, accepted.proto, accepted.detach())
+        self.cipher: object = None
+
+    def fileno(self) -> EncryptedSocket:
+        descriptor = EncryptedSocket(super().fileno())
+        descriptor.cipher = self.cipher
+        return descriptor
+
+
 class TlsTransport(asyncio.Transport):
-    """It takes over `stream` after the handshake. Writing resumes only when everything is sent."""
+    """It takes over `connection` and `stream` after the handshake. Writing resumes only when everything is sent.
+
+    `shared` is a buffer for protocols without one of their own, which the transports of one loop may share.
+    """
 
     __slots__ = (
-        "_add_to_group", "_closing", "_error", "_fd", "_has_said_goodbye", "_high_bytes", "_is_buffered", "_is_due",
-        "_is_ended", "_is_lent", "_is_paused", "_is_waiting", "_is_watching", "_is_writing_paused", "_loop",
-        "_protocol", "_stream", "_threads",
+        "_closing", "_error", "_fd", "_has_said_goodbye", "_high_bytes", "_is_buffered", "_is_due", "_is_ended",
+        "_is_paused", "_is_waiting", "_is_watching", "_is_writing_paused", "_loop", "_protocol", "_queue", "_shared",
+        "_socket", "_stream", "_unsent_bytes",
     )  # fmt: skip
 
-    def __init__(self, stream: TlsStream, threads: TlsThreads, peer: object) -> None:
-        own = stream.socket
-        extra = {"socket": own, "sockname": own.getsockname(), "peername": peer}
+    def __init__(self, connection: AcceptedSocket, stream: TlsStream, shared: memoryview, peer: object) -> None:
+        extra = {"socket": connection, "sockname": connection.getsockname(), "peername": peer}
         super().__init__({**extra, "ssl_object": stream.tls, "sslcontext": stream.tls.context})
-        self._stream, self._threads, self._fd = stream, threads, own.fileno()
+        connection.cipher = stream.cipher
+        self._socket, self._fd = connection, int(connection.fileno())
+        self._stream, self._shared = stream, shared
         self._loop = asyncio.get_running_loop()
         self.set_protocol(asyncio.Protocol())
-        self._high_bytes = PIECE_MIN_BYTES
-        self._is_lent = False  # a thread has the stream
+        self._queue: deque[Buffer] = deque()
+        self._unsent_bytes = 0
+        self._high_bytes = HIGH_BYTES
         self._is_watching = False  # the loop watches whether the socket is readable
-        self._is_waiting = False  # for the socket to become writable, or for a group to send the last write
-        self._add_to_group: AddToGroup | None = None
+        self._is_waiting = False  # for the socket to become writable, as it is whenever the queue has bytes
         self._is_paused = self._is_writing_paused = self._has_said_goodbye = self._is_ended = False
         self._is_due = False  # `_on_leftover` is scheduled
         self._closing: asyncio.TimerHandle | None = None
@@ -78,7 +102,7 @@ class TlsTransport(asyncio.Transport):
             self._watch()
 
     def _watch(self) -> None:
-        if self._is_ended or self._is_lent or self._is_paused:
+        if self._is_ended or self._is_paused:
             return
         if not self._is_watching:
             self._is_watching = True
@@ -94,16 +118,14 @@ class TlsTransport(asyncio.Transport):
 
     def _on_readable(self) -> None:
         stream = self._stream
-        if self._is_paused or self._is_lent or self._closing is not None:
+        if self._is_paused or self._closing is not None:
             self._read_nothing()
             return
         try:
-            buffer = self._protocol.get_buffer(-1) if self._is_buffered else self._threads.plain
+            buffer = self._protocol.get_buffer(-1) if self._is_buffered else self._shared
             if not buffer:
                 raise RuntimeError("get_buffer() returned an empty buffer")
             count = stream.receive(buffer)
-            if stream.owed_bytes:
-                self._answer_peer()
             if count and self._is_buffered:
                 self._protocol.buffer_updated(count)
             elif count:
@@ -115,12 +137,6 @@ class TlsTransport(asyncio.Transport):
         except Exception as error:  # noqa: BLE001 - it ends only this connection
             self._fail(error)
 
-    def _answer_peer(self) -> None:
-        if self._stream.owed_bytes > OWED_MAX_BYTES:
-            raise ConnectionAbortedError("the peer does not read the answers to its TLS messages")
-        if not self._is_waiting and not self._stream.flush():
-            self._wait()
-
     def _on_eof(self) -> None:
         """A connection does not stay half open, whatever the protocol returns."""
         if not self.is_closing():
@@ -131,91 +147,88 @@ class TlsTransport(asyncio.Transport):
         if not self._has_said_goodbye:
             self._is_watching = False
             self._loop.remove_reader(self._fd)
-        elif not self._guarded(self._stream.discard):
+        elif not self._guarded(self._discard):
             self._end(None)
+
+    def _discard(self) -> bool:
+        """Read without decrypting. Return False if the peer has closed."""
+        try:
+            return self._socket.recv_into(self._shared) > 0
+        except BlockingIOError:
+            return True
 
     # Writing
 
     def set_write_buffer_limits(self, high: int | None = None, low: int | None = None) -> None:
-        self._high_bytes = PIECE_MIN_BYTES if high is None else high
+        self._high_bytes = HIGH_BYTES if high is None else high
+        self._limit()
 
     def get_write_buffer_limits(self) -> tuple[int, int]:
         return 0, self._high_bytes
 
     def get_write_buffer_size(self) -> int:
-        return self._stream.unsent_bytes
+        return self._unsent_bytes
 
     def can_write_eof(self) -> bool:
         return False
 
     def write(self, data: Buffer) -> None:
-        if self._is_lent or self._is_waiting or not 0 < len(data) <= PIECE_MIN_BYTES or self._closing or self._is_ended:
+        if self._is_waiting or len(data) > STEP_BYTES or self._closing or self._is_ended:
             self.writelines((data,))
             return
         try:
-            sealed = self._stream.seal(data)
-            if self._add_to_group is not None and self._add_to_group(self, self._fd, sealed):
-                self._is_waiting = True
-            elif not self._stream.offer(sealed):
-                self._wait()
-                self._limit()
+            count = self._stream.send(data)
         except OSError as error:
             self._end(error)
-
-    def join_groups(self, add: AddToGroup) -> None:
-        self._add_to_group = add
-
-    def on_group_sent(self, rest: bytes) -> None:
-        stream, self._is_waiting = self._stream, False
-        if not self._is_ended and (rest or stream.unsent_bytes or stream.owed_bytes or self._closing is not None):
-            stream.keep(rest)
-            self._guarded(self._send)
-            self._limit()
+            return
+        if count < len(data):
+            self._wait()
+            self.writelines((data[count:],))
 
     def writelines(self, list_of_data: Iterable[Buffer]) -> None:
         if self.is_closing():
             return
         for each in list_of_data:
-            self._stream.queue(each)
-        if not self._is_lent and not self._is_waiting:
+            self._unsent_bytes += len(each)
+            self._queue.append(bytes(each) if type(each) is bytearray else each)
+        if not self._is_waiting:
             self._guarded(self._send)
         self._limit()
+        if 0 < self._unsent_bytes <= HIGH_BYTES and not self._is_writing_paused:
+            self._queue = deque([b"".join(self._queue)])  # a view keeps its whole buffer alive
 
     def _limit(self) -> None:
-        if self._is_writing_paused or not (unsent := self._stream.unsent_bytes) or self._is_ended:
-            return
-        if unsent > self._high_bytes:
+        if self._unsent_bytes > self._high_bytes and not self._is_writing_paused and not self._is_ended:
             self._is_writing_paused = True
             self._protocol.pause_writing()
-        elif unsent <= PIECE_MIN_BYTES and not self._is_lent:
-            self._stream.copy_queue()
 
     def _send(self) -> None:
-        stream = self._stream
-        if stream.unsent_bytes <= ON_LOOP_BYTES:
-            self._after_send(stream.send(PIECE_MIN_BYTES, ON_LOOP_BYTES // PIECE_MIN_BYTES))
-        else:
-            self._threads.send(stream).add_done_callback(self._on_returned)
-            self._is_lent = True
-
-    def _on_returned(self, sending: asyncio.Future[bool]) -> None:
-        if isinstance(error := sending.exception(), Exception):
-            self._fail(error)
-        self._is_lent = False
-        if self._is_ended:
-            self._release()
-            return
-        self._guarded(self._after_send, sending.result())
-        self._watch()
-
-    def _after_send(self, has_room: bool) -> None:
-        if not has_room or self._stream.unsent_bytes:
-            self._wait()  # if the socket has room, this only lets the loop read before the next job
+        step = self._take_step()
+        count = self._stream.send(step)
+        self._unsent_bytes -= count
+        if count < len(step):
+            self._queue.appendleft(memoryview(step)[count:])
+        if self._unsent_bytes:
+            self._wait()  # if the socket has room, this only lets the loop serve others
         elif self._closing is not None:
             self._finish_closing()
         elif self._is_writing_paused:
             self._is_writing_paused = False
             self._protocol.resume_writing()
+
+    def _take_step(self) -> Buffer:
+        """Buffers are joined, because the copy costs less than a record and a system call for each."""
+        queue, left = self._queue, STEP_BYTES
+        parts: list[Buffer] = []
+        while queue and left:
+            part = queue.popleft()
+            if len(part) > left:
+                view = memoryview(part)
+                queue.appendleft(view[left:])
+                part = view[:left]
+            left -= len(part)
+            parts.append(part)
+        return parts[0] if len(parts) == 1 else b"".join(parts)
 
     def _wait(self) -> None:
         self._is_waiting = True
@@ -236,27 +249,28 @@ class TlsTransport(asyncio.Transport):
         if not self.is_closing():
             late = TimeoutError("the TLS connection did not close in time")
             self._closing = self._loop.call_later(CLOSE_TIMEOUT_S, self._end, late)
-            if not self._is_lent and not self._is_waiting:
+            if not self._is_waiting:
                 self._guarded(self._send)
 
     def _finish_closing(self) -> None:
         if not self._has_said_goodbye:
             self._has_said_goodbye = True
             self._stream.say_goodbye()
-            self._after_send(self._stream.flush())
+        if not self._stream.flush():
+            self._wait()
         elif self._stream.has_ended:
             self._end(None)
         else:
-            self._stream.socket.shutdown(socket.SHUT_WR)
+            self._socket.shutdown(socket.SHUT_WR)
             self._is_paused = False
             self._watch()
 
     def abort(self) -> None:
         self._end(None)
 
-    def _guarded(self, step: Callable[..., Any], *arguments: object) -> Any:
+    def _guarded(self, step: Callable[[], Any]) -> Any:
         try:
-            return step(*arguments)
+            return step()
         except Exception as error:  # noqa: BLE001 - it ends only this connection
             self._fail(error)
             return None
@@ -274,11 +288,12 @@ class TlsTransport(asyncio.Transport):
             self._closing.cancel()
         self._loop.remove_reader(self._fd)
         self._loop.remove_writer(self._fd)
-        if not self._is_lent:
-            self._loop.call_soon(self._release)
+        self._loop.call_soon(self._release)
 
     def _release(self) -> None:
         protocol, error, self._protocol, self._error = self._protocol, self._error, None, None
-        self._threads.forget(self._stream)
-        self._stream.close()
+        self._queue.clear()
+        self._unsent_bytes = 0
+        self._stream.detach()
+        self._socket.close()
         protocol.connection_lost(error)

@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable
-from typing import Any, Final, cast
+from typing import Any, Final
 
 from raftkafka.listeners.held_bytes import LIGHT_BYTES
 from raftkafka.listeners.responses import ResponseQueue, Slot, copy_tail
@@ -19,7 +19,7 @@ from raftkafka.model.errors import StorageError
 from raftkafka.model.fetch_memory import Reserved
 from raftkafka.model.file_region import FileRegion
 from raftkafka.model.slices import pause
-from raftkafka.ports.sender import EncryptingTransport, Sender, Sending
+from raftkafka.ports.sender import Sender, Sending
 from raftkafka.storage.runs import sound_run
 from raftkafka.wire.session import Incoming
 
@@ -84,9 +84,6 @@ class Outlet:
         self._transport = transport
         if self._sender is not None and (socket := transport.get_extra_info("socket")) is not None:
             self._socket = socket.fileno()
-        if self._is_tls and self._groups is not None:
-            cast(EncryptingTransport, transport).join_groups(self._groups.add)
-            self._groups = None
         transport.set_write_buffer_limits(high=self._transport_max_bytes)
 
     def detach(self) -> None:

@@ -64,6 +64,8 @@ class BrokerServer:
         new_group: Callable[[], SendGroup] | None = None,
         receiver: Receiver | None = None,
     ) -> None:
+        if tls is not None and not tls.suits_workers:
+            sender = receiver = None
         self._arrivals = arrivals
         self._tls = tls
         self._handshake_timeout_s = settings.handshake_timeout_ms / 1000
@@ -94,8 +96,8 @@ class BrokerServer:
             on_closed=on_closed,
             plain_writes=plain_writes,
             gate=gate,
-            sender=sender if tls is None else None,
-            large_frames=LargeFrames(receiver) if receiver is not None and tls is None else None,
+            sender=sender,
+            large_frames=LargeFrames(receiver) if receiver is not None else None,
             groups=SendGroups(new_group) if new_group is not None and sender is not None else None,
             # With TLS the rate limit delays the handshake, which is the expensive step.
             arrivals=arrivals if tls is None else None,

@@ -1,4 +1,7 @@
-"""The interface to threads that send responses, so that the event loop does not wait for the kernel (ADR 41). Layer 1."""
+"""The interface to threads that send responses, so that the event loop does not wait for the kernel (ADR 41).
+
+Layer 1. A socket is what `fileno()` of a transport's socket has returned. With TLS, that object also carries the cipher.
+"""
 
 from __future__ import annotations
 
@@ -46,13 +49,3 @@ class SendGroup(Protocol):
 
 class GroupMember(Protocol):
     def on_group_sent(self, rest: bytes) -> None: ...
-
-
-AddToGroup = Callable[[GroupMember, int, bytes], bool]
-"""(member, socket, content): False if the member must write the content itself. Otherwise it is called back later."""
-
-
-class EncryptingTransport(Protocol):
-    def join_groups(self, add: AddToGroup) -> None:
-        """Offer small writes to `add` once they are encrypted."""
-        ...

@@ -25,6 +25,11 @@ class Tls(Protocol):
         """
         ...
 
+    @property
+    def suits_workers(self) -> bool:
+        """Whether the jobs of `ports.sender` and `ports.receiver` can encrypt and decrypt for its connections."""
+        ...
+
     def client_context(self) -> Any:
         """The `ssl.SSLContext` for connections to the same listener on other nodes."""
         ...

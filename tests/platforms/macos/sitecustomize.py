@@ -80,4 +80,5 @@ sys.modules["raftkafka.adapters._syncs"] = None  # built on Linux only
 sys.modules["raftkafka.adapters._workers"] = None
 sys.modules["raftkafka.adapters._sender"] = None
 sys.modules["raftkafka.adapters._receiver"] = None
+sys.modules["raftkafka.adapters._tls"] = None
 sys.addaudithook(hide_proc)

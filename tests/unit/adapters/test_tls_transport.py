@@ -4,24 +4,37 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import os
 import random
 import socket
 import ssl
 import struct
-import threading
-from unittest.mock import Mock
+import time
 
 import pytest
 
-from raftkafka.adapters import tls_threads, tls_transport
+from raftkafka.adapters import tls_stream, tls_transport
+from raftkafka.adapters.disk import OsDisk
+from raftkafka.adapters.receiver import RECEIVER
+from raftkafka.adapters.sender import NEW_GROUP, SENDER
 from raftkafka.adapters.tls import ListenerTls
-from raftkafka.adapters.tls_stream import TlsStream
+from raftkafka.model.errors import StorageError
+from raftkafka.model.file_region import FileRegion
 from raftkafka.model.settings.tls import TlsSettings
 from tests.certificates import certify
 
 PATIENCE_S = 60
 CONTENT = random.Random(1).randbytes(6 << 20)
+
+
+@pytest.fixture(autouse=True, params=["python", "compiled"])
+def is_compiled(request, monkeypatch):
+    if request.param == "compiled" and not tls_stream.IS_COMPILED:
+        pytest.skip("TLS is not compiled")
+    monkeypatch.setattr(tls_stream, "IS_COMPILED", request.param == "compiled")
+    return tls_stream.IS_COMPILED
+
+
+with_workers = pytest.mark.parametrize("is_compiled", ["compiled"], indirect=True)
 
 
 class Server(asyncio.BufferedProtocol):
@@ -136,16 +149,10 @@ async def test_bytes_of_any_size_pass_in_both_directions_at_once(version, seed):
         assert server.received == CONTENT
 
 
-async def test_only_large_writes_leave_the_event_loop(monkeypatch):
-    threads, write = [], ssl.SSLObject.write
-    monkeypatch.setattr(ssl.SSLObject, "write", lambda *given: threads.append(threading.get_ident()) or write(*given))
-    async with connected() as (server, client):
-        server.transport.write(b"small")
-        server.transport.writelines([b"also", b"small"])
-        assert threads == [threading.get_ident()] * 2
-        server.transport.write(CONTENT[: 1 << 20])
-        assert await asyncio.to_thread(read, client, 14 + (1 << 20)) == b"smallalsosmall" + CONTENT[: 1 << 20]
-        assert threading.get_ident() not in threads[2:]
+async def test_a_large_write_is_encrypted_in_steps():
+    async with connected() as (server, _):
+        server.transport.write(CONTENT)
+        assert server.transport.get_write_buffer_size() >= len(CONTENT) - tls_transport.STEP_BYTES
 
 
 async def test_writing_pauses_until_a_slow_reader_has_everything():
@@ -231,7 +238,7 @@ async def test_bytes_that_precede_a_reset_arrive():
         client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         await asyncio.to_thread(client.sendall, CONTENT[:34_000])
         stream = server.transport._stream
-        while len(stream.socket.recv(1 << 16, socket.MSG_PEEK)) < 34_000:
+        while len(server.transport.get_extra_info("socket").recv(1 << 16, socket.MSG_PEEK)) < 34_000:
             await asyncio.sleep(0.001)
         while not stream.receive(server.buffer[:1]):  # the rest then waits in the stream
             pass
@@ -250,58 +257,123 @@ async def test_a_damaged_record_ends_the_connection():
         assert not server.received
 
 
-async def test_an_abort_leaves_the_socket_open_until_its_thread_is_done(monkeypatch):
-    entered, may_go, send = threading.Event(), threading.Event(), TlsStream.send
+def descriptor_of(server):
+    return server.transport.get_extra_info("socket").fileno()
 
-    def held(*given):
-        entered.set()
-        may_go.wait(PATIENCE_S)
-        return send(*given)
 
-    monkeypatch.setattr(TlsStream, "send", held)
+def sending(server, parts):
+    ended = asyncio.get_running_loop().create_future()
+    SENDER(descriptor_of(server), parts, lambda unsent, failure: (failure or not unsent) and ended.set_result(failure))
+    return ended
+
+
+def receiving(server, buffer, needed):
+    ended = asyncio.get_running_loop().create_future()
+    server.transport.pause_reading()
+    RECEIVER(descriptor_of(server), buffer, needed, ended.set_result)
+    return ended
+
+
+async def group_rest(server, content):
+    group, ended = NEW_GROUP(), asyncio.get_running_loop().create_future()
+    group.add(descriptor_of(server), content)
+    group.start(ended.set_result)
+    return (await ended)[0]
+
+
+@pytest.mark.skipif(SENDER is None, reason="the workers are not compiled")
+@pytest.mark.parametrize("is_compiled", ["python"], indirect=True)
+async def test_no_job_takes_a_socket_whose_cipher_is_not_compiled():
     async with connected() as (server, _):
-        server.transport.write(CONTENT)
-        await asyncio.to_thread(entered.wait, PATIENCE_S)
-        server.transport.abort()
-        await asyncio.sleep(0)
-        own = server.transport.get_extra_info("socket")
-        descriptor = own.fileno()
-        may_go.set()
-        await server.told("lost")
-        assert (descriptor >= 0, own.fileno()) == (True, -1)
+        with pytest.raises(OSError, match="not supported"):
+            sending(server, [b"secret"])
+        with pytest.raises(OSError, match="not supported"):
+            receiving(server, server.buffer, 1)
+        with pytest.raises(OSError, match="not supported"):
+            await group_rest(server, b"secret")
 
 
-async def test_pieces_shrink_when_many_connections_send():
-    threads, streams = tls_threads.TlsThreads(), [Mock() for _ in range(300)]
-    for each in streams:
-        await threads.send(each)
-    for each in streams:
-        threads.forget(each)
-    sizes = [each.send.call_args.args[0] for each in streams]
-    assert (sizes[0], sizes[-1]) == (tls_threads.PIECE_MAX_BYTES, tls_threads.PIECE_MIN_BYTES)
+@with_workers
+@pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
+@pytest.mark.parametrize("seed", range(2))
+async def test_jobs_send_and_receive_at_once(version, seed):
+    chance, content = random.Random(seed), CONTENT[: 2 << 20]
+    cuts = sorted(chance.sample(range(len(content)), 300))
+    async with connected(version=version) as (server, client):
+        shrink(server)
+
+        def echo():
+            for at in range(0, len(content), 300_000):
+                client.sendall(read(client, min(300_000, len(content) - at)))
+
+        echoed = memoryview(bytearray(len(content) - 10))
+        received = receiving(server, echoed, len(echoed))
+        sent = sending(server, [content[start:end] for start, end in zip([0, *cuts], [*cuts, None], strict=True)])
+        await asyncio.to_thread(echo)
+        assert (await sent, await received, echoed) == (None, len(echoed), content[:-10])
+        server.transport.resume_reading()  # the rest of the last record has left the socket
+        await server.until(lambda: server.received == content[-10:])
 
 
-@pytest.mark.parametrize("sent_bytes", [0, 10, 1 << 20])
-@pytest.mark.parametrize("later_bytes", [0, 5, 1 << 20])
-@pytest.mark.parametrize("closes", [False, True])
-async def test_later_writes_and_the_close_wait_for_a_group(sent_bytes, later_bytes, closes):
+@with_workers
+@pytest.mark.parametrize("is_truncated", [False, True])
+async def test_a_job_encrypts_regions_unless_their_file_shrinks(tmp_path, is_truncated):
+    (tmp_path / "log").write_bytes(CONTENT)
+    with contextlib.closing(OsDisk()) as disk, contextlib.closing(disk.open(str(tmp_path / "log"))) as file:
+        async with connected() as (server, client):
+            shrink(server)
+            fresh = time.monotonic() + PATIENCE_S
+            sent = sending(server, [b"a", FileRegion(file, 7, 100, fresh), b"b", FileRegion(file, 0, 6 << 20, fresh)])
+            expected = b"a" + CONTENT[7:107] + b"b" + CONTENT
+            arrived = await asyncio.to_thread(read, client, 200_000)
+            if is_truncated:
+                file.truncate(0)
+                file.append([bytes(len(CONTENT))])
+            reading = asyncio.ensure_future(asyncio.to_thread(read, client))
+            assert isinstance(await sent, StorageError if is_truncated else type(None))
+            server.transport.close()
+            arrived += await reading
+            assert expected.startswith(arrived)
+            assert (arrived == expected) != is_truncated
+
+
+@with_workers
+async def test_the_transport_sends_what_a_group_has_left():
     async with connected() as (server, client):
-        held, transport = [], server.transport
-        transport.join_groups(lambda *message: not held and not held.append(message))
-        transport.write(b"first")
-        transport.write(CONTENT[:later_bytes])
-        if closes:
-            transport.close()
-        await asyncio.sleep(0)
-        [(member, descriptor, sealed)] = held
-        member.on_group_sent(sealed[os.write(descriptor, sealed[:sent_bytes]) :])
-        expected = b"first" + CONTENT[:later_bytes]
-        assert await asyncio.to_thread(read, client, len(expected) + closes) == expected
+        shrink(server)
+        end, rest = 0, b""
+        while not rest:
+            rest = await group_rest(server, CONTENT[end : (end := end + 40_000)])
+        server.transport.write(rest[:1])
+        server.transport.write(rest[1:])
+        server.transport.close()
+        assert await asyncio.to_thread(read, client) == CONTENT[:end]
 
 
-async def test_a_group_may_outlast_its_connection():
-    async with connected() as (server, _):
-        server.transport.join_groups(lambda *_: True)
-        server.transport.write(b"first")
-    server.transport.on_group_sent(b"rest")
-    assert server.transport.get_write_buffer_size() == 0
+@with_workers
+@pytest.mark.parametrize("is_damaged", [False, True])
+async def test_the_transport_reports_the_end_that_a_job_has_met(is_damaged):
+    async with connected() as (server, client):
+        server.transport.pause_reading()
+        client.sendall(b"last words")
+        client.setblocking(False)
+        if is_damaged:
+            socket.socket.sendall(client, b"\x17\x03\x03\x00\x20" + bytes(32))
+        else:
+            with contextlib.suppress(ssl.SSLWantReadError):
+                client.unwrap()
+        assert server.buffer[: await receiving(server, server.buffer, 100)] == b"last words"
+        server.transport.resume_reading()
+        await server.told("lost")
+        assert isinstance(server.error, ssl.SSLError) == is_damaged
+
+
+@with_workers
+async def test_a_job_may_outlast_its_transport():
+    async with connected() as (server, client):
+        shrink(server)
+        sent = sending(server, [CONTENT[: 1 << 20]])
+        server.transport.abort()
+        await server.told("lost")
+        assert await asyncio.to_thread(read, client, 1 << 20) == CONTENT[: 1 << 20]
+        assert await sent is None

@@ -69,6 +69,8 @@ class Socket:
 
 
 class AnyCertificate:
+    suits_workers = False
+
     def principal_of(self, transport):
         return "alice"
 

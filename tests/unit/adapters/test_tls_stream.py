@@ -1,0 +1,134 @@
+"""Both implementations of a TLS stream give the same bytes and the same end, against a client in the same thread."""
+
+import contextlib
+import random
+import socket
+import ssl
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from raftkafka.adapters import tls_stream
+from raftkafka.adapters.tls import ListenerTls
+from raftkafka.model.settings.tls import TlsSettings
+from tests.certificates import certify
+from tests.example_counts import examples
+
+CONTENT = random.Random(1).randbytes(1 << 20)
+OPENERS = [tls_stream.PythonStream, tls_stream.open_stream]
+SIZES = st.lists(st.sampled_from([1, 100, 1_024, 16_383, 16_384, 16_385, 70_000]), min_size=1, max_size=8)
+VERSIONS = st.sampled_from([ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
+
+
+@pytest.fixture(scope="module")
+def context():
+    return ListenerTls("SSL", TlsSettings(keystore=certify("kafka-1").keystore)).server_context()
+
+
+class Client:
+    def __init__(self, connection, version):
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode, context.maximum_version = False, ssl.CERT_NONE, version
+        self.socket, self.incoming, self.outgoing = connection, ssl.MemoryBIO(), ssl.MemoryBIO()
+        self.tls = context.wrap_bio(self.incoming, self.outgoing)
+
+    def fill(self):
+        with contextlib.suppress(BlockingIOError):
+            self.incoming.write(self.socket.recv(1 << 20))
+
+    def read(self):
+        self.fill()
+        received = b""
+        with contextlib.suppress(ssl.SSLWantReadError):
+            while True:
+                received += self.tls.read(1 << 16)
+        return received
+
+    def seal(self, plain):
+        self.tls.write(plain)
+        return self.outgoing.read()
+
+    def offer(self, sealed):
+        """Return what the socket has not taken."""
+        with contextlib.suppress(BlockingIOError):
+            return sealed[self.socket.send(sealed) :]
+        return sealed
+
+
+@contextlib.contextmanager
+def connected(opener, context, version=ssl.TLSVersion.TLSv1_3):
+    ours, theirs = socket.socketpair()
+    with ours, theirs:
+        ours.setblocking(False)
+        theirs.setblocking(False)
+        ours.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 10_000)
+        stream, client = opener(ours, context), Client(theirs, version)
+        for _ in range(3):
+            client.fill()
+            with contextlib.suppress(ssl.SSLWantReadError):
+                client.tls.do_handshake()
+            theirs.sendall(client.outgoing.read())
+            with contextlib.suppress(ssl.SSLWantReadError):
+                stream.shake_hands()
+            stream.flush()
+        yield stream, client
+
+
+def received(stream, client, sealed, buffer_bytes):
+    """The plain bytes, and whether the stream has ended properly."""
+    buffer, plain = memoryview(bytearray(buffer_bytes)), bytearray()
+    try:
+        while not stream.has_ended:
+            if sealed and not (sealed := client.offer(sealed)):
+                client.socket.shutdown(socket.SHUT_WR)
+            plain += buffer[: stream.receive(buffer)]
+    except ssl.SSLError:
+        return plain, False
+    return plain, True
+
+
+@settings(max_examples=examples(200), deadline=None)
+@given(
+    VERSIONS, SIZES, st.sampled_from([999, 16_384, 1 << 20]), st.sampled_from(["flip", "cut", "none"]), st.floats(0, 1)
+)
+def test_both_receive_the_same(context, version, sizes, buffer_bytes, damage, where):
+    results = []
+    for opener in OPENERS:
+        with connected(opener, context, version) as (stream, client):
+            sealed = bytearray(b"".join(client.seal(CONTENT[:size]) for size in sizes))
+            at = int(where * (len(sealed) - 1))
+            if damage == "flip":
+                sealed[at] ^= 0x40
+            results.append(received(stream, client, sealed[: at + 1] if damage == "cut" else sealed, buffer_bytes))
+    whole = b"".join(CONTENT[:size] for size in sizes)
+    assert results[0] == results[1]
+    assert whole.startswith(results[0][0])
+    assert damage != "none" or results[0] == (whole, True)
+    assert damage != "flip" or results[0][0] != whole
+
+
+@pytest.mark.parametrize("opener", OPENERS)
+@settings(max_examples=examples(100), deadline=None)
+@given(VERSIONS, SIZES)
+def test_each_byte_is_sent_once_whatever_the_next_call_offers(context, opener, version, sizes):
+    with connected(opener, context, version) as (stream, client):
+        sent, arrived = 0, b""
+        for size in sizes:
+            sent += stream.send(CONTENT[sent : sent + 100_000])
+            arrived += client.read()
+            sent += stream.send(CONTENT[sent : sent + size])
+            arrived += client.read()
+            assert len(arrived) >= sent
+        assert CONTENT.startswith(arrived)
+
+
+@pytest.mark.parametrize("opener", OPENERS)
+def test_one_call_takes_only_some_of_many_small_records(context, opener):
+    with connected(opener, context) as (stream, client):
+        sealed = b"".join(client.seal(b"x") for _ in range(6_000))
+        offered = len(sealed) - len(client.offer(sealed))
+        buffer = memoryview(bytearray(1 << 20))
+        counts = [stream.receive(buffer) for _ in range(10)]
+        assert sum(counts) == offered * 6_000 // len(sealed)
+        assert max(counts) < 3_000
