@@ -1,0 +1,129 @@
+"""Removes old records from a log by retention and compaction, as a part of `log.Log`.
+
+Layer 2. Invariant: the log start never goes back (I13).
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from functools import partial
+
+from raftkafka.model.errors import ApiError, DiskFullError
+from raftkafka.model.ids import Offset, TimestampMs
+from raftkafka.storage import lookup, retention
+from raftkafka.storage.cleanable import Cleanable
+from raftkafka.storage.cleaning_reader import Workers
+from raftkafka.storage.compaction import Cleaned
+from raftkafka.storage.log_reads import LogChangedError, LogReads
+
+
+class LogCleanup(LogReads):
+    """The methods of a log that free space."""
+
+    __slots__ = ()
+
+    def cleanable(self, *, high_watermark: Offset, now_ms: TimestampMs) -> Cleanable | None:
+        """The range to compact, or None if nothing is dirty or the log must not be changed."""
+        if self.offline is not None or self._is_closed:
+            return None
+        return self.compactor.cleanable(limit=self._clean_limit(high_watermark), now_ms=now_ms)
+
+    async def clean(
+        self, *, high_watermark: Offset, now_ms: TimestampMs, workers: Workers, key_map_bytes: int
+    ) -> Cleaned | None:
+        """Compact the dirty range below `high_watermark`. See `Compactor.clean`.
+
+        Raises:
+            CorruptionError, StorageError: as `Compactor.clean`.
+        """
+        if self.offline is not None or self._is_closed:
+            return None
+        return await self.compactor.clean(
+            limit=self._clean_limit(high_watermark), now_ms=now_ms, workers=workers, key_map_bytes=key_map_bytes
+        )
+
+    def _clean_limit(self, high_watermark: Offset) -> Offset:
+        """A record may supersede an older one only if it is durable and not in an open transaction."""
+        return Offset(min(self.producers.stable_below(high_watermark), self.flushed_offset))
+
+    def discard_oldest(self, *, now_ms: TimestampMs, most: int) -> int:
+        """Remove `most` segments from the start of a longer log, whatever its retention. Return the number removed.
+
+        Raises:
+            CorruptionError, StorageError: as `delete_old_segments`.
+        """
+        if len(self._segments) <= most:
+            return 0
+        self.compactor.stop()
+        start = Offset(self._segments[most].base_offset)
+        self.advance_log_start(start)
+        return self.delete_old_segments(now_ms=now_ms, high_watermark=start, most=most)
+
+    def advance_log_start(self, offset: Offset) -> bool:
+        """Raise the log start to `offset`, at most the log end (I13: it never goes back); True when it moved."""
+        offset = Offset(min(offset, self.log_end_offset))
+        if offset <= self.log_start_offset:
+            return False
+        self.log_start_offset = offset
+        self._epoch_file.truncate_from_start(offset)
+        return True
+
+    def prepare_retention(self, *, now_ms: TimestampMs, most: int) -> None:
+        """Rebuild, with pauses, the damaged indexes that `delete_old_segments` would have to rebuild without any.
+
+        Raises:
+            CorruptionError, StorageError: as `read`.
+        """
+        if timed := retention.to_verify(self._segments, self.config, now_ms=now_ms, most=most):
+            with suppress(LogChangedError, ApiError), lookup.pausing(partial(self._pause_search, self._reader.changes)):
+                for segment in timed:
+                    lookup.between_reads(segment)
+                    lookup.newest_is_true(segment)
+
+    def delete_old_segments(self, *, now_ms: TimestampMs, high_watermark: Offset, most: int | None = None) -> int:
+        """Remove whole segments that are past retention, oldest first and at most `most`. Return their number.
+
+        Only segments below `high_watermark` qualify, because a follower may still need uncommitted records.
+
+        Raises:
+            StorageError: a disk operation failed.
+        """
+        segments, config = self._segments, self.config
+        self.is_retention_put_off = self.compactor.is_running
+        if self.is_retention_put_off:
+            return 0
+        count = retention.removable(
+            segments,
+            config,
+            now_ms=now_ms,
+            high_watermark=high_watermark,
+            log_start_offset=self.log_start_offset,
+            most=most,
+        )
+        if count == len(segments):
+            count -= 1
+            # Retention must work on a full disk. Closed segments can be deleted even if the roll fails.
+            with suppress(DiskFullError):
+                segments.roll()
+                self._take_snapshot()
+                count += 1
+        elif segments.first.max_timestamp > now_ms:
+            # The segment has not expired. Verify its timestamp, so that the next check is correct if the index was
+            # damaged.
+            lookup.newest_is_true(segments.first)
+        for removed in range(count):
+            oldest = segments.first
+            following = segments.after(oldest)
+            assert following is not None
+            if retention.is_expired(oldest, config, now_ms) and not lookup.newest_is_true(oldest):
+                return removed
+            self._reader.forget()
+            self.advance_log_start(Offset(following.base_offset))
+            segments.remove_first()
+            self._producers.drop_below(segments.first.base_offset)
+            self.aborted.drop_below(segments.first.base_offset)
+        return count
+
+    def expire_producers(self, *, now_ms: TimestampMs, expiration_ms: int) -> int:
+        """Remove the idempotent producers that have been idle for `expiration_ms`. Return their number."""
+        return self.producers.expire(now_ms=now_ms, expiration_ms=expiration_ms)

@@ -1,0 +1,99 @@
+"""Reads and searches a log, as a part of `log.Log`. Layer 2. Invariant: it never serves damaged bytes (I15)."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
+from raftkafka.model.ids import Offset, TimestampMs
+from raftkafka.model.slices import pause
+from raftkafka.storage import lookup, times
+from raftkafka.storage.log_state import LogState
+from raftkafka.storage.planned_read import PlannedRead, ReadResult
+from raftkafka.storage.segment import Segment
+
+
+class LogChangedError(Exception):
+    """Segments were truncated, replaced or removed while a search had paused. The caller starts again."""
+
+
+class LogReads(LogState):
+    """The methods of a log that change none of its records."""
+
+    __slots__ = ()
+
+    def read(self, offset: Offset, *, max_bytes: int, end: Offset, min_one: bool = True) -> ReadResult | None:
+        """Read whole batches, starting with the one that contains `offset` and ending below `end`.
+
+        Return at most `max_bytes`, but at least one batch if `min_one` is set. Return None on a page cache miss. The
+        caller then awaits `read_cold` with the same arguments.
+
+        Raises:
+            ApiError: OFFSET_OUT_OF_RANGE outside [log start, log end].
+            CorruptionError: the bytes on disk are damaged.
+            StorageError: a disk operation failed.
+        """
+        planned = self.plan_read(offset, end)
+        read = None if planned is None else planned.read_cached(max_bytes)
+        if planned is not None and read is not None and read.unfit_bytes and min_one:
+            return planned.read_cached(read.unfit_bytes)
+        return read
+
+    def plan_read(self, offset: Offset, end: Offset) -> PlannedRead | None:
+        """Locate the batches that `read` would return. None if that needs the device. Raises as `read`."""
+        return self._reader.plan(offset, self._check_range(offset, end))
+
+    async def read_cold(self, offset: Offset, *, max_bytes: int, end: Offset, min_one: bool = True) -> ReadResult:
+        """Like `read`, but wait for the disk off the event loop. Retry if the log is truncated meanwhile."""
+        while True:
+            if self._is_closed:
+                raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, f"{self} is closed")
+            below = self._check_range(offset, end)
+            changes = self._reader.changes
+            try:
+                result = await self._reader.read_cold(offset, max_bytes=max_bytes, end=below, min_one=min_one)
+            except (StorageError, CorruptionError):
+                # If the log changed during the read, the error does not indicate a disk failure.
+                if changes == self._reader.changes:
+                    raise
+                continue
+            if result is not None and changes == self._reader.changes:
+                return result
+
+    def _check_range(self, offset: Offset, end: Offset) -> Offset:
+        if not self.log_start_offset <= offset <= self.log_end_offset:
+            raise ApiError(
+                ErrorCode.OFFSET_OUT_OF_RANGE,
+                f"{self}: {offset} is not in [{self.log_start_offset}, {self.log_end_offset}]",
+            )
+        if self.corruption is not None and end > self._corrupt_from:
+            if offset >= self._corrupt_from:
+                raise self.corruption
+            return Offset(self._corrupt_from)
+        return min(end, self.log_end_offset)
+
+    def offset_for_timestamp(self, timestamp_ms: TimestampMs, *, end: Offset) -> lookup.Found | None:
+        """The first record below `end` whose timestamp is >= `timestamp_ms`; None when there is none.
+
+        Raises:
+            CorruptionError, StorageError: as `read`.
+            LogChangedError: the search may pause (`model.slices`), and the log has changed meanwhile.
+            ApiError: NOT_LEADER_OR_FOLLOWER if it was closed meanwhile.
+        """
+        with lookup.pausing(partial(self._pause_search, self._reader.changes)):
+            return times.first_since(
+                self._segments, timestamp_ms, start=self.log_start_offset, end=min(end, self.log_end_offset)
+            )
+
+    def max_timestamp_offset(self, end: Offset) -> lookup.Found | None:
+        """The first record below `end` with the largest timestamp (KIP-734), or None. Raises as `offset_for_timestamp`."""
+        with lookup.pausing(partial(self._pause_search, self._reader.changes)):
+            return times.newest(self._segments, start=self.log_start_offset, end=min(end, self.log_end_offset))
+
+    def _pause_search(self, changes: int, segment: Segment) -> None:
+        pause()
+        if self._is_closed:
+            raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, f"{self} is closed")
+        if changes != self._reader.changes:
+            raise LogChangedError
+        self._segments.touch(segment)

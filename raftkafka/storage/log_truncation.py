@@ -1,0 +1,145 @@
+"""Removes the end of a log, as a part of `log.Log`.
+
+Layer 2. Invariant: a disk error in the middle of a truncation takes the log offline.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import partial
+
+from raftkafka.model.errors import CorruptionError, DiskFullError, StorageError
+from raftkafka.model.ids import Offset
+from raftkafka.replica.producers import ProducerTable
+from raftkafka.storage import lookup, producer_replay
+from raftkafka.storage.log_state import LogState
+from raftkafka.storage.recovery import save_recovery_limit
+
+
+class LogTruncation(LogState):
+    """The methods of a log that move its end back, or start it anew."""
+
+    __slots__ = ()
+
+    def step_towards(self, offset: Offset, *, most: int) -> Offset:
+        """`offset`, or a higher offset to truncate at first, which removes only `most` segments."""
+        if len(self._segments) <= most:
+            return offset
+        base = Offset(self._segments[-most].base_offset)
+        return base if max(offset, self.log_start_offset) < base < self.log_end_offset else offset
+
+    def is_ready_to_truncate(self, offset: Offset) -> bool:
+        """Whether `truncate_to` can restore the producer state without reading the log. See `prepare_truncation`."""
+        if not self.log_start_offset < offset < self.log_end_offset:
+            return True
+        return self.producers.can_undo(offset) or (self._prepared is not None and self._prepared[0] == offset)
+
+    async def prepare_truncation(self, offset: Offset, in_slices: producer_replay.InSlices) -> None:
+        """Rebuild the producer state below `offset` for `truncate_to`. Give up if segments change meanwhile.
+
+        Raises:
+            CorruptionError, StorageError: as `read`.
+        """
+        changes = self._reader.changes
+
+        def is_stale() -> bool:
+            return self._is_closed or changes != self._reader.changes
+
+        if is_stale() or self.is_ready_to_truncate(offset):
+            return
+        try:
+            table = await in_slices(partial(self._producers.newest_table, offset, may_pause=True))
+            if not is_stale():
+                await producer_replay.replay_in_slices(
+                    self._disk, self._segments, table, offset, in_slices=in_slices, is_stale=is_stale
+                )
+        except (CorruptionError, StorageError):
+            # If the log changed during a read, the error does not indicate a disk failure.
+            if not is_stale():
+                raise
+        if not is_stale():
+            self._prepared = offset, table
+
+    def truncate_to(self, offset: Offset) -> None:
+        """Remove everything from `offset` on; the log end becomes `offset`, or the start of the batch it lies in.
+
+        Raises:
+            DiskFullError: nothing was changed, unless the log is `offline` now.
+            StorageError: a disk operation failed, and the log takes no more appends.
+        """
+        if offset <= self.log_start_offset and offset < self.log_end_offset:
+            self.truncate_fully_and_start_at(offset)
+            return
+        with self._changing_whole():
+            if offset < self.log_end_offset:
+                self._cut(offset)
+            else:
+                self._epoch_file.cut(self.log_end_offset)
+
+    @contextmanager
+    def _changing_whole(self) -> Iterator[None]:
+        """Guard a change of several steps: a disk error in the middle leaves the log inconsistent."""
+        self._half_cut = False
+        try:
+            yield
+        except StorageError as error:
+            if self._half_cut or not isinstance(error, DiskFullError):
+                self._failure = error
+            raise
+
+    def _cut(self, offset: int) -> None:
+        self.compactor.stop()
+        self._reader.forget()
+        prepared, self._prepared = self._prepared, None
+        segment = self._segments.covering(offset)
+        lookup.require_indexes(segment)
+        found = lookup.locate(segment, offset)
+        position, end = (segment.size, segment.next_offset) if found is None else found
+        # Lower the recovery limit first, so a restart does not trust new bytes at previously synced positions. Steps
+        # that need space also come first, so a full disk changes nothing. Recovery restores epochs that were dropped
+        # too early.
+        self._limit_recovery(segment.base_offset)
+        self._epoch_file.cut(Offset(end))
+        self._half_cut = True
+        self._producers.drop_above(end)
+        self._segments.cut(segment, position, end)
+        self.log_end_offset = Offset(end)
+        if not self.producers.truncate(end):
+            self._rebuild_producers(prepared[1] if prepared is not None and prepared[1].end <= end else None)
+        self.aborted.truncate(end)
+        self.flushed_offset = Offset(min(self.flushed_offset, end))
+        self._sync_limit = min(self._sync_limit, end)
+        self.compactor.cut(Offset(end))
+        if end <= self._corrupt_from:
+            self.corruption = None
+
+    def _rebuild_producers(self, prepared: ProducerTable | None) -> None:
+        """After a deep truncation, replay the headers that `prepare_truncation` has not read. The next append needs them."""
+        table = prepared or self._producers.newest_table(self.log_end_offset)
+        producer_replay.replay(self._segments, table, self.log_end_offset)
+        table.end = self.log_end_offset
+        self.producers.restore(table)
+
+    def _limit_recovery(self, offset: int) -> None:
+        save_recovery_limit(self._disk, self.directory, Offset(offset))
+        self._has_recovery_limit = True
+
+    def truncate_fully_and_start_at(self, offset: Offset) -> None:
+        """Remove all records; the log then starts and ends at `offset` (a follower behind the leader's log start)."""
+        self.compactor.stop()
+        self._reader.forget()
+        self._prepared = None
+        with self._changing_whole():
+            self._limit_recovery(min(offset, self.log_start_offset))
+            self._epoch_file.clear()
+            self._half_cut = True
+            self._producers.clear(offset)
+            self._segments.begin_anew(offset)
+            self._disk.sync_dir(self.directory)
+            self.log_start_offset = offset
+            self.log_end_offset = offset
+            self.flushed_offset = offset
+            self._sync_limit = offset
+            self.corruption = None
+            self.compactor.cut(Offset(0))
