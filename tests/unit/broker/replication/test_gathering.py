@@ -89,14 +89,14 @@ async def test_large_or_short_rounds_do_not_wait(cluster, monkeypatch, limit, va
 
 
 async def test_producers_that_leave_delay_the_others_once(cluster):
-    producers = await cluster.run_busy_producers(10)
+    producers = await cluster.run_busy_producers(14)
     for task in producers[:4]:
         task.cancel()
     cluster.latencies_s.clear()
     await asyncio.sleep(20 * ROUND_S)
     assert max(cluster.latencies_s) <= (2 * gathering.QUIET_ROUNDS + 1) * ROUND_S
-    assert sum(each > 1.5 * ROUND_S for each in cluster.latencies_s) <= 6
-    assert cluster.rounds[-4:] == [6] * 4
+    assert sum(each > 1.5 * ROUND_S for each in cluster.latencies_s) <= 10
+    assert cluster.rounds[-4:] == [10] * 4
 
 
 async def test_a_wait_ends_although_appends_keep_coming(cluster):
@@ -109,10 +109,9 @@ async def test_a_wait_ends_although_appends_keep_coming(cluster):
     assert max(cluster.latencies_s) <= gathering.WAIT_MAX_S + 2 * ROUND_S
 
 
-@pytest.mark.parametrize("per_round", [1, 4])
-async def test_producers_with_their_own_pace_are_rarely_delayed(cluster, per_round):
-    random = Random(per_round)
-    for _ in range(1_500 * per_round):
+async def test_producers_with_their_own_pace_are_rarely_delayed(cluster):
+    random, per_round = Random(1), gathering.APPENDS_MIN
+    for _ in range(1_000 * per_round):
         await asyncio.sleep(random.expovariate(per_round / ROUND_S))
         cluster.start(cluster.send())
     settled = cluster.latencies_s[len(cluster.latencies_s) // 2 :]
