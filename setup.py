@@ -26,12 +26,20 @@ COMPILED = (
     "adapters._workers",
     "adapters._sender",
     "adapters._receiver",
+    "adapters._verifier",
     "adapters._tls",
     "model._frozen",
 )
 HEADERS = sorted(str(path) for path in Path("raftkafka").rglob("_*.h"))
 # These need eventfd, epoll, fdatasync or MSG_MORE.
-LINUX_ONLY = ("adapters._syncs", "adapters._workers", "adapters._sender", "adapters._receiver", "adapters._tls")
+LINUX_ONLY = (
+    "adapters._syncs",
+    "adapters._workers",
+    "adapters._sender",
+    "adapters._receiver",
+    "adapters._verifier",
+    "adapters._tls",
+)
 
 setup(
     ext_modules=[

@@ -64,6 +64,7 @@ COMPILED: Final = (
     "raftkafka/adapters/_workers.",
     "raftkafka/adapters/_sender.",
     "raftkafka/adapters/_receiver.",
+    "raftkafka/adapters/_verifier.",
     "raftkafka/adapters/_tls.",
 )
 EPOCH: Final = 1577836800

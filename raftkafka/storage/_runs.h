@@ -22,9 +22,6 @@
 #define RUN_SCRATCH_BYTES (RUN_PIECE_BYTES + RUN_LINE_BYTES)
 #define RUN_DAMAGED (-1)
 
-/* A read that would wait for the device fails with EAGAIN: never, if the system can tell, or also if it cannot. */
-enum { RUN_MAY_WAIT, RUN_IF_CACHED, RUN_IF_SURELY_CACHED };
-
 enum { RUN_LENGTH_AT = 8, RUN_EPOCH_AT = 12, RUN_MAGIC_AT = 16, RUN_CRC_AT = 17, RUN_CRC_START = 21,
        RUN_LAST_DELTA_AT = 23, RUN_LENGTH_OVERHEAD = 12, RUN_HEADER_BYTES = 61, RUN_MAGIC = 2 };
 
@@ -38,7 +35,7 @@ typedef struct {
     int64_t limit, end, gaps_below, epoch;
     const uint8_t *epochs, *epochs_stop;
     int is_done;
-    int only_cached; /* RUN_MAY_WAIT, unless the caller sets it */
+    int only_cached; /* if the caller sets it, a read that may wait for the device fails with EAGAIN */
 
     /* The batch that has begun. `rest` of its bytes are still to come. */
     int64_t batch_size, batch_base, batch_last, rest;
@@ -117,7 +114,7 @@ static inline int run_close_batch(Run *run)
 }
 
 /* Continues with the next bytes, and returns how many it has used. It leaves an incomplete header unused. */
-static inline size_t run_feed(Run *shared, const uint8_t *bytes, size_t size)
+CRC32C_INLINE size_t run_feed_with(Run *shared, const uint8_t *bytes, size_t size, int prefetches)
 {
     const uint8_t *at = bytes, *stop = bytes + size;
     Run run = *shared; /* a copy stays in registers */
@@ -131,7 +128,7 @@ static inline size_t run_feed(Run *shared, const uint8_t *bytes, size_t size)
             at += RUN_CRC_START;
         }
         part = run.rest < stop - at ? (size_t)run.rest : (size_t)(stop - at);
-        run.crc = crc32c_extend(run.crc, at, part);
+        run.crc = prefetches ? crc32c_extend_streaming(run.crc, at, part) : crc32c_extend(run.crc, at, part);
         at += part;
         run.rest -= (int64_t)part;
     } while (!run.rest && run_close_batch(&run));
@@ -139,25 +136,34 @@ static inline size_t run_feed(Run *shared, const uint8_t *bytes, size_t size)
     return (size_t)(at - bytes);
 }
 
+static inline size_t run_feed(Run *run, const uint8_t *bytes, size_t size) { return run_feed_with(run, bytes, size, 0); }
+
+/* The same for bytes that are not in the processor's cache. */
+static inline size_t run_feed_from_memory(Run *run, const uint8_t *bytes, size_t size)
+{
+    return run_feed_with(run, bytes, size, 1);
+}
+
+static inline int run_wants_more(const Run *run, int64_t used)
+{
+    return !run->is_done && run->limit - used >= (run->rest ? 1 : RUN_HEADER_BYTES);
+}
+
 /* `bytes` has `run->limit` bytes. */
 static inline void run_in_memory(Run *run, const uint8_t *bytes) { run_feed(run, bytes, (size_t)run->limit); }
 
 static inline ssize_t run_pread(Run *run, int descriptor, uint8_t *to, size_t size, int64_t position)
 {
+    if (!run->only_cached)
+        return pread(descriptor, to, size, (off_t)position);
 #ifdef RWF_NOWAIT
-    if (run->only_cached) {
-        struct iovec vector = {to, size};
-        ssize_t count = preadv2(descriptor, &vector, 1, (off_t)position, RWF_NOWAIT);
-        if (count > 0 || (count < 0 && errno == EAGAIN))
-            return count;
-    }
+    struct iovec vector = {to, size};
+    ssize_t count = preadv2(descriptor, &vector, 1, (off_t)position, RWF_NOWAIT);
+    if (count > 0)
+        return count;
 #endif
-    if (run->only_cached == RUN_IF_SURELY_CACHED) {
-        errno = EAGAIN;
-        return -1;
-    }
-    run->only_cached = RUN_MAY_WAIT; /* the system may lack the flag, so a plain read decides */
-    return pread(descriptor, to, size, (off_t)position);
+    errno = EAGAIN; /* the file system may lack the flag, so a plain read decides */
+    return -1;
 }
 
 /*
@@ -168,7 +174,7 @@ static inline int run_in_file(Run *run, int descriptor, int64_t position, uint8_
 {
     int64_t used = 0;
 
-    while (!run->is_done && run->limit - used >= (run->rest ? 1 : RUN_HEADER_BYTES)) {
+    while (run_wants_more(run, used)) {
         size_t wanted = run->limit - used < RUN_PIECE_BYTES ? (size_t)(run->limit - used) : RUN_PIECE_BYTES, got = 0;
         uint8_t *piece = buffer + (keeps ? (size_t)used : ((size_t)(position + used) - (uintptr_t)buffer) % RUN_LINE_BYTES);
 

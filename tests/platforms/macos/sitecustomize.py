@@ -80,5 +80,6 @@ sys.modules["raftkafka.adapters._syncs"] = None  # built on Linux only
 sys.modules["raftkafka.adapters._workers"] = None
 sys.modules["raftkafka.adapters._sender"] = None
 sys.modules["raftkafka.adapters._receiver"] = None
+sys.modules["raftkafka.adapters._verifier"] = None
 sys.modules["raftkafka.adapters._tls"] = None
 sys.addaudithook(hide_proc)

@@ -54,6 +54,7 @@ def test_the_versions_that_are_supported_have_all(monkeypatch: pytest.MonkeyPatc
         "raftkafka.adapters._workers",
         "raftkafka.adapters._sender",
         "raftkafka.adapters._receiver",
+        "raftkafka.adapters._verifier",
         "raftkafka.adapters._tls",
         "raftkafka.model._frozen",
     ]

@@ -93,11 +93,6 @@ def test_a_file_that_ends_early_is_damaged_and_a_failed_read_is_reported(tmp_pat
     assert short == ((len(first), 0, 1, DAMAGED), None)
 
 
-def test_a_read_that_must_not_wait_fails_if_the_system_cannot_tell():
-    [refused] = _runs.read_runs(((-1, 0, 100, rules_of(0, 1, 0, EPOCHS), False),), 2)
-    assert isinstance(refused, BlockingIOError)
-
-
 @pytest.mark.parametrize("rules", [b"", bytes(40), struct.pack("=4q", -1, 0, 0, 0), bytearray(32)])
 def test_malformed_rules_are_refused(rules):
     with pytest.raises(ValueError, match="malformed"):

@@ -1,6 +1,9 @@
-/* Stored batches, in memory and from a file. runs.py describes the input. */
+/* Stored batches, in memory, from a file and through mappings. runs.py describes the input. */
 
+#define _GNU_SOURCE
 #include <errno.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "../inputs.h"
@@ -43,6 +46,56 @@ static Run from_file(const Run *begun, int keeps)
     return run;
 }
 
+#ifdef __linux__
+static off_t claimed_size;
+
+/* The file appears to be whole and cached, as if it were truncated just after these checks. */
+static int claim_size(int descriptor, struct stat *status)
+{
+    int failure = fstat(descriptor, status);
+    status->st_size = claimed_size;
+    return failure;
+}
+
+static int claim_cached(void *start, size_t size, unsigned char *pages)
+{
+    memset(pages, 1, (size + (size_t)getpagesize() - 1) / (size_t)getpagesize());
+    return 0;
+}
+
+#define fstat claim_size
+#define mincore claim_cached
+#define WINDOW_BYTES (64 << 10)
+#include "adapters/_mapped_runs.h"
+
+/* The batches begin shortly before the end of a window, and the file may lose the pages after it. */
+static void require_same_when_mapped(const Run *begun, const Run *expected, const uint8_t *bytes, size_t chosen)
+{
+    int descriptor = memfd_create("log", 0);
+    size_t size = (size_t)begun->limit, before_end = chosen % (size % 4096 + 1);
+    off_t position = WINDOW_BYTES - (off_t)before_end;
+    Run run = *begun;
+
+    windows_prepare();
+    REQUIRE(pwrite(descriptor, bytes, size, position) == (ssize_t)size);
+    claimed_size = position + (off_t)size;
+    if (run_in_mapping(&run, descriptor, position)) {
+        REQUIRE(run.size == expected->size && run.first_offset == expected->first_offset);
+        REQUIRE(run.next_offset == expected->next_offset && run.following == expected->following);
+    } else {
+        REQUIRE(run.size == 0 && !run.is_done); /* the sweeper has not kept up */
+    }
+    if (expected->size > (int64_t)before_end) {
+        run = *begun;
+        REQUIRE(ftruncate(descriptor, WINDOW_BYTES) == 0);
+        REQUIRE(!run_in_mapping(&run, descriptor, position) && run.size == 0);
+    }
+    close(descriptor);
+}
+#else
+#define require_same_when_mapped(...)
+#endif
+
 /* I15, stated without the code under test. */
 static void require_sound(const Run *run, const uint8_t *bytes)
 {
@@ -74,6 +127,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size)
         run_in_memory(&run, bytes);
         REQUIRE(run.size <= (int64_t)size);
         require_sound(&run, bytes);
+        require_same_when_mapped(&begun, &run, bytes, chosen);
 
         file = bytes, file_size = size, read_bytes_max = 40 + chosen % 100;
         for (int keeps = 0; keeps < 2; keeps++) {

@@ -54,7 +54,7 @@ def check(content):
         assert _runs.sound_run(view, rules) == run
     os.pwrite(_descriptor(), batches, 3)
     reads = [(_descriptor(), 3, len(batches), rules, keeps) for keeps in (False, True)]
-    left, kept, failed = _runs.read_runs((*reads, (-1, 0, 100, rules, True)), bool(content[1] & 1))
+    left, kept, failed = _runs.read_runs((*reads, (-1, 0, 100, rules, True)))
     assert left == (run, None)
     assert (kept[0], kept[1][: run[0]]) == (run, batches[: run[0]])
     assert isinstance(failed, OSError)
