@@ -55,7 +55,7 @@ def _loop():
 
 
 async def _history(flags, frames, takes_frames):
-    node = Node(FlushPolicy.GROUP if flags & _SYNCS else FlushPolicy.OS, Logs().disk())
+    node = Node(FlushPolicy.GROUP if flags & _SYNCS else FlushPolicy.OS, Logs().disk(), "")
     for _ in range(3):
         await node.add({})
     if flags & _IS_REPLICATED:

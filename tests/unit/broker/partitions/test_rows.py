@@ -63,8 +63,8 @@ class Watcher:
 class Node:
     """Node 1 with a handler and partitions on real files. It is their flusher, and syncs only when a test says so."""
 
-    def __init__(self, policy, disk=None):
-        self.policy = policy
+    def __init__(self, policy, disk=None, directory="."):
+        self.policy, self.directory = policy, directory
         self.replicas, self.tails, self.disk = ReplicaTable(), TailMemory(), disk or UnsyncedDisk()
         self.partitions, self.watchers, self.answers, self.to_flush = [], [], [], {}
         self.has_lease = True
@@ -78,7 +78,7 @@ class Node:
     async def add(self, config):
         logs = Logs()
         logs.KEY = TopicIdPartition(TOPIC_ID, len(self.partitions))
-        self.disk.make_dir(path := f"./{len(self.partitions)}")
+        self.disk.make_dir(path := f"{self.directory}/{len(self.partitions)}")
         partition = Partition(
             log=await logs.open(self.disk, path, **config),
             topic="orders",
