@@ -148,8 +148,10 @@ static inline int is_ascii(Span text)
 }
 
 /*
- * Whether the cursor is at a small, complete frame without a transactional id, in which every topic has rows and no
- * batch is compressed or transactional. If so, the cursor is left as by read_head, and reading the rest succeeds.
+ * Whether the cursor is at a small, complete frame without a transactional id, in which every topic has rows and
+ * every batch has offset 0 and is neither compressed nor transactional.
+ *
+ * If so, the cursor is left as by read_head, and reading the rest succeeds.
  */
 static inline int read_plain(Cursor *cursor, int64_t size_max, Plain *plain)
 {
@@ -171,7 +173,7 @@ static inline int read_plain(Cursor *cursor, int64_t size_max, Plain *plain)
         plain->response_bytes += key.size + COUNT_BYTES_MAX + rows * ROW_BYTES_MAX + 1;
         for (; rows > 0; rows--)
             if (!read_row(&rest, &index, &records) || records.size <= ATTRIBUTES_AT ||
-                records.start[ATTRIBUTES_AT] & CODEC_OR_TRANSACTION)
+                records.start[ATTRIBUTES_AT] & CODEC_OR_TRANSACTION || memcmp(records.start, &(int64_t){0}, 8) != 0)
                 return 0;
         if (!read_no_tags(&rest))
             return 0;

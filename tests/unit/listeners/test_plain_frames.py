@@ -248,6 +248,14 @@ async def test_quotas_unknown_rights_and_transactions_are_left_to_the_dispatch()
         assert client.dispatched == 4
 
 
+async def test_a_batch_that_does_not_begin_at_offset_zero_is_refused():
+    async with running(1) as node:
+        client, rows = await Client.connect(node), plain(0)
+        rows[0][1][3] = 1
+        await client.send(frame(rows))
+        assert client.rows() == [[(ErrorCode.INVALID_RECORD, -1)]]
+
+
 async def test_no_more_frames_wait_than_the_limit_allows():
     async with running(1, FlushPolicy.GROUP) as node:
         client = await Client.connect(node, in_flight_max=3)
