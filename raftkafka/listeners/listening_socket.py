@@ -12,7 +12,6 @@ import logging
 import socket
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
 from ipaddress import IPv4Address, IPv6Address
 from typing import Final, Generic, Protocol, TypeVar
 
@@ -115,12 +114,6 @@ class ListeningSocket(Generic[V]):
             else:
                 why = f"cannot listen on {self._listener.host}:{port}: {error.strerror or error}"
             raise StartupError(self._said_first + why) from error
-        for each in self._server.sockets:
-            address = address_of(each.getsockname()[0])
-            if address is not None and address.ip.is_loopback and hasattr(socket, "TCP_CONGESTION"):
-                # BBR paces packets with a timer, although no network is involved (ADR 41). Connections inherit the choice.
-                with suppress(OSError):
-                    each.setsockopt(socket.IPPROTO_TCP, socket.TCP_CONGESTION, b"reno")
 
     def _refused(self, address: str, why: str) -> None:
         now = asyncio.get_running_loop().time()

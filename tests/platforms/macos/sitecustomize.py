@@ -26,8 +26,8 @@ MISSING = {
     resource: r"prlimit|RUSAGE_THREAD",
     select: r"epoll|EPOLL.*|poll|POLL.*",
     signal: r"sigwaitinfo|sigtimedwait|pidfd_send_signal|SIGRTM..|SIGPWR",
-    socket: r"SOCK_(CLOEXEC|NONBLOCK)|TCP_(CONGESTION|CORK|QUICKACK|KEEPIDLE|USER_TIMEOUT|DEFER_ACCEPT|INFO)"
-    r"|MSG_(MORE|NOSIGNAL)|SO_(PEERCRED|PASSCRED)",
+    socket: r"SOCK_(CLOEXEC|NONBLOCK)|TCP_(CORK|QUICKACK|KEEPIDLE|USER_TIMEOUT|DEFER_ACCEPT|INFO)|MSG_(MORE|NOSIGNAL)"
+    r"|SO_(PEERCRED|PASSCRED)",
     time: r"CLOCK_(BOOTTIME|TAI)",
 }
 MISSING_IN_LIBC = {"prctl", "fallocate", "eventfd", "sync_file_range", "malloc_trim"}
