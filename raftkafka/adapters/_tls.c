@@ -80,7 +80,10 @@ static PyObject *shake_hands(Stream *self, PyObject *Py_UNUSED(none))
     wire->socket = self->socket;
     wire->credit = CREDIT_BYTES;
     wire->is_drained = 0;
+    /* If the client has closed already, the first session ticket provokes a reset, and a second write would fail. */
+    wire->keeps_all = 1;
     PyObject *result = PyObject_CallMethod(self->tls, "do_handshake", NULL);
+    wire->keeps_all = 0;
     if (result != NULL || !(wire->has_ended || wire->receive_error))
         return result;
     PyErr_Clear();

@@ -24,6 +24,7 @@ typedef struct {
     int is_drained; /* a read of the current caller has emptied the socket */
     int has_ended, receive_error, send_error;
     int send_flags;
+    int keeps_all; /* writes wait for `wire_flush` */
     uint8_t *kept;
     size_t kept_size;
 } Wire;
@@ -74,7 +75,7 @@ static int wire_write(Bio *bio, const char *bytes, int size)
 
     if (wire == NULL)
         return -1;
-    size_t count = wire_flush(wire) ? wire_offer(wire, bytes, (size_t)size, wire->send_flags) : 0;
+    size_t count = !wire->keeps_all && wire_flush(wire) ? wire_offer(wire, bytes, (size_t)size, wire->send_flags) : 0;
     if (count < (size_t)size && !wire->send_error)
         wire_keep(wire, bytes + count, (size_t)size - count);
     return size;

@@ -2,6 +2,7 @@
 
 import contextlib
 import random
+import select
 import socket
 import ssl
 
@@ -37,6 +38,14 @@ class Client:
         with contextlib.suppress(BlockingIOError):
             self.incoming.write(self.socket.recv(1 << 20))
 
+    def shake_hands(self):
+        """Whether the handshake is complete."""
+        try:
+            self.tls.do_handshake()
+        except ssl.SSLWantReadError:
+            return False
+        return True
+
     def read(self):
         self.fill()
         received = b""
@@ -66,8 +75,7 @@ def connected(opener, context, version=ssl.TLSVersion.TLSv1_3):
         stream, client = opener(ours, context), Client(theirs, version)
         for _ in range(3):
             client.fill()
-            with contextlib.suppress(ssl.SSLWantReadError):
-                client.tls.do_handshake()
+            client.shake_hands()
             theirs.sendall(client.outgoing.read())
             with contextlib.suppress(ssl.SSLWantReadError):
                 stream.shake_hands()
@@ -86,6 +94,31 @@ def received(stream, client, sealed, buffer_bytes):
     except ssl.SSLError:
         return plain, False
     return plain, True
+
+
+@pytest.mark.parametrize("opener", OPENERS)
+def test_a_client_may_close_right_after_its_handshake(context, opener):
+    """The first session ticket provokes a reset, so a separate write of the second one would fail."""
+    with socket.create_server(("127.0.0.1", 0)) as listening:
+        theirs = socket.create_connection(listening.getsockname())
+        ours, _ = listening.accept()
+    with ours, theirs:
+        ours.setblocking(False)
+        stream, client = opener(ours, context), Client(theirs, ssl.TLSVersion.TLSv1_3)
+        while not client.shake_hands():
+            theirs.sendall(client.outgoing.read())
+            select.select([ours], [], [])
+            with pytest.raises(ssl.SSLWantReadError):
+                stream.shake_hands()
+            assert stream.flush()
+            client.fill()
+        theirs.sendall(client.seal(b"last words"))
+        theirs.close()
+        select.select([ours], [], [])
+        stream.shake_hands()
+        assert stream.flush()
+        buffer = memoryview(bytearray(100))
+        assert buffer[: stream.receive(buffer)] == b"last words"
 
 
 @settings(max_examples=examples(200), deadline=None)
