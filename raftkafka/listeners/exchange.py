@@ -140,6 +140,9 @@ class Exchange:
     def drop_responses(self) -> None:
         self.answered.clear()
         self._responses.drop()
+        plain, self._plain = self._plain, None
+        if plain is not None:
+            plain.detach()
 
     # Requests
 

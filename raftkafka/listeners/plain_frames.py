@@ -94,6 +94,11 @@ class PlainFrames:
             probe.request(_API, _NONE, seconds)
         return consumed
 
+    def detach(self) -> None:
+        """The responses are dropped, and `take` is not called again. Frames that wait must not keep the connection."""
+        self.wake = self._close = lambda: None
+        del self._append
+
     def _settle(self, content: bytes, unsettled: list[Unsettled], began: float) -> bytes:
         """Queue the responses up to that of the last unsettled frame, and return the others."""
         queued, announced = 0, None

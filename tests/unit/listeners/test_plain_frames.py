@@ -1,8 +1,10 @@
 """Plain Produce frames get the same responses, logs and metrics from the compiled call as from the dispatch."""
 
 import asyncio
+import gc
 import sys
 import uuid
+import weakref
 from dataclasses import replace
 from random import Random
 from types import SimpleNamespace
@@ -208,6 +210,25 @@ async def test_a_stalled_partition_delays_no_earlier_response():
             await asyncio.sleep(0.01)
         assert client.rows() == [[(0, 4), (ErrorCode.REQUEST_TIMED_OUT, -1)], [(0, 5)]]
         assert client.dispatched == 0
+
+
+@pytest.mark.parametrize("takes_frames", [True, False])
+async def test_a_batch_that_waits_does_not_keep_the_buffer_of_a_lost_connection(takes_frames):
+    async with running(1, FlushPolicy.GROUP) as node:
+        [partition] = node.partitions
+        client = await Client.connect(node, takes_frames=takes_frames, may_write=lambda context, topic: True)
+        await client.send(frame(plain(0)))
+        buffer = weakref.ref(client.connection.get_buffer(-1).obj)
+        client.connection.connection_lost(None)
+        await client.settle()
+        client.connection = None
+        await asyncio.sleep(0)  # the loop drops the cancelled timer
+        gc.collect()
+        assert partition.waiting_commits
+        assert buffer() is None
+        files, end = partition.files_to_sync()
+        partition.on_flushed(end, files)
+        assert not partition.waiting_commits
 
 
 async def test_a_batch_that_commits_after_the_lease_has_ended_is_not_acknowledged():
