@@ -6,29 +6,76 @@
 #include "_appending.h"
 
 enum { FIRST_OFFSET, LAST_OFFSET, APPEND_TIME, MAX_TIMESTAMP, RECORDS, BYTES, APPENDED_FIELDS,
-       SIZE = APPENDED_FIELDS, NEXT_OFFSET, MAX_TIMESTAMP_OFFSET, UNTIL_INDEX_BYTES, ADD_INDEX_ENTRY, SEGMENT_FILE, LAST_APPEND,
+       SIZE = APPENDED_FIELDS, NEXT_OFFSET, MAX_TIMESTAMP_OFFSET, UNTIL_INDEX_BYTES, SEGMENT_FILE, LAST_APPEND,
+       SEGMENT_BASE, INDEX_INTERVAL, OFFSET_INDEX, TIME_INDEX, ENTRIES_ADDED, ENTRIES_COUNT, LAST_ENTRY,
        DESCRIPTOR, APPEND_REST,
        PACKED, UNDO, UNTIL_CHECKPOINT, END, APPEND, NAMES };
 static const char *const texts[NAMES] = {
     "first_offset", "last_offset", "log_append_time_ms", "max_timestamp", "records", "bytes",
-    "size", "next_offset", "max_timestamp_offset", "until_index_bytes", "add_index_entry", "file", "last_append_ms",
+    "size", "next_offset", "max_timestamp_offset", "until_index_bytes", "file", "last_append_ms",
+    "base_offset", "_index_interval_bytes", "index", "time_index", "_added", "_count", "last",
     "descriptor", "append_rest",
     "packed", "undo", "until_checkpoint", "end", "append"};
 static Name names[NAMES];
 
 /* ---- The segment. False means an exception. ---- */
 
-static int add_index_entry(PyObject *segment, int64_t last_offset, int64_t position, int64_t *interval_bytes)
+/* As Entries.add. The first number takes `first_bytes`, and the second four. */
+static int add_entry(PyObject *entries, int64_t first, int first_bytes, int64_t second)
 {
-    PyObject *call[] = {segment, PyLong_FromLongLong(last_offset), PyLong_FromLongLong(position)}, *result = NULL;
-    int is_added;
+    PyObject *added, *last = NULL;
+    int64_t count;
+    int is_added = 0;
 
-    if (call[1] != NULL && call[2] != NULL)
-        result = PyObject_VectorcallMethod(names[ADD_INDEX_ENTRY].text, call, 3, NULL);
-    is_added = result != NULL && as_number(result, interval_bytes);
-    Py_XDECREF(call[1]);
-    Py_XDECREF(call[2]);
-    Py_XDECREF(result);
+    if ((uint64_t)second > UINT32_MAX || (first_bytes == 4 && (uint64_t)first > UINT32_MAX)) {
+        PyErr_SetString(PyExc_OverflowError, "the entry does not fit into an index");
+        return 0;
+    }
+    if (!get_number(entries, &names[ENTRIES_COUNT], &count) || (added = get_attribute(entries, &names[ENTRIES_ADDED])) == NULL)
+        return 0;
+    if (!PyByteArray_Check(added)) {
+        PyErr_SetString(PyExc_TypeError, "expected the entries of an index");
+    } else if ((last = new_tuple((PyObject *[]){PyLong_FromLongLong(first), PyLong_FromLongLong(second)}, 2)) != NULL &&
+               PyByteArray_Resize(added, PyByteArray_GET_SIZE(added) + first_bytes + 4) == 0) {
+        uint8_t *end = (uint8_t *)PyByteArray_AS_STRING(added) + PyByteArray_GET_SIZE(added);
+        for (int at = 0; at < 4; at++)
+            *--end = (uint8_t)((uint64_t)second >> 8 * at);
+        for (int at = 0; at < first_bytes; at++)
+            *--end = (uint8_t)((uint64_t)first >> 8 * at);
+        is_added = set_number(entries, &names[ENTRIES_COUNT], count + 1) && set_attribute(entries, &names[LAST_ENTRY], last);
+    }
+    Py_DECREF(added);
+    Py_XDECREF(last);
+    return is_added;
+}
+
+/* As TimeIndex.add, with the segment's largest timestamp. */
+static int add_time_entry(PyObject *segment, PyObject *entries, int64_t base_offset, int64_t largest_ms)
+{
+    PyObject *last = get_attribute(entries, &names[LAST_ENTRY]);
+    int64_t last_ms = INT64_MIN, offset;
+    int is_read = last == Py_None || (last != NULL && is_tuple_of(last, 2) && as_number(PyTuple_GET_ITEM(last, 0), &last_ms));
+
+    Py_XDECREF(last);
+    if (!is_read || largest_ms <= last_ms)
+        return is_read;
+    return get_number(segment, &names[MAX_TIMESTAMP_OFFSET], &offset) && add_entry(entries, largest_ms, 8, offset - base_offset);
+}
+
+/* As Segment.add_index_entry. */
+static int add_index_entry(PyObject *segment, int64_t last_offset, int64_t position, int64_t largest_ms, int64_t *interval_bytes)
+{
+    PyObject *offsets = NULL, *times = NULL;
+    int64_t base_offset;
+    int is_added = get_number(segment, &names[SEGMENT_BASE], &base_offset) &&
+                   get_number(segment, &names[INDEX_INTERVAL], interval_bytes) &&
+                   (offsets = get_attribute(segment, &names[OFFSET_INDEX])) != NULL &&
+                   (times = get_attribute(segment, &names[TIME_INDEX])) != NULL &&
+                   add_entry(offsets, last_offset - base_offset, 4, position) &&
+                   add_time_entry(segment, times, base_offset, largest_ms);
+
+    Py_XDECREF(offsets);
+    Py_XDECREF(times);
     return is_added;
 }
 
@@ -53,7 +100,7 @@ static int index_batches(PyObject *segment, int64_t size, const uint8_t *at, int
                 return 0;
             largest_at = -1;
         }
-        if (until_bytes <= 0 && !add_index_entry(segment, batch.last_offset, size, &until_bytes))
+        if (until_bytes <= 0 && !add_index_entry(segment, batch.last_offset, size, largest_ms, &until_bytes))
             return 0;
         until_bytes -= batch.size;
         size += batch.size;

@@ -62,7 +62,7 @@ def stored_in(disk: Disk, path: str) -> Stored:
 
 
 class Entries:
-    """Pairs of numbers: those that were stored, then those that were added."""
+    """Pairs of numbers: those that were stored, then those that were added. `_accounting.h` adds them too."""
 
     __slots__ = ("_added", "_count", "_format", "_stored", "_stored_count", "last")
 
