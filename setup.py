@@ -21,6 +21,7 @@ COMPILED = (
     "wire.kafka._produce",
     "broker.partitions._rows",
     "listeners._frames",
+    "listeners._direct",
     "client.producer._fast",
     "adapters._syncs",
     "adapters._workers",
@@ -33,6 +34,7 @@ COMPILED = (
 HEADERS = sorted(str(path) for path in Path("raftkafka").rglob("_*.h"))
 # These need eventfd, epoll, fdatasync or MSG_MORE.
 LINUX_ONLY = (
+    "listeners._direct",
     "adapters._syncs",
     "adapters._workers",
     "adapters._sender",

@@ -58,6 +58,7 @@ COMPILED: Final = (
     "raftkafka/wire/kafka/_produce.",
     "raftkafka/broker/partitions/_rows.",
     "raftkafka/listeners/_frames.",
+    "raftkafka/listeners/_direct.",
     "raftkafka/client/producer/_fast.",
     "raftkafka/model/_frozen.",
     "raftkafka/adapters/_syncs.",

@@ -28,17 +28,18 @@ static void release(Job *job)
 
 static PyObject *prepare(PyObject *Py_UNUSED(module), PyObject *arguments)
 {
-    Py_ssize_t needed;
+    int begins_frame;
     PyObject *socket, *capsule;
     Owned *owned = new_job(sizeof *owned, receive_run, release, &capsule);
     if (owned == NULL)
         return NULL;
-    if (PyArg_ParseTuple(arguments, "Ow*n", &socket, &owned->view, &needed)) {
+    if (PyArg_ParseTuple(arguments, "Ow*p", &socket, &owned->view, &begins_frame)) {
         owned->process = getpid();
         Receiving *receiving = &owned->receiving;
-        *receiving = (Receiving){receiving->job, owned->view.buf, owned->view.len, needed, 0, NULL};
-        if (needed < 1 || needed > owned->view.len)
-            PyErr_SetString(PyExc_ValueError, "the needed bytes do not fit into the buffer");
+        ssize_t size = owned->view.len;
+        *receiving = (Receiving){receiving->job, owned->view.buf, size, begins_frame ? LENGTH_BYTES : size, 0, begins_frame, NULL};
+        if (size < (begins_frame ? LENGTH_BYTES : 1))
+            PyErr_SetString(PyExc_ValueError, "the buffer is too small");
         else if ((receiving->job.descriptor = job_socket(socket, own_sockets_end(), &receiving->cipher, &owned->cipher)) >= 0)
             return capsule;
     }
@@ -63,7 +64,7 @@ static PyObject *interrupt(PyObject *Py_UNUSED(module), PyObject *capsule)
 }
 
 static PyMethodDef methods[] = {
-    {"prepare", prepare, METH_VARARGS, "prepare(socket, buffer, needed): a job that receives at least `needed` bytes."},
+    {"prepare", prepare, METH_VARARGS, "prepare(socket, buffer, begins_frame): a job as in `ports.receiver`."},
     {"received", received, METH_O, "Return the number of bytes that a job has received when it has ended."},
     {"interrupt", interrupt, METH_O, "End the incoming stream of the socket, and so the job."},
     {NULL, NULL, 0, NULL},

@@ -86,10 +86,10 @@ class PrometheusProbe:
 
     # ports.probe.Probe
 
-    def request(self, api: str, error: ErrorCode, seconds: float) -> None:
-        self._requests[api].observe(seconds)
+    def request(self, api: str, error: ErrorCode, seconds: float, count: int = 1) -> None:
+        self._requests[api].observe(seconds, count)
         if error is not _NONE:
-            self._errors[api, error] += 1
+            self._errors[api, error] += count
 
     def connection_opened(self, listener: str) -> None:
         self._opened[listener] += 1

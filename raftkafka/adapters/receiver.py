@@ -21,8 +21,8 @@ class WorkerReceiving:
 
     __slots__ = ("_done", "_job")
 
-    def __init__(self, socket: int, buffer: memoryview, needed: int, done: Callable[[int], None], /) -> None:
-        self._job: object | None = _receiver.prepare(socket, buffer, needed)
+    def __init__(self, socket: int, buffer: memoryview, begins_frame: bool, done: Callable[[int], None], /) -> None:
+        self._job: object | None = _receiver.prepare(socket, buffer, begins_frame)
         self._done = done
         workers(is_quick=True).submit(self._job, self._returned)
 

@@ -9,29 +9,32 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from typing import Final, cast
+from typing import TYPE_CHECKING, Final, cast
 
 from raftkafka.broker.turns import turns
 from raftkafka.listeners.exchange import APPENDING, CLOSING, MUTED, Exchange
 from raftkafka.listeners.held_bytes import LIGHT_BYTES
 from raftkafka.listeners.inlet import Inlet
 from raftkafka.listeners.outlet import Outlet
-from raftkafka.listeners.read_budget import HEAD_ONLY, READ_MIN_BYTES, HeadOnly, ReadBudget
+from raftkafka.listeners.read_budget import READ_MIN_BYTES
 from raftkafka.listeners.receive_ring import ReceiveRing
 from raftkafka.listeners.responses import ResponseQueue
 from raftkafka.listeners.surroundings import ConnectionSurroundings
 from raftkafka.model.context import RequestContext
 from raftkafka.model.hosts import host_of
 
+if TYPE_CHECKING:
+    from raftkafka.listeners.direct_sockets import DirectSocket
+
 _LOG: Final = logging.getLogger("raftkafka.network")
 
 
 class ServerConnection(asyncio.BufferedProtocol):
-    """Implements `exchange.Owner` and `held_bytes.Holder`."""
+    """Implements `direct_sockets.Owner`, `exchange.Owner` and `held_bytes.Holder`."""
 
     __slots__ = (
-        "_admitted", "_around", "_busy_poll", "_complaint", "_context", "_exchange", "_has_ended", "_inlet",
-        "_is_changing", "_is_lost", "_job", "_loop", "_muted", "_muted_until", "_outlet", "_read_ahead_bytes",
+        "_admitted", "_around", "_busy_poll", "_complaint", "_context", "_direct", "_exchange", "_has_ended",
+        "_inlet", "_is_changing", "_is_lost", "_job", "_loop", "_muted", "_muted_until", "_outlet", "_read_ahead_bytes",
         "_reads", "_responses", "_ring", "_stalled", "_timer", "_transport", "_turns", "_waits",
     )  # fmt: skip
 
@@ -40,7 +43,8 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._around = surroundings
         self._loop = asyncio.get_running_loop()
         self._busy_poll = surroundings.busy_poll
-        self._reads: ReadBudget | HeadOnly = surroundings.reads
+        self._reads = surroundings.reads
+        self._direct: DirectSocket | None = None
         self._inlet: Inlet | None = None
         self._read_ahead_bytes = min(LIGHT_BYTES, settings.receive_ring_bytes // 2)
         self._context = RequestContext(listener=surroundings.listener, client_address="", cut=self.cut)
@@ -101,11 +105,28 @@ class ServerConnection(asyncio.BufferedProtocol):
 
     def _read_on(self) -> None:
         inlet, transport = self._inlet, self._transport
-        if inlet is not None and transport is not None and not transport.is_closing() and CLOSING not in self._waits:
-            if inlet.takes_over():
-                return
-            self._reads = HEAD_ONLY if inlet.expects_large else self._around.reads
-        self._set_stalled(False)
+        is_open = transport is not None and not transport.is_closing() and CLOSING not in self._waits
+        if not (is_open and inlet is not None and inlet.takes_over()):
+            self._set_stalled(False)
+
+    def _go_direct(self) -> None:
+        """Let the listener read the socket in place of the transport, until `on_released`."""
+        self._exchange.is_mostly_plain = False
+        sockets, transport = self._around.direct_sockets, self._transport
+        if sockets is not None and transport is not None and not transport.is_closing() and not self._is_changing:
+            self._direct = sockets.adopt(self, transport, self._exchange, self._ring, self._outlet)
+            if self._direct is not None:
+                self._set_stalled(True)
+                self.report_held()
+
+    def on_released(self) -> None:
+        self._direct = None
+        self._exchange.active_at = self._loop.time()
+        self.wake()
+
+    def _release(self) -> None:
+        if self._direct is not None:
+            self._direct.release()
 
     def mute(self) -> None:
         """Stop reading for the throttle time. Requests in flight are still answered."""
@@ -116,6 +137,7 @@ class ServerConnection(asyncio.BufferedProtocol):
                 return
             self._muted.cancel()
         self._waits.add(MUTED)
+        self._release()
         self._muted_until = at
         self._muted = self._loop.call_at(at, self._unmute)
 
@@ -147,28 +169,33 @@ class ServerConnection(asyncio.BufferedProtocol):
         try:
             if exchange.answered:
                 exchange.encode_answers()
-            has_requests_left = self._ring.unread_bytes and exchange.take()
+            has_requests_left = self._direct is None and self._ring.unread_bytes and exchange.take()
             if responses.bytes >= LIGHT_BYTES:
                 self._outlet.send()
                 self.report_held()
             elif responses.sendable_bytes:
                 self._outlet.send()
         except Exception:  # noqa: BLE001 - a bug is logged and closes only this connection
-            _LOG.exception("closing %s: its request failed by a fault of this node", self._context.client_address)
-            self.abort()
+            self.on_bug()
             has_requests_left = False
+        if exchange.is_mostly_plain and not has_requests_left:
+            self._go_direct()
         if has_requests_left:
             if exchange.is_full():
                 self._set_stalled(True)  # the end of each wait wakes the job
             else:
                 self.wake()
-        elif self._stalled and not self._job.is_woken:
+        elif self._stalled and self._direct is None and not self._job.is_woken:
             self._read_on()
             self.report_held()
         if self._is_changing and not self._job.is_woken:
             self._change(bool(has_requests_left))
         if self._busy_poll is not None and not self._turns.new and not responses.slots:
             self._busy_poll.rest()
+
+    def on_bug(self) -> None:
+        _LOG.exception("closing %s: its request failed by a fault of this node", self._context.client_address)
+        self.abort()
 
     def _change(self, has_requests_left: bool) -> None:
         """Take the steps that wait until the job has done all that it can."""
@@ -235,6 +262,7 @@ class ServerConnection(asyncio.BufferedProtocol):
             return
         self._set_stalled(True)
         self._waits.add(CLOSING)
+        self._release()
         self._is_changing = True
         if self._job.function is None and not self._responses.sendable_bytes:
             self._outlet.close()
@@ -243,6 +271,7 @@ class ServerConnection(asyncio.BufferedProtocol):
 
     def abort(self) -> None:
         self._waits.add(CLOSING)
+        self._release()
         self._exchange.cancel_append()
         self._outlet.abort()
 
@@ -253,6 +282,7 @@ class ServerConnection(asyncio.BufferedProtocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._outlet.detach()
+        self._release()
         if self._inlet is not None:
             self._inlet.detach()
             self._inlet = None

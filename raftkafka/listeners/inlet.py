@@ -1,6 +1,6 @@
 """Lets a thread receive the large frames of a connection, while the loop serves other connections (ADR 41).
 
-Layer 4. Invariant: while the thread receives, the transport's reading is paused and the ring holds only the beginning of
+Layer 4. Invariant: while the thread receives, the transport's reading is paused and the ring holds at most the beginning of
 one frame, so the ring's bytes do not move.
 """
 
@@ -16,8 +16,6 @@ from raftkafka.ports.receiver import Receiver, Receiving
 
 LARGE_BYTES: Final = 256 << 10
 """Receiving fewer bytes takes less time than waking a thread and being woken by it."""
-PEEK_BYTES: Final = 64
-"""The thread also takes the beginning of the next frame if that has arrived, which tells its size."""
 TOGETHER_S: Final = 0.01
 
 
@@ -42,7 +40,7 @@ class LargeFrames:
 class Inlet:
     """`received` gets the number of bytes that the thread has put into the ring's free space."""
 
-    __slots__ = ("_frames", "_needed", "_received", "_receiving", "_ring", "_socket", "expects_large")
+    __slots__ = ("_frames", "_received", "_receiving", "_ring", "_socket")
 
     def __init__(self, frames: LargeFrames, ring: ReceiveRing, socket: int, received: Callable[[int], None]) -> None:
         self._frames = frames
@@ -50,25 +48,22 @@ class Inlet:
         self._socket = socket
         self._received = received
         self._receiving: Receiving | None = None
-        self._needed = 0
-        self.expects_large = False
-        """The transport should read only the beginning of the next frame, and leave the rest to the thread."""
 
     def takes_over(self) -> bool:
         """Call it when all complete frames are consumed and the open transport is paused. False if that must read on."""
         if self._receiving is not None:
             return True
         ring = self._ring
-        is_large = ring.frame_bytes >= LARGE_BYTES and self._socket >= 0 and self._frames.has_company(id(self))
-        self.expects_large = is_large and not ring.unread_bytes
-        missing = ring.frame_bytes - ring.unread_bytes
-        if not is_large or not ring.unread_bytes or missing < LARGE_BYTES // 2:
+        if ring.frame_bytes < LARGE_BYTES or self._socket < 0 or not self._frames.has_company(id(self)):
             return False
-        # In steps, because the limit on held bytes counts only what the ring knows of.
-        self._needed = min(missing, READ_MAX_BYTES)
+        # After a large frame, the thread takes the whole next one.
+        missing = ring.frame_bytes - ring.unread_bytes
+        if missing < LARGE_BYTES // 2:
+            return False
         try:
-            buffer = ring.writable(self._needed + PEEK_BYTES)
-            self._receiving = self._frames.receiver(self._socket, buffer, self._needed, self._on_done)
+            # In steps, because the limit on held bytes counts only what the ring knows of.
+            buffer = ring.writable(min(missing, READ_MAX_BYTES) if ring.unread_bytes else READ_MAX_BYTES)
+            self._receiving = self._frames.receiver(self._socket, buffer, not ring.unread_bytes, self._on_done)
         except OSError:
             return False  # out of descriptors or threads; the transport needs neither
         return True
@@ -76,7 +71,7 @@ class Inlet:
     def _on_done(self, count: int) -> None:
         self._receiving = None
         if self._socket >= 0:
-            if count < self._needed:
+            if not count:
                 self._socket = -1  # the transport reads on, and finds the end of the stream
             self._received(count)
 

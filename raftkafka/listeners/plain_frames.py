@@ -8,15 +8,13 @@ Invariant: the logs, the responses and the metrics are the same on both paths.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
-from functools import partial
+from collections.abc import Callable, Sequence
 from typing import Final
 
 from raftkafka.broker.partitions.commits import Commits
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.requests.plain_writes import PlainWrites
+from raftkafka.broker.requests.plain_writes import API, PlainWrites, count_answered
 from raftkafka.listeners.responses import ResponseQueue
-from raftkafka.model.api import name_of
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode, StorageError
@@ -31,7 +29,6 @@ Unsettled = tuple[int, int, int, int, int, list[tuple[Partition, int, int | Stor
 and these rows. A row has its partition, its position in the response, and the offset after it or the error of its write.
 """
 
-_API: Final = name_of(Produce)
 _NONE: Final = ErrorCode.NONE
 _READY: Final = Incoming(0, Produce.api_key, 0, "", None, None, None)
 """The queue needs a request only for its API and its size."""
@@ -52,7 +49,7 @@ def is_available() -> bool:
 class PlainFrames:
     """`wake` tells the connection that a response has become ready, and `close` closes it."""
 
-    __slots__ = ("_append", "_close", "is_plain", "now", "probe", "responses", "wake", "writes")
+    __slots__ = ("_close", "is_plain", "now", "probe", "responses", "wake", "writable", "writes")
 
     def __init__(
         self,
@@ -72,40 +69,33 @@ class PlainFrames:
         self.is_plain = _frames.is_plain
         """Whether the bytes begin with a complete frame that has the form of a plain one."""
         self._close = close
-        self._append = partial(_frames.append_frames, StorageError, writes.partitions, writes.writable_by(context))
+        self.writable = writes.writable_by(context)
 
     def take(self, view: memoryview, size_max: int, frames_max: int, began: float) -> int:
         """Serve the leading plain frames, up to about 64 rows and 1 MiB, and return their size. It does not pause."""
         writes = self.writes
         if not writes.is_open():
             return 0
-        consumed, frames, content, unsettled = self._append(view, size_max, frames_max, writes.now_ms())
-        if not frames:
-            return 0
-        probe = self.probe
-        probe.kafka_request(_API, frames)
-        if unsettled is not None:
-            frames -= len(unsettled)
-            content = self._settle(content, unsettled, began)
-        if content:
-            self.responses.add(_READY, (content,))
-        seconds = self.now() - began
-        for _ in range(frames):
-            probe.request(_API, _NONE, seconds)
+        consumed, frames, content, unsettled = _frames.append_frames(
+            StorageError, writes.partitions, self.writable, view, size_max, frames_max, writes.now_ms()
+        )
+        self.settle(content, unsettled or (), began)
+        count_answered(self.probe, frames - len(unsettled or ()), self.now() - began)
         return consumed
 
     def detach(self) -> None:
         """The responses are dropped, and `take` is not called again. Frames that wait must not keep the connection."""
         self.wake = self._close = lambda: None
-        del self._append
+        del self.writable
 
-    def _settle(self, content: bytes, unsettled: list[Unsettled], began: float) -> bytes:
-        """Queue the responses up to that of the last unsettled frame, and return the others."""
+    def settle(self, content: bytes, unsettled: Sequence[Unsettled], began: float) -> None:
+        """Queue the responses to frames that were appended."""
         queued, announced = 0, None
         for start, stop, version, acks, timeout_ms, rows in unsettled:
             if start > queued:
                 self.responses.add(_READY, (content[queued:start],))
             queued = stop
+            self.probe.kafka_request(API, 1)
             answer = _Answer(self, content[start:stop], version, began)
             failed = []
             for partition, position, outcome in rows:
@@ -124,7 +114,8 @@ class PlainFrames:
             answer.queue(timeout_ms / 1000)
             if failed and not acks:
                 self._close()  # so that the producer refreshes its metadata
-        return content[queued:]
+        if queued < len(content):
+            self.responses.add(_READY, (content[queued:],))
 
 
 class _Answer(Commits):
@@ -158,5 +149,5 @@ class _Answer(Commits):
     def _final(self) -> bytes:
         """Count the request, and return its response, which is empty with acks=0."""
         frames, errors = self._frames, self._errors if self._content else None
-        frames.probe.request(_API, errors[min(errors)][0] if errors else _NONE, frames.now() - self._began)
+        frames.probe.request(API, errors[min(errors)][0] if errors else _NONE, frames.now() - self._began)
         return produce.with_errors(self._content, self._version, errors) if errors else self._content

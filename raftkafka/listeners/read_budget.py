@@ -35,15 +35,3 @@ class ReadBudget:
     def _renew(self) -> None:
         self._left = TURN_BYTES
         self.read_max_bytes = READ_MAX_BYTES
-
-
-class HeadOnly:
-    """Replaces the budget for a connection that stops after one small read (`inlet.Inlet.expects_large`)."""
-
-    read_max_bytes: Final = READ_MIN_BYTES
-
-    def spend(self, count: int) -> bool:
-        return False
-
-
-HEAD_ONLY: Final = HeadOnly()

@@ -101,6 +101,13 @@ class ReceiveRing:
         elif self._start and (self.unread_bytes <= mmap.PAGESIZE or frame_bytes > len(self._view) - self._start):
             self._to_front()
 
+    def rewound(self) -> memoryview | None:
+        """The whole ring, with the unread bytes at its front. None while a larger frame replaces it."""
+        if self._borrowed is not None:
+            return None
+        self._to_front()
+        return self._ring
+
     def _move_to_new(self, size: int) -> None:
         self._borrowed = self._spare.take(size)
         view = memoryview(self._borrowed)[:size]

@@ -13,6 +13,7 @@ from raftkafka.broker.access.audit import Refusals
 from raftkafka.broker.requests.plain_writes import PlainWrites
 from raftkafka.listeners.arrivals import Arrivals
 from raftkafka.listeners.connection import ServerConnection
+from raftkafka.listeners.direct_sockets import DirectSockets
 from raftkafka.listeners.held_bytes import HELD_MAX_BYTES, HeldBytes
 from raftkafka.listeners.hold import Gate
 from raftkafka.listeners.inlet import LargeFrames
@@ -59,6 +60,7 @@ class BrokerServer:
         arrivals: Arrivals | None = None,
         on_closed: Callable[[RequestContext, str], None] | None = None,
         plain_writes: PlainWrites | None = None,
+        direct_sockets: DirectSockets | None = None,
         gate: Gate | None = None,
         sender: Sender | None = None,
         new_group: Callable[[], SendGroup] | None = None,
@@ -95,6 +97,7 @@ class BrokerServer:
             names_for=names_for,
             on_closed=on_closed,
             plain_writes=plain_writes,
+            direct_sockets=direct_sockets if tls is None else None,
             gate=gate,
             sender=sender,
             large_frames=LargeFrames(receiver) if receiver is not None else None,

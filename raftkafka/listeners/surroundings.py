@@ -10,6 +10,7 @@ from raftkafka.broker.access.audit import Refusals
 from raftkafka.broker.requests.pending import Outcome
 from raftkafka.broker.requests.plain_writes import PlainWrites
 from raftkafka.listeners.arrivals import Arrivals
+from raftkafka.listeners.direct_sockets import DirectSockets
 from raftkafka.listeners.held_bytes import HeldBytes
 from raftkafka.listeners.hold import Gate
 from raftkafka.listeners.inlet import LargeFrames
@@ -71,6 +72,8 @@ class ConnectionSurroundings:
     """Called with the reason for which the node closed the connection, or with an empty string."""
     plain_writes: PlainWrites | None
     """None where every Produce request must reach the dispatch."""
+    direct_sockets: DirectSockets | None
+    """None where the transports read all plain frames."""
     gate: Gate | None
     """None where no request waits for the node."""
     sender: Sender | None

@@ -13,9 +13,12 @@ class Receiving(Protocol):
 
 
 class Receiver(Protocol):
-    def __call__(self, socket: int, buffer: memoryview, needed: int, done: Callable[[int], None], /) -> Receiving:
-        """Start receiving into `buffer`. `done` gets the number of bytes on the loop, which is below `needed` only if the
-        stream has ended or failed. Until then, the caller must not read the socket, but it may close its descriptor.
+    def __call__(
+        self, socket: int, buffer: memoryview, begins_frame: bool, done: Callable[[int], None], /
+    ) -> Receiving:
+        """Start filling `buffer`. With `begins_frame`, stop at the end of the next frame, or after its length if it does
+        not fit. `done` gets the number of bytes on the loop. There are fewer only if the stream has ended or failed.
+        Until then, the caller must not read the socket, but it may close its descriptor.
 
         Raises:
             OSError: no descriptor or thread is available, and nothing is received.

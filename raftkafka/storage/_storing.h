@@ -89,15 +89,26 @@ static int admits_produced(const Append *append, int is_checked, Fetched *run)
 
 static inline int is_written(const Append *append) { return append->written == append->bytes.len; }
 
-/* Tries one system call, and runs no Python code. `end_write` must follow. False means an exception. */
-static int begin_write(Append *append)
+/* One system call, which needs no GIL. `note_write` and `end_write` must follow. */
+static inline void try_write(Append *append)
 {
-    if (append->descriptor >= 0) {
-        PyThreadState *unlocked = unlock_for(&append->bytes);
+    if (append->descriptor >= 0)
         append->written = write((int)append->descriptor, append->bytes.buf, (size_t)append->bytes.len);
-        relock(unlocked);
-    }
+}
+
+/* It runs no Python code. False means an exception. */
+static inline int note_write(const Append *append)
+{
     return !is_written(append) || set_number(append->file, &names[SIZE], append->size + append->written);
+}
+
+static inline int begin_write(Append *append)
+{
+    PyThreadState *unlocked = unlock_for(&append->bytes);
+
+    try_write(append);
+    relock(unlocked);
+    return note_write(append);
 }
 
 /* The file itself completes a write that did not succeed at once, or undoes it and raises the error. */

@@ -1,6 +1,6 @@
 """Decides when a connection may append Produce frames without the dispatch (ADR 43).
 
-Layer 3. Invariant (I2): nothing is granted in advance. The connection asks `is_open` before each call, and the call asks
+Layer 3. Invariant (I2): nothing is granted in advance. The listener asks `is_open` before each call, and the call asks
 `writable` for each topic, so a write that the dispatch would hold, refuse or throttle always goes to the dispatch.
 """
 
@@ -8,15 +8,29 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
+from typing import Final
 
 from raftkafka.broker.partitions.commits import PendingProduces
 from raftkafka.broker.requests.client_quotas import ClientQuotas
 from raftkafka.broker.requests.services import Services
+from raftkafka.model.api import name_of
+from raftkafka.model.api.produce import Produce
 from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import TopicId
+from raftkafka.ports.probe import Probe
 
 MayWrite = Callable[[RequestContext, str], bool]
 """Whether a client is known to have the right to write to a topic. It does not pause."""
+
+API: Final = name_of(Produce)
+
+
+def count_answered(probe: Probe, frames: int, seconds: float) -> None:
+    """Count frames that have succeeded at once, and have taken `seconds` together."""
+    if frames:
+        probe.kafka_request(API, frames)
+        probe.request(API, ErrorCode.NONE, seconds / frames, frames)
 
 
 class PlainWrites:

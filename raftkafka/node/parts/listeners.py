@@ -17,6 +17,7 @@ from raftkafka.broker.requests.dispatch import Dispatch
 from raftkafka.broker.requests.plain_writes import PlainWrites
 from raftkafka.broker.requests.services import Services
 from raftkafka.listeners.arrivals import Arrivals
+from raftkafka.listeners.direct_sockets import DirectSockets
 from raftkafka.listeners.hold import Gate
 from raftkafka.listeners.server import BrokerServer
 from raftkafka.listeners.surroundings import Dispatch as AnyDispatch
@@ -71,10 +72,17 @@ def build_listeners(
         dispatch = interceptor.wrap(dispatch, services)
     if tracing is not None:
         dispatch = _traced(given, dispatch, tracing)
-    plain_writes = None
+    plain_writes = direct_sockets = None
     if interceptor is None and tracing is None:  # injected faults and spans need each request
         may_write = None if security.authorizer is None else security.authorizer.is_known_writer
         plain_writes = PlainWrites(services, quotas=quotas, may_write=may_write)
+        direct_sockets = DirectSockets(
+            plain_writes,
+            probe=given.probe,
+            busy_poll=given.busy_poll,
+            in_flight_max=settings.network.in_flight_max,
+            has_second_core=usable_cores() > 1,
+        )
 
     return tuple(
         [
@@ -93,6 +101,7 @@ def build_listeners(
                 arrivals=_arrivals(given, listener),
                 on_closed=None if interceptor is None else interceptor.closed,
                 plain_writes=plain_writes,
+                direct_sockets=direct_sockets,
                 gate=gate,
                 sender=SENDER,
                 receiver=RECEIVER if usable_cores() > 1 else None,

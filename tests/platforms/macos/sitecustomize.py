@@ -82,4 +82,5 @@ sys.modules["raftkafka.adapters._sender"] = None
 sys.modules["raftkafka.adapters._receiver"] = None
 sys.modules["raftkafka.adapters._verifier"] = None
 sys.modules["raftkafka.adapters._tls"] = None
+sys.modules["raftkafka.listeners._direct"] = None
 sys.addaudithook(hide_proc)

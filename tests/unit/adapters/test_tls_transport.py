@@ -267,10 +267,10 @@ def sending(server, parts):
     return ended
 
 
-def receiving(server, buffer, needed):
+def receiving(server, buffer):
     ended = asyncio.get_running_loop().create_future()
     server.transport.pause_reading()
-    RECEIVER(descriptor_of(server), buffer, needed, ended.set_result)
+    RECEIVER(descriptor_of(server), buffer, False, ended.set_result)
     return ended
 
 
@@ -288,7 +288,7 @@ async def test_no_job_takes_a_socket_whose_cipher_is_not_compiled():
         with pytest.raises(OSError, match="not supported"):
             sending(server, [b"secret"])
         with pytest.raises(OSError, match="not supported"):
-            receiving(server, server.buffer, 1)
+            receiving(server, server.buffer)
         with pytest.raises(OSError, match="not supported"):
             await group_rest(server, b"secret")
 
@@ -307,7 +307,7 @@ async def test_jobs_send_and_receive_at_once(version, seed):
                 client.sendall(read(client, min(300_000, len(content) - at)))
 
         echoed = memoryview(bytearray(len(content) - 10))
-        received = receiving(server, echoed, len(echoed))
+        received = receiving(server, echoed)
         sent = sending(server, [content[start:end] for start, end in zip([0, *cuts], [*cuts, None], strict=True)])
         await asyncio.to_thread(echo)
         assert (await sent, await received, echoed) == (None, len(echoed), content[:-10])
@@ -362,7 +362,7 @@ async def test_the_transport_reports_the_end_that_a_job_has_met(is_damaged):
         else:
             with contextlib.suppress(ssl.SSLWantReadError):
                 client.unwrap()
-        assert server.buffer[: await receiving(server, server.buffer, 100)] == b"last words"
+        assert server.buffer[: await receiving(server, server.buffer)] == b"last words"
         server.transport.resume_reading()
         await server.told("lost")
         assert isinstance(server.error, ssl.SSLError) == is_damaged

@@ -60,6 +60,7 @@ class Client(NullProbe):
             has_started=lambda: True,
         )
         no_quotas = SimpleNamespace(active=False)
+        writes = PlainWrites(services, quotas=self.quotas, may_write=may_write) if takes_frames else None
         self.server = BrokerServer(
             listener=Listener(name="PLAINTEXT", host="127.0.0.1", port=0),
             dispatch=Dispatch({Produce: self.produce}, client_quotas=no_quotas, probe=self, now=lambda: 0.0),
@@ -68,7 +69,8 @@ class Client(NullProbe):
             cluster_secret=b"secret",
             probe=self,
             names=Orders(),
-            plain_writes=PlainWrites(services, quotas=self.quotas, may_write=may_write) if takes_frames else None,
+            plain_writes=writes,
+            direct_sockets=self.direct_sockets(writes, NetworkSettings(**network).in_flight_max),
         )
         self.connection = ServerConnection(self.server._surroundings)
         self.connection.connection_made(self)
@@ -79,6 +81,9 @@ class Client(NullProbe):
         await client.send(bytes(framed(built(REQUESTS[18], 0))))
         client.written = b""
         return client
+
+    def direct_sockets(self, writes, in_flight_max):
+        return None
 
     def produce(self, context, request):
         self.dispatched += 1
@@ -114,8 +119,8 @@ class Client(NullProbe):
     def kafka_request(self, api, count):
         self.received += count
 
-    def request(self, api, error, seconds):
-        self.counted.append((api, error))
+    def request(self, api, error, seconds, count=1):
+        self.counted += [(api, error)] * count
 
     def get_extra_info(self, name):
         return ("192.0.2.7", 4711)
@@ -166,13 +171,13 @@ def random_frame(rng, node):
     )
 
 
-async def history(seed, policy, config, *, is_compiled):
+async def history(seed, policy, config, *, is_compiled, client_class=Client):
     rng, states = Random(seed), []
     async with running(5, policy, is_compiled=is_compiled, **config) as node:
         client = None
         for _ in range(25):
             if client is None or client.is_closed:
-                client = await Client.connect(node, in_flight_max=rng.choice([3, 1_000, 1_000]))
+                client = await client_class.connect(node, in_flight_max=rng.choice([3, 1_000, 1_000]))
             node.has_lease = rng.random() < 0.97
             for _ in range(rng.randrange(3)):
                 change(rng, node)

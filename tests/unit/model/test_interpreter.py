@@ -49,6 +49,7 @@ def test_the_versions_that_are_supported_have_all(monkeypatch: pytest.MonkeyPatc
         "raftkafka.wire.kafka._produce",
         "raftkafka.broker.partitions._rows",
         "raftkafka.listeners._frames",
+        "raftkafka.listeners._direct",
         "raftkafka.client.producer._fast",
         "raftkafka.adapters._syncs",
         "raftkafka.adapters._workers",

@@ -1,4 +1,4 @@
-"""Produce frames on a connection. Nodes with and without the call for plain frames must answer and store the same.
+"""Produce frames on a connection. Nodes with and without the calls for plain frames must answer and store the same.
 
 An input has a byte of flags, and the frames. The checksums of the batches in them are repaired.
 """
@@ -16,12 +16,14 @@ from raftkafka.model.settings.values import FlushPolicy
 from raftkafka.record.build import encode_records
 from tests.fuzz.compiled.inputs import FITS_LENGTH, KEEPS_CHECKSUMS, exact
 from tests.unit.broker.partitions.test_rows import Node, lead
+from tests.unit.listeners.test_direct_sockets import SocketClient
 from tests.unit.listeners.test_plain_frames import Client, frame, plain
 from tests.unit.storage.conftest import Logs
 from tests.unit.storage.test_kernels import NOW_MS
 
-MODULES = ("raftkafka.listeners._frames",)
-_SYNCS, _IS_REPLICATED = 4, 8
+MODULES = ("raftkafka.listeners._frames", "raftkafka.listeners._direct")
+_SYNCS, _IS_REPLICATED, _IS_DIRECT = 4, 8, 16
+_RING_BYTES = 1 << 16
 
 
 def seeds():
@@ -30,7 +32,7 @@ def seeds():
         return [(1, encode_records(records, producer_id=5, producer_epoch=0, base_sequence=sequence))]
 
     for version in range(3, 14):
-        flags = version % 4 * _SYNCS
+        flags = version % 8 * _SYNCS
         yield bytes([flags | FITS_LENGTH]) + frame(plain(0), plain(1, 2), version=version)
         yield bytes([flags]) + b"".join(frame(numbered(at), version=version, acks=at - 1) for at in range(3))
 
@@ -62,16 +64,24 @@ async def _history(flags, frames, takes_frames):
         lead(node.partitions[1], replicas=(1, 2), isr=(1, 2))
     for _ in range(2):
         node.produce(node.plain_rows())
-    client = await Client.connect(node, takes_frames=takes_frames, receive_ring_bytes=1 << 16)
-    if takes_frames:
-        # The receive buffer is a mapping, in which AddressSanitizer would notice no read beyond a frame.
+    is_direct = takes_frames and flags & _IS_DIRECT
+    client_class = SocketClient if is_direct else Client
+    client = await client_class.connect(node, takes_frames=takes_frames, receive_ring_bytes=_RING_BYTES)
+    # The receive buffer is a mapping, in which AddressSanitizer would notice no access beyond a frame or its end.
+    if is_direct:
+        ring = client.connection._ring
+        ring._view = ring._ring = memoryview(bytearray(_RING_BYTES))
+    elif takes_frames:
         exchange, taking = client.connection._exchange, client.connection._exchange._plain
         exchange._plain = SimpleNamespace(is_plain=_on_copy(taking.is_plain), take=_on_copy(taking.take))
+    await client.send(frame(plain(2)))  # after it, the socket is direct
     await client.send(frames)
     state = repr(client.state())
     for each in node.partitions:
         each.close()
     client.connection.connection_lost(None)
+    await client.settle()
+    node.cleanups.close()
     await client.settle()
     for timer in [*asyncio.get_running_loop()._scheduled]:
         timer.cancel()

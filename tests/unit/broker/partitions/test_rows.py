@@ -5,7 +5,7 @@ import contextvars
 import os
 import resource
 import sys
-from contextlib import asynccontextmanager, chdir, contextmanager, suppress
+from contextlib import ExitStack, asynccontextmanager, chdir, contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 from random import Random
@@ -67,7 +67,7 @@ class Node:
         self.policy, self.directory = policy, directory
         self.replicas, self.tails, self.disk = ReplicaTable(), TailMemory(), disk or UnsyncedDisk()
         self.partitions, self.watchers, self.answers, self.to_flush = [], [], [], {}
-        self.has_lease = True
+        self.has_lease, self.cleanups = True, ExitStack()
         self.handler = ProduceHandler(
             replicas=self.replicas,
             store=SimpleNamespace(image=SimpleNamespace(partition=lambda key: PartitionState(**_ALONE))),
@@ -133,6 +133,7 @@ async def running(count, policy=FlushPolicy.OS, *, is_compiled=True, **config):
         try:
             yield node
         finally:
+            node.cleanups.close()
             for each in node.partitions:
                 each.log.close(to_be_deleted=True)
             node.disk.close()

@@ -1,0 +1,16 @@
+from raftkafka.broker.partitions.rows import Partitions
+from raftkafka.listeners.direct_sockets import DirectSocket, Report
+from raftkafka.model.errors import StorageError
+
+def serve(
+    storage_error: type[StorageError],
+    partitions: Partitions,
+    sockets: dict[int, DirectSocket],
+    ready: list[tuple[int, int]],
+    in_flight_max: int,
+    uses_writer: bool,
+    slice_us: int,
+    now_ms: int,
+    /,
+) -> tuple[int, list[Report]]: ...
+def own(socket: int, /) -> int: ...
