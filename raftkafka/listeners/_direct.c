@@ -9,15 +9,27 @@
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 
+#include <sys/epoll.h>
+
 #include "../adapters/_own_socket.h"
 #include "_visits.h"
 #include "_writer_thread.h"
 
 #define WRITER_MIN_BYTES (128 << 10) /* a shorter write takes less time than waking the thread */
 
+#define READY_MAX 64
+#define READY_CAPSULE "raftkafka.ready"
+
+/* The readable sockets of the last poll. They outlast a call, so that a short slice passes none of them over. */
 typedef struct {
-    PyObject *ready, *reports;
-    int uses_writer, has_failed_write, has_lost_report;
+    int sockets[READY_MAX], count, next;
+} Ready;
+
+typedef struct {
+    Ready *ready;
+    PyObject *reports;
+    double until;
+    int epoll, uses_writer, has_failed_write, has_lost_report;
     int64_t answered;
     Visit *writing; /* or NULL */
 } Round;
@@ -30,13 +42,36 @@ static double seconds(void)
     return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
 }
 
+static void poll_sockets(Round *round, int64_t except)
+{
+    struct epoll_event events[READY_MAX];
+    Ready *ready = round->ready;
+
+    ready->count = ready->next = 0;
+    for (int at = 0, count = epoll_wait(round->epoll, events, READY_MAX, 0); at < count; at++)
+        if (events[at].data.fd != except)
+            ready->sockets[ready->count++] = events[at].data.fd;
+}
+
+/* Only a write that is under way is worth another poll. Otherwise the loop goes first. */
+static int has_next(Round *round)
+{
+    if (round->ready->next == round->ready->count && round->writing != NULL)
+        poll_sockets(round, round->writing->socket);
+    return round->ready->next < round->ready->count;
+}
+
+static void lose_report(Round *round)
+{
+    PyErr_Clear();
+    round->has_lost_report = 1;
+}
+
 static void leave(Round *round, Visit *visit)
 {
     round->has_failed_write |= visit->call.has_failed;
-    if (!end_visit(visit, round->reports, &round->answered)) {
-        PyErr_Clear();
-        round->has_lost_report = 1;
-    }
+    if (!end_visit(visit, round->reports, &round->answered))
+        lose_report(round);
 }
 
 static void write_in_thread(void *frame) { write_rows(frame); }
@@ -77,11 +112,13 @@ static int hand_over(Round *round, Visit *visit)
 {
     Frame *frame = &visit->frame;
 
-    if (!round->uses_writer || frame->size < WRITER_MIN_BYTES || visit->call.end - frame->cursor.end > LENGTH_BYTES ||
-        PyList_GET_SIZE(round->ready) == 0 || !writer_begin(write_in_thread, frame))
+    if (!round->uses_writer || round->writing != NULL || frame->size < WRITER_MIN_BYTES ||
+        visit->call.end - frame->cursor.end > LENGTH_BYTES || seconds() >= round->until)
         return 0;
     round->writing = visit;
-    return 1;
+    if (!has_next(round) || !writer_begin(write_in_thread, frame))
+        round->writing = NULL;
+    return round->writing != NULL;
 }
 
 /* False if the visit goes on in `end_writing`. */
@@ -109,56 +146,67 @@ static int take_frames(Round *round, Visit *visit)
     return 1;
 }
 
-/* Removes the last event from the list, and returns its socket: borrowed, or NULL if it has left or with an exception. */
-static PyObject *next_socket(PyObject *ready, PyObject *sockets)
+static void visit_all(Round *round, PyObject *const *arguments, int64_t in_flight_max, int64_t now_ms)
 {
-    Py_ssize_t last = PyList_GET_SIZE(ready) - 1;
-    PyObject *event = PyList_GET_ITEM(ready, last);
-    PyObject *owner = is_tuple_of(event, 2) ? PyDict_GetItemWithError(sockets, PyTuple_GET_ITEM(event, 0)) : NULL;
+    Visit visits[2];
 
-    return !PyErr_Occurred() && PyList_SetSlice(ready, last, last + 1, NULL) == 0 ? owner : NULL;
+    while (!round->has_failed_write && !round->has_lost_report && has_next(round)) {
+        Visit *visit = &visits[round->writing == visits];
+        PyObject *number = PyLong_FromLong(round->ready->sockets[round->ready->next++]);
+        PyObject *owner = number == NULL ? NULL : PyDict_GetItemWithError(arguments[2], number);
+
+        Py_XDECREF(number);
+        if (owner != NULL && (round->writing == NULL || owner != round->writing->owner)) {
+            visit->call.storage_error = arguments[0], visit->call.partitions = arguments[1];
+            visit->call.now = arguments[8], visit->call.now_ms = now_ms;
+            if (!begin_visit(visit, owner, in_flight_max) || (receive(visit), take_frames(round, visit)))
+                leave(round, visit);
+        } else if (PyErr_Occurred()) {
+            lose_report(round);
+        }
+        if (seconds() >= round->until)
+            break;
+    }
+    end_writing(round);
 }
 
-PyDoc_STRVAR(serve_doc, "serve(storage_error, partitions, sockets, ready, in_flight_max, uses_writer, slice_us, now_ms)"
-                        " -> (answered, reports)");
+PyDoc_STRVAR(serve_doc, "serve(storage_error, partitions, sockets, epoll, ready, in_flight_max, uses_writer, slice_us, now_ms)"
+                        " -> (answered, reports, has_more)");
 
 static PyObject *serve(PyObject *module, PyObject *const *arguments, Py_ssize_t given)
 {
-    int64_t in_flight_max, slice_us, now_ms;
-    Visit visits[2];
+    int64_t epoll, in_flight_max, slice_us, now_ms;
 
     (void)module;
-    if (!has_arguments(given, 8) || !as_number(arguments[4], &in_flight_max) || !as_number(arguments[6], &slice_us) ||
-        !as_number(arguments[7], &now_ms))
+    if (!has_arguments(given, 9) || !as_number(arguments[3], &epoll) || !as_number(arguments[5], &in_flight_max) ||
+        !as_number(arguments[7], &slice_us) || !as_number(arguments[8], &now_ms))
         return NULL;
-    if (!PyDict_Check(arguments[1]) || !PyDict_Check(arguments[2]) || !PyList_Check(arguments[3]))
-        return PyErr_Format(PyExc_TypeError, "expected two dicts and a list");
-    Round round = {.ready = arguments[3], .reports = PyList_New(0), .uses_writer = arguments[5] == Py_True};
-    if (round.reports == NULL)
+    Round round = {.epoll = (int)epoll, .uses_writer = arguments[6] == Py_True, .until = seconds() + (double)slice_us / 1e6};
+    if (!PyDict_Check(arguments[1]) || !PyDict_Check(arguments[2]))
+        return PyErr_Format(PyExc_TypeError, "expected two dicts");
+    if ((round.ready = PyCapsule_GetPointer(arguments[4], READY_CAPSULE)) == NULL || (round.reports = PyList_New(0)) == NULL)
         return NULL;
-    for (double until = seconds() + (double)slice_us / 1e6; PyList_GET_SIZE(round.ready) > 0;) {
-        Visit *visit = &visits[round.writing == visits];
-        PyObject *owner = next_socket(round.ready, arguments[2]);
-
-        if (owner != NULL && round.writing != NULL && owner == round.writing->owner)
-            end_writing(&round);
-        if (owner != NULL) {
-            visit->call.storage_error = arguments[0], visit->call.partitions = arguments[1];
-            visit->call.now = arguments[7], visit->call.now_ms = now_ms;
-            if (!begin_visit(visit, owner, in_flight_max) || (receive(visit), take_frames(&round, visit)))
-                leave(&round, visit);
-        } else if (PyErr_Occurred()) {
-            PyErr_Clear();
-            round.has_lost_report = 1;
-        }
-        if (round.has_failed_write || round.has_lost_report || seconds() >= until)
-            break;
-    }
-    end_writing(&round);
+    if (round.ready->next == round.ready->count)
+        poll_sockets(&round, -1);
+    visit_all(&round, arguments, in_flight_max, now_ms);
     if (!round.has_lost_report)
-        return new_tuple((PyObject *[]){PyLong_FromLongLong(round.answered), round.reports}, 2);
+        return new_tuple((PyObject *[]){PyLong_FromLongLong(round.answered), round.reports,
+                                        PyBool_FromLong(round.ready->next < round.ready->count)}, 3);
     Py_DECREF(round.reports);
     return PyErr_Format(PyExc_RuntimeError, "a socket was not served, or its report was lost");
+}
+
+static void free_ready(PyObject *capsule) { PyMem_Free(PyCapsule_GetPointer(capsule, READY_CAPSULE)); }
+
+static PyObject *new_ready(PyObject *module, PyObject *none)
+{
+    Ready *ready = PyMem_Calloc(1, sizeof *ready);
+    PyObject *capsule = ready == NULL ? PyErr_NoMemory() : PyCapsule_New(ready, READY_CAPSULE, free_ready);
+
+    (void)module, (void)none;
+    if (capsule == NULL)
+        PyMem_Free(ready);
+    return capsule;
 }
 
 static PyObject *own(PyObject *module, PyObject *socket)
@@ -173,6 +221,7 @@ static PyObject *own(PyObject *module, PyObject *socket)
 
 static PyMethodDef functions[] = {
     {"serve", (PyCFunction)(void (*)(void))serve, METH_FASTCALL, serve_doc},
+    {"new_ready", new_ready, METH_NOARGS, "Return the state that one caller passes to `serve` each time."},
     {"own", own, METH_O, "Return a second descriptor of the socket, unless descriptors are scarce."},
     {NULL, NULL, 0, NULL},
 };

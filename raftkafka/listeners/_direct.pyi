@@ -6,11 +6,13 @@ def serve(
     storage_error: type[StorageError],
     partitions: Partitions,
     sockets: dict[int, DirectSocket],
-    ready: list[tuple[int, int]],
+    epoll: int,
+    ready: object,
     in_flight_max: int,
     uses_writer: bool,
     slice_us: int,
     now_ms: int,
     /,
-) -> tuple[int, list[Report]]: ...
+) -> tuple[int, list[Report], bool]: ...
+def new_ready() -> object: ...
 def own(socket: int, /) -> int: ...

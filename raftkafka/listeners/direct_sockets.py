@@ -108,7 +108,7 @@ class DirectSockets:
         self._uses_writer = has_second_core
         self._loop = asyncio.get_running_loop()
         self._sockets: dict[int, DirectSocket] = {}
-        self._ready: list[tuple[int, int]] = []  # the rest of the last poll, so that every socket gets its turn
+        self._ready = _direct.new_ready() if IS_COMPILED else None
         self._open: tuple[select.epoll, asyncio.TimerHandle] | None = None
         self._until = 0.0
 
@@ -174,11 +174,10 @@ class DirectSockets:
             return
         if busy_poll is not None:
             busy_poll.woke()
-        ready = self._ready = self._ready or self._open[0].poll(0, SOCKETS_MAX)[::-1]
         try:
-            answered, reports = _direct.serve(
-                StorageError, writes.partitions, self._sockets, ready, self._in_flight_max, self._uses_writer,
-                SLICE_US, writes.now_ms(),
+            answered, reports, has_more = _direct.serve(
+                StorageError, writes.partitions, self._sockets, self._open[0].fileno(), self._ready,
+                self._in_flight_max, self._uses_writer, SLICE_US, writes.now_ms(),
             )  # fmt: skip
         except Exception:  # noqa: BLE001 - responses may be lost, so no client may wait for them
             for each in list(self._sockets.values()):
@@ -187,7 +186,7 @@ class DirectSockets:
         count_answered(self._probe, answered, self._loop.time() - began)
         if reports:
             self._follow_up(reports, began)
-        elif busy_poll is not None and not ready:
+        elif busy_poll is not None and not has_more:
             busy_poll.rest()
 
     def _follow_up(self, reports: list[Report], began: float) -> None:
