@@ -3,7 +3,8 @@
  *
  * Layer 4, optional, Linux only. While the writer thread writes a large frame, this thread visits other sockets.
  * Invariants: no other frame is checked against a partition of that frame before it is accounted for, and the call does
- * not return before that. Python therefore never sees half an append.
+ * not return before that. Python therefore never sees half an append. A socket with a report is not visited again in the
+ * same call, because its responses have no place in the queue until Python has read the report.
  */
 
 #define PY_SSIZE_T_CLEAN
@@ -32,6 +33,7 @@ typedef struct {
     int epoll, uses_writer, has_failed_write, has_lost_report;
     int64_t answered;
     Visit *writing; /* or NULL */
+    int reported[READY_MAX], reported_count; /* the first sockets that have a report */
 } Round;
 
 static double seconds(void)
@@ -42,6 +44,14 @@ static double seconds(void)
     return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
 }
 
+static int has_report(const Round *round, int socket)
+{
+    for (int at = 0; at < round->reported_count; at++)
+        if (round->reported[at] == socket)
+            return 1;
+    return 0;
+}
+
 static void poll_sockets(Round *round, int64_t except)
 {
     struct epoll_event events[READY_MAX];
@@ -49,14 +59,14 @@ static void poll_sockets(Round *round, int64_t except)
 
     ready->count = ready->next = 0;
     for (int at = 0, count = epoll_wait(round->epoll, events, READY_MAX, 0); at < count; at++)
-        if (events[at].data.fd != except)
+        if (events[at].data.fd != except && !has_report(round, events[at].data.fd))
             ready->sockets[ready->count++] = events[at].data.fd;
 }
 
 /* Only a write that is under way is worth another poll. Otherwise the loop goes first. */
 static int has_next(Round *round)
 {
-    if (round->ready->next == round->ready->count && round->writing != NULL)
+    if (round->ready->next == round->ready->count && round->writing != NULL && round->reported_count < READY_MAX)
         poll_sockets(round, round->writing->socket);
     return round->ready->next < round->ready->count;
 }
@@ -69,9 +79,13 @@ static void lose_report(Round *round)
 
 static void leave(Round *round, Visit *visit)
 {
+    Py_ssize_t reports_before = PyList_GET_SIZE(round->reports);
+
     round->has_failed_write |= visit->call.has_failed;
     if (!end_visit(visit, round->reports, &round->answered))
         lose_report(round);
+    if (PyList_GET_SIZE(round->reports) > reports_before && round->reported_count < READY_MAX)
+        round->reported[round->reported_count++] = (int)visit->socket;
 }
 
 static void write_in_thread(void *frame) { write_rows(frame); }

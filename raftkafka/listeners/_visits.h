@@ -52,6 +52,7 @@ static int begin_visit(Visit *visit, PyObject *owner, int64_t in_flight_max)
     int64_t unread;
 
     visit->owner = Py_NewRef(owner);
+    visit->socket = -1;
     visit->has_ended = 0;
     call->received = (Py_buffer){0};
     call->topic_id = call->unsettled = NULL;

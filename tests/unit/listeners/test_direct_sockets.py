@@ -21,7 +21,7 @@ from raftkafka.model.settings.values import FlushPolicy
 from raftkafka.record.header import read_header
 from tests.example_counts import examples
 from tests.kafka_messages import REQUESTS, built
-from tests.unit.broker.partitions.test_rows import REFUSALS, files_up_to, running
+from tests.unit.broker.partitions.test_rows import REFUSALS, Watcher, files_up_to, running
 from tests.unit.listeners.test_plain_frames import Client, frame, history, plain
 from tests.unit.storage.test_kernels import CONFIGS
 from tests.unit.wire.kafka.test_session import framed
@@ -144,6 +144,24 @@ async def test_each_of_many_concurrent_batches_is_stored_at_the_offset_that_is_a
             stored = partition.log.read(offset, max_bytes=1, end=partition.high_watermark).records
             assert (read_header(stored).base_offset, stored[16:]) == (offset, batch[16:])
         assert sum(each.dispatched for each in clients) < len(acknowledged) / 2
+
+
+async def test_a_response_does_not_overtake_one_from_the_same_call(monkeypatch):
+    monkeypatch.setattr(direct_sockets, "SLICE_US", 60_000_000)
+    async with running(3) as node:
+        for _ in range(5):
+            node.produce(node.plain_rows(LARGE))
+        small, large = await producers(node, 2)
+        node.partitions[0].waiting_fetches.consumers[Watcher()] = None  # so Python settles its rows
+        ends, writable = [each.log.log_end_offset for each in node.partitions], large.connection._direct.writable
+
+        def after_the_visit_to_the_small_producer(topic):
+            small.far.send(frame(plain(1)))
+            return writable(topic)
+
+        large.connection._direct.writable = after_the_visit_to_the_small_producer
+        await together([small, large], [frame(plain(0)), frame(plain(2, value=LARGE))])
+        assert (small.rows(), large.dispatched) == ([[(0, ends[0])], [(0, ends[1])]], 0)
 
 
 async def test_a_frame_may_arrive_byte_by_byte():
