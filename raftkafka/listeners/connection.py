@@ -339,7 +339,7 @@ class ServerConnection(asyncio.BufferedProtocol):
             self.abort()
             return
         left_s = idle_s = self._around.settings.idle_timeout_ms / 1000
-        if not self._responses.slots and self._muted is None:
+        if not self._responses.slots and self._muted is None and self._direct is None:
             left_s += exchange.active_at - self._loop.time()
         if left_s <= 0:
             _LOG.info("closing %s: idle for %g s", self._context.client_address, idle_s)

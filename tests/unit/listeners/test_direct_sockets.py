@@ -164,6 +164,15 @@ async def test_a_response_does_not_overtake_one_from_the_same_call(monkeypatch):
         assert (small.rows(), large.dispatched) == ([[(0, ends[0])], [(0, ends[1])]], 0)
 
 
+async def test_a_direct_socket_is_not_idle():
+    async with running(1) as node:
+        [client] = await producers(node, 1, idle_timeout_ms=500)
+        client.connection._exchange.active_at -= 0.6  # direct frames do not move it
+        client.connection._timer.cancel()
+        client.connection._on_timer()
+        assert not client.is_closed
+
+
 async def test_a_frame_may_arrive_byte_by_byte():
     async with running(1) as node:
         [client] = await producers(node, 1)
