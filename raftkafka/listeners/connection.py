@@ -113,7 +113,9 @@ class ServerConnection(asyncio.BufferedProtocol):
         """Let the listener read the socket in place of the transport, until `on_released`."""
         self._exchange.is_mostly_plain = False
         sockets, transport = self._around.direct_sockets, self._transport
-        if sockets is not None and transport is not None and not transport.is_closing() and not self._is_changing:
+        if self._is_changing or self._job.worker is not None:  # after a pause, the ring may hold new frames
+            return
+        if sockets is not None and transport is not None and not transport.is_closing():
             self._direct = sockets.adopt(self, transport, self._exchange, self._ring, self._outlet)
             if self._direct is not None:
                 self._set_stalled(True)
