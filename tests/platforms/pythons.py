@@ -34,6 +34,8 @@ CORE: Final = (
 
 _NEEDED: Final = re.compile(r"pytest|hypothesis|setuptools|kafka-python")
 """Clients with compiled code are left out: their wheels for a new interpreter appear late."""
+_REFERENCE_CODEC: Final = "lz4"
+"""test_packed.py compares the compiled module with it. Without a wheel, it builds with a C compiler alone."""
 
 
 def main() -> int:
@@ -48,7 +50,7 @@ def run_core(name: str, interpreter: Path) -> str:
         source = Path(directory, "source")
         copy_sources(source, (*SOURCES, "tests", "benchmarks"))
         python = create_environment(interpreter, Path(directory, "environment"))
-        pip_install(python, "--editable", f"{source}[otel,zookeeper]", *_requirements())
+        pip_install(python, "--editable", f"{source}[otel,zookeeper]", *_requirements(), _REFERENCE_CODEC)
         pytest = [python, "-m", "pytest", "-q", "-rfE", "-m", "not long", *CORE]
         # Tests of the compiled modules are skipped on free-threaded builds; `test_this_python` checks that they load.
         step("the tests", *pytest, cwd=source, RAFTKAFKA_EXAMPLES="0.1", RAFTKAFKA_SKIPS="")

@@ -41,7 +41,7 @@ class Crowd:
         crowd, group = self, NEW_GROUP()
 
         class Held:
-            add = group.add
+            add = staticmethod(group.add)  # from Python 3.14 on, a partial would be bound like a method
 
             def start(self, done):
                 crowd.held.append(lambda: group.start(lambda rests: (crowd.rests.extend(rests), done(rests))))
