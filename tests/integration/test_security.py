@@ -206,6 +206,20 @@ async def test_certificates_of_clients_that_are_refused(fresh: SecureCluster, ma
     await serves(fresh)
 
 
+@pytest.mark.long
+async def test_refused_connections_do_not_make_a_sound_authority_look_damaged(fresh: SecureCluster) -> None:
+    options = {"security_protocol": "SSL", "ssl_cafile": str(fresh.authority), "default_api_timeout_ms": 1_500}
+
+    async def fail_and_connect() -> None:
+        for _ in range(6):
+            async with Admin(fresh.mutual[0], **options) as admin:
+                with pytest.raises(ApiError):
+                    await admin.list_topics()
+            await serves(fresh)
+
+    await asyncio.gather(*[fail_and_connect() for _ in range(12)])
+
+
 async def test_the_owner_of_a_certificate_is_its_subject(secured: SecureCluster) -> None:
     own = own_certificate(secured, "alice", datetime.now(UTC), 3)
     options = {"ssl_cafile": str(secured.authority), "ssl_certfile": str(own), "ssl_keyfile": str(own)}

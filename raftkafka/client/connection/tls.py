@@ -111,10 +111,20 @@ def trust(context: ssl.SSLContext, settings: TlsSettings, anchors: Sequence[byte
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     for number, each in enumerate(anchors, 1):
         try:
-            context.load_verify_locations(cadata=each)
+            _load_anchor(context, each)
         except (ssl.SSLError, ValueError) as error:
             source = source_of(settings.truststore, "ssl.truststore")
             raise ConfigurationError(f"{source}: is damaged: certificate {number} is malformed") from error
+
+
+def _load_anchor(context: ssl.SSLContext, certificate: bytes) -> None:
+    """A refused connection can leave an error in OpenSSL's queue for this thread. The next load raises it as its own,
+    and that empties the queue.
+    """
+    try:
+        context.load_verify_locations(cadata=certificate)
+    except ssl.SSLError:
+        context.load_verify_locations(cadata=certificate)
 
 
 def _issued_by(anchors: Sequence[bytes], keys: Sequence[Store]) -> list[Store]:
