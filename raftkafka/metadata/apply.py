@@ -12,7 +12,7 @@ from dataclasses import replace
 from types import MappingProxyType
 from typing import Any, Final
 
-from raftkafka.metadata import assignments, configs, election, ip_rates, quotas, rights
+from raftkafka.metadata import assignments, configs, departures, election, ip_rates, quotas, rights
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.commands import (
     AddAcl,
@@ -29,9 +29,11 @@ from raftkafka.metadata.commands import (
     DeleteTopic,
     ElectUncleanLeader,
     FenceBroker,
+    ForgetBroker,
     InitializeCluster,
     LeaveOffice,
     LoseReplica,
+    NameMachine,
     NoteTime,
     ReassignPartition,
     RecoverReplica,
@@ -41,6 +43,7 @@ from raftkafka.metadata.commands import (
     SetFeatureLevel,
     SetIpRate,
     SetScramCredential,
+    SetUpkeep,
     TakeOffice,
     UnfenceBroker,
 )
@@ -132,6 +135,7 @@ def _set_feature_level(draft: Draft, _: RaftIndex, command: SetFeatureLevel) -> 
         return ErrorCode.FEATURE_UPDATE_FAILED
     draft.feature_level = command.level
     quota_names.level_raised(draft, command.replaces)
+    departures.forget_retired(draft)
     return ErrorCode.NONE
 
 
@@ -156,6 +160,8 @@ def _register(draft: Draft, index: RaftIndex, command: RegisterBroker) -> ErrorC
             rack=command.rack,
             directories=command.directories,
             features=command.features,
+            # Kept until the new incarnation reports its own, so that placement does not misjudge a starting broker.
+            named_machine="" if known is None else known.named_machine,
         )
     )
     _withdraw(draft, command.node_id, _what_is_left(known, command))
@@ -207,6 +213,25 @@ def _begin_shutdown(draft: Draft, _: RaftIndex, command: BeginControlledShutdown
         return error
     draft.set_broker(replace(broker, in_controlled_shutdown=True))
     _withdraw(draft, command.node_id)
+    return ErrorCode.NONE
+
+
+def _forget_broker(draft: Draft, _: RaftIndex, command: ForgetBroker) -> ErrorCode:
+    broker, error = _broker(draft, command.node_id, command.epoch)
+    return error if broker is None else departures.forget(draft, command.node_id)
+
+
+def _name_machine(draft: Draft, _: RaftIndex, command: NameMachine) -> ErrorCode:
+    broker, error = _broker(draft, command.node_id, command.epoch)
+    if broker is not None and broker.named_machine != command.machine:
+        draft.set_broker(replace(broker, named_machine=command.machine))
+    return error
+
+
+def _set_upkeep(draft: Draft, _: RaftIndex, command: SetUpkeep) -> ErrorCode:
+    if command.replaces != draft.upkeep:
+        return ErrorCode.INVALID_UPDATE_VERSION
+    draft.upkeep = command.upkeep
     return ErrorCode.NONE
 
 
@@ -407,6 +432,9 @@ _APPLIERS: Final[Mapping[type[Command], Callable[[Draft, RaftIndex, Any], ErrorC
     FenceBroker: _fence,
     UnfenceBroker: _unfence,
     BeginControlledShutdown: _begin_shutdown,
+    ForgetBroker: _forget_broker,
+    NameMachine: _name_machine,
+    SetUpkeep: _set_upkeep,
     CreateTopic: _create_topic,
     DeleteTopic: _delete_topic,
     ChangePartition: _change_partition,

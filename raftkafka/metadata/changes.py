@@ -40,6 +40,7 @@ class Changes:
     acls: bool = False
     credentials: AbstractSet[str] = frozenset()
     ip_rates: bool = False
+    upkeep: bool = False
     cluster: bool = False
     controller: bool = False
     znodes: bool = False
@@ -60,6 +61,7 @@ class Changes:
             or self.acls
             or self.credentials
             or self.ip_rates
+            or self.upkeep
             or self.znodes
         )
 
@@ -76,6 +78,7 @@ class Changes:
             acls=self.acls or later.acls,
             credentials=self.credentials | later.credentials,
             ip_rates=self.ip_rates or later.ip_rates,
+            upkeep=self.upkeep or later.upkeep,
             cluster=self.cluster or later.cluster,
             controller=self.controller or later.controller,
             znodes=self.znodes or later.znodes,
@@ -107,6 +110,7 @@ class Changes:
             acls=_differ(old.acls, new.acls),
             credentials=changed_users(old.credentials, new.credentials),
             ip_rates=old.ip_rates != new.ip_rates,
+            upkeep=old.upkeep != new.upkeep,
             cluster=(old.cluster_id, old.feature_level, old.defaults, old.configured_defaults)
             != (new.cluster_id, new.feature_level, new.defaults, new.configured_defaults),
             controller=old.controller_epoch != new.controller_epoch,

@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import ClassVar
 
+from raftkafka.metadata.upkeep import Upkeep
 from raftkafka.metadata.znodes.commands import (
     ChangeZnodes,
     ZnodeCommand,
@@ -93,6 +94,37 @@ class BeginControlledShutdown:
 
     node_id: NodeId
     epoch: BrokerEpoch
+
+
+@frozen
+class ForgetBroker:
+    """Removes a registration, with the broker's dynamic configs. Refused while the broker holds a replica."""
+
+    since_level: ClassVar[int] = 5
+
+    node_id: NodeId
+    epoch: BrokerEpoch
+
+
+@frozen
+class NameMachine:
+    """Records the `broker.machine` of a registration."""
+
+    since_level: ClassVar[int] = 5
+
+    node_id: NodeId
+    epoch: BrokerEpoch
+    machine: str
+
+
+@frozen
+class SetUpkeep:
+    """Replaces the controller's goals. Refused unless `replaces` are the current ones."""
+
+    since_level: ClassVar[int] = 5
+
+    replaces: Upkeep
+    upkeep: Upkeep
 
 
 @frozen
@@ -329,6 +361,9 @@ Command = (
     | FenceBroker
     | UnfenceBroker
     | BeginControlledShutdown
+    | ForgetBroker
+    | NameMachine
+    | SetUpkeep
     | CreateTopic
     | DeleteTopic
     | ChangePartition

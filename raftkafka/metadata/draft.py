@@ -45,6 +45,7 @@ class Draft:
         self._ip_rates: dict[str, float] | None = None
         self.credentials = base.credentials
         self.ip_rates = base.ip_rates
+        self.upkeep = base.upkeep
         self.time_ms = base.time_ms
         self.controller_epoch = base.controller_epoch
         self.command: Command | None = None
@@ -83,14 +84,18 @@ class Draft:
         return partitions[index] if 0 <= index < len(partitions) else None
 
     def set_broker(self, broker: Broker) -> None:
-        if self._brokers is None:
-            self.brokers = self._brokers = dict(self.brokers)
-        self._brokers[broker.node_id] = broker
+        self._own_brokers()[broker.node_id] = broker
         if broker.active:
             self.active.add(broker.node_id)
         else:
             self.active.discard(broker.node_id)
         self._touched_brokers.add(broker.node_id)
+
+    def remove_broker(self, node_id: NodeId) -> None:
+        """Remove an existing broker."""
+        del self._own_brokers()[node_id]
+        self.active.discard(node_id)
+        self._touched_brokers.add(node_id)
 
     def begin(self, command: Command) -> None:
         """Start applying this command."""
@@ -224,6 +229,7 @@ class Draft:
             acls=self.acls is not self._base.acls,
             credentials=frozenset(self._touched_users),
             ip_rates=self.ip_rates is not self._base.ip_rates,
+            upkeep=self.upkeep != self._base.upkeep,
             controller=self.controller_epoch != self._base.controller_epoch,
             cluster=(self.cluster_id, self.feature_level, self.defaults, self.configured_defaults)
             != (self._base.cluster_id, self._base.feature_level, self._base.defaults, self._base.configured_defaults),
@@ -265,6 +271,7 @@ class Draft:
             acls=self.acls,
             credentials=self.credentials,
             ip_rates=self.ip_rates,
+            upkeep=self.upkeep,
         )
 
     def _count_children(self) -> None:
@@ -276,13 +283,18 @@ class Draft:
         if self._touched_brokers:
             came = went = 0
             for node_id in self._touched_brokers:
-                before, after = self._base.brokers.get(node_id), self.brokers[node_id]
-                there = before is not None and not before.fenced
-                stays = there and before is not None and before.epoch == after.epoch and not after.fenced
-                came += not after.fenced and not stays
-                went += there and not stays
+                before, after = self._base.brokers.get(node_id), self.brokers.get(node_id)
+                was = None if before is None or before.fenced else before.epoch
+                now = None if after is None or after.fenced else after.epoch
+                came += now is not None and now != was
+                went += was is not None and now != was
             if came or went:
                 self.znodes.count_children("/brokers/ids", self.index, created=came)
+
+    def _own_brokers(self) -> dict[NodeId, Broker]:
+        if self._brokers is None:
+            self.brokers = self._brokers = dict(self.brokers)
+        return self._brokers
 
     def _own_topics(self) -> dict[TopicId, Topic]:
         if self._topics is None:

@@ -20,6 +20,7 @@ from types import MappingProxyType
 from typing import Final, NamedTuple
 
 from raftkafka.metadata.topic_index import NO_TOPICS, TopicIndex
+from raftkafka.metadata.upkeep import NO_UPKEEP, Upkeep
 from raftkafka.metadata.znodes.tree import INITIAL, Znodes
 from raftkafka.model.acl_table import AclTable
 from raftkafka.model.api.broker_lifecycle import ListenerEndpoint
@@ -44,6 +45,9 @@ from raftkafka.model.rights import AclBinding, CredentialKey, ScramCredential
 
 ALL_BROKERS: Final = NO_NODE
 """The key of the cluster-wide dynamic configs."""
+
+RETIRED: Final = b"retired.broker.."
+"""The incarnation id of the registration that stands for an unregistered broker below feature level 5."""
 
 _NO_CONFIGS: Final[Mapping[NodeId, Mapping[str, str]]] = MappingProxyType({})
 
@@ -104,6 +108,21 @@ class Broker:
     """The first id of the last block of producer ids that this registration got."""
     unfenced: Stamp = NEVER
     """When it was unfenced last."""
+    named_machine: str = ""
+    """Its `broker.machine`, if it has one."""
+
+    @property
+    def machine(self) -> str:
+        """Brokers with the same value fail together. The default is the host at which other brokers reach this one."""
+        if self.named_machine or not self.listeners:
+            return self.named_machine
+        host = self.listeners[0].host.lower()
+        return "localhost" if host in ("127.0.0.1", "::1") else host
+
+    @property
+    def retired(self) -> bool:
+        """True if the broker was unregistered, and only earlier releases still list it."""
+        return self.incarnation_id == RETIRED
 
     @property
     def active(self) -> bool:
@@ -227,6 +246,7 @@ class Image(_Derived):
     credentials: Mapping[CredentialKey, ScramCredential] = field(default_factory=lambda: _NO_CREDENTIALS)
     ip_rates: Mapping[str, float] = field(default_factory=lambda: _NO_RATES)
     """Connections per second by address; the empty address holds the default."""
+    upkeep: Upkeep = NO_UPKEEP
 
     @staticmethod
     def empty() -> Image:
@@ -249,6 +269,10 @@ class Image(_Derived):
     def partition(self, key: TopicIdPartition) -> PartitionState | None:
         topic = self.topics.get(key.topic_id)
         return None if topic is None else topic.partition(key.partition)
+
+    def members(self) -> dict[NodeId, Broker]:
+        """The brokers that are not retired, by ascending id."""
+        return {node_id: broker for node_id, broker in sorted(self.brokers.items()) if not broker.retired}
 
     def is_active(self, node_id: NodeId) -> bool:
         """True for a broker that is registered, unfenced and not shutting down."""

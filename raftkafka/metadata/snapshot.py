@@ -2,8 +2,9 @@
 
 Layer 1, pure. The round trip is exact. `[version, cluster id, feature level, defaults, configured defaults, broker
 configs, client quotas, time, [broker...], next producer id, controller epoch, znodes, [topic...]]` in CBOR; a version
-that is not known stops the node, as an unknown command does. `[[acl...], [credential...]]` follow if there are any: the
-feature level that allows them keeps older nodes out.
+that is not known stops the node, as an unknown command does. `[[acl...], [credential...]]` follow if there are any, and
+then the upkeep if there is any. A broker ends with its machine if it has named one. The feature levels that allow these
+keep older nodes out.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from typing import Any, Final
 
 from raftkafka.metadata.command_codec import UnknownCommandError
 from raftkafka.metadata.image import Broker, Defaults, Event, Growth, Image, PartitionState, QuotaEntity, Stamp, Topic
+from raftkafka.metadata.upkeep import NO_UPKEEP, Upkeep
 from raftkafka.metadata.znodes import snapshot as znodes
 from raftkafka.model import cbor
 from raftkafka.model.acl_table import AclTable
@@ -25,11 +27,13 @@ from raftkafka.model.errors import CorruptionError, ProtocolError
 from raftkafka.model.features import FeatureRange
 from raftkafka.model.ids import PartitionIndex
 from raftkafka.model.rights import AclBinding, CredentialKey, ScramCredential
+from raftkafka.model.shape import Shape
 
 VERSION: Final = 1
 SNAPSHOT_BYTES_MAX: Final = 256 << 20
 _FIELDS: Final = 13
-"""Without the rights."""
+"""Without the rights and the upkeep."""
+_UPKEEP: Final = Shape(Upkeep, any_number=True)
 _ACL_FIELDS: Final = (
     "resource_type",
     "resource_name",
@@ -51,8 +55,9 @@ def encode(image: Image) -> bytes:
 
 def pieces(image: Image) -> Iterator[bytes]:
     """The bytes of `encode` in pieces, so that the caller can yield to the event loop in between."""
-    with_rights = bool(image.acls or image.credentials or image.ip_rates)
-    yield _array_header(_FIELDS + with_rights) + b"".join(
+    with_upkeep = image.upkeep != NO_UPKEEP
+    with_rights = with_upkeep or bool(image.acls or image.credentials or image.ip_rates)
+    yield _array_header(_FIELDS + with_rights + with_upkeep) + b"".join(
         map(
             cbor.encode,
             (
@@ -92,6 +97,8 @@ def pieces(image: Image) -> Iterator[bytes]:
         yield from _rows(len(image.acls), ([getattr(acl, name) for name in _ACL_FIELDS] for acl in image.acls))
         yield from _rows(len(image.credentials), (_packed_credential(*each) for each in image.credentials.items()))
         yield cbor.encode(dict(image.ip_rates))
+    if with_upkeep:
+        yield cbor.encode(_UPKEEP.encode(image.upkeep))
 
 
 def _rows(count: int, rows: Iterable[object]) -> Iterator[bytes]:
@@ -125,11 +132,13 @@ def decode(data: bytes | memoryview) -> Image:
         fields = stream.length()
         if fields and (version := stream.item()) != VERSION:
             raise UnknownCommandError(f"metadata snapshot version {version} is unknown here: upgrade this node")
-        if fields not in (_FIELDS, _FIELDS + 1):
+        if not _FIELDS <= fields <= _FIELDS + 2:
             raise ValueError(f"it has {fields} fields")
         image = _image(stream)
         if fields > _FIELDS:
             image = _with_rights(image, stream)
+        if fields > _FIELDS + 1:
+            image = replace(image, upkeep=_UPKEEP.decode(stream.item()))
         image.topic_index()
     except (ProtocolError, ValueError, TypeError, LookupError, AttributeError) as error:
         raise CorruptionError(f"a metadata snapshot of {len(data)} bytes is malformed: {error}") from error
@@ -200,12 +209,14 @@ def _packed_broker(broker: Broker) -> tuple[object, ...]:
         broker.in_controlled_shutdown,
         broker.producer_id_block,
         broker.unfenced,
+        *([broker.named_machine] if broker.named_machine else []),
     )
 
 
 def _broker(*fields: Any) -> Broker:
     node_id, epoch, incarnation_id, listeners, rack, directories, *state = fields
-    (low, high), fenced, in_controlled_shutdown, producer_id_block, unfenced = state
+    (low, high), fenced, in_controlled_shutdown, producer_id_block, unfenced, *named = state
+    [machine] = named or [""]
     return Broker(
         node_id=node_id,
         epoch=epoch,
@@ -218,6 +229,7 @@ def _broker(*fields: Any) -> Broker:
         in_controlled_shutdown=in_controlled_shutdown,
         producer_id_block=producer_id_block,
         unfenced=Stamp(*unfenced),
+        named_machine=machine,
     )
 
 

@@ -28,7 +28,7 @@ class FeatureRange:
         return f"{self.lowest} to {self.highest}"
 
 
-SUPPORTED: Final = FeatureRange(lowest=1, highest=4)
+SUPPORTED: Final = FeatureRange(lowest=1, highest=5)
 """The levels of this version. A new command raises `highest` and names the level in `since_level`."""
 
 TRANSACTION_VERSION: Final = "transaction.version"
@@ -39,6 +39,9 @@ TRANSACTIONS: Final = 4
 """The first level with transactions. An older node lacks the index of aborted transactions and would expose aborted
 records.
 """
+
+UPKEEP: Final = 5
+"""The first level at which the controller balances, drains and removes brokers."""
 
 
 def transaction_version(level: int) -> int:

@@ -50,6 +50,13 @@ KEYS: Final = (
     _row("node.id", "node_id", parsers.node_id, "id of this node, unique in the cluster; the same as `broker.id`"),
     _row("broker.id", "node_id", parsers.node_id, "id of this node, unique in the cluster"),
     _row("broker.rack", "rack", parsers.optional_word, "rack or zone; replicas are spread over racks"),
+    _row(
+        "broker.machine",
+        "machine",
+        parsers.optional_word,
+        "the machine that runs this node; replicas are spread over machines; default: the host of the first advertised listener",
+        ours=True,
+    ),
     # Directories
     _row("log.dirs", "log_dirs", parsers.paths, "directories of the partition logs"),
     _row("log.dir", "log_dirs", parsers.paths, "same as `log.dirs`, which takes precedence"),
@@ -525,6 +532,27 @@ KEYS: Final = (
         "controller.request_timeout_ms",
         _MS,
         "timeout for requests to the controller",
+    ),
+    _row(
+        "cluster.auto.balance.enable",
+        "controller.auto_balance_enable",
+        parsers.boolean,
+        "give new nodes their share, rebuild the replicas of absent nodes, and return the vote to a voter with a new disk",
+        ours=True,
+    ),
+    _row(
+        "cluster.auto.balance.absence.ms",
+        "controller.auto_balance_absence_ms",
+        _MS,
+        "how long a node may stay away before its replicas are rebuilt elsewhere",
+        ours=True,
+    ),
+    _row(
+        "cluster.balance.throttled.rate",
+        "controller.balance_throttled_rate",
+        integer(1, INT64_MAX),
+        "bytes per second that each broker may receive while the controller moves replicas",
+        ours=True,
     ),
     _row(
         "auto.leader.rebalance.enable",

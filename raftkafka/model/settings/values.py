@@ -126,6 +126,9 @@ class ControllerSettings:
     leader_imbalance_check_interval_s: int = 300  # leader.imbalance.check.interval.seconds
     leader_imbalance_per_broker_percentage: int = 10  # leader.imbalance.per.broker.percentage
     snapshot_min_entries: int = 20_000  # metadata.log.max.record.entries.between.snapshots (ours)
+    auto_balance_enable: bool = False  # cluster.auto.balance.enable (ours)
+    auto_balance_absence_ms: int = 900_000  # cluster.auto.balance.absence.ms (ours)
+    balance_throttled_rate: int = 50 << 20  # cluster.balance.throttled.rate (ours), in bytes per second
 
 
 @frozen
@@ -236,6 +239,7 @@ class Settings:
 
     node_id: NodeId = NodeId(1)  # broker.id / node.id
     rack: str | None = None  # broker.rack
+    machine: str | None = None  # broker.machine (ours)
     log_dirs: tuple[Path, ...] = (Path("raftkafka-data"),)  # log.dirs / log.dir
     metadata_log_dir: Path | None = None  # metadata.log.dir; None: the first of log_dirs
     listeners: tuple[Listener, ...] = (Listener(name="PLAINTEXT", host="127.0.0.1", port=9092),)
