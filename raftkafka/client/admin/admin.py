@@ -1,4 +1,4 @@
-"""Administration of topics and the cluster; groups, users and transactions have their own modules. Layer 3.
+"""Administration of topics and the cluster; other subjects have their own modules. Layer 3.
 
 Any node accepts a request and forwards it to the controller if needed. Errors are `ApiError`s with the broker's
 message. A request that changes state is sent once: if its response is lost, a `RaftKafkaError` reports an unknown
@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Final, Self, TypeVar, Unpack, cast
 from raftkafka.client.admin.group_admin import GroupAdministration
 from raftkafka.client.admin.security_admin import SecurityAdministration
 from raftkafka.client.admin.transaction_admin import TransactionAdministration
+from raftkafka.client.admin.upkeep_admin import UpkeepAdministration
 from raftkafka.client.connection.address import parse_bootstrap, protocol_of
 from raftkafka.client.connection.connection import Connection
 from raftkafka.client.connection.first_contact import FirstContact
@@ -71,7 +72,7 @@ _Response = TypeVar("_Response")
 _RETRY_S: Final = 0.05
 
 
-class Admin(GroupAdministration, SecurityAdministration, TransactionAdministration):
+class Admin(GroupAdministration, SecurityAdministration, TransactionAdministration, UpkeepAdministration):
     """Use `async with Admin(...)`, or `start` and `stop`. Every call takes at most `default_api_timeout_ms`.
 
     `options` are those of `client.connection.security.SecurityOptions`: TLS and logins, named as in Kafka's Python clients.
