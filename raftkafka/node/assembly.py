@@ -57,6 +57,7 @@ from raftkafka.node.parts.security import Security, build_security
 from raftkafka.node.parts.transactions import build_transactions
 from raftkafka.node.parts.zookeeper import build_zookeeper_port
 from raftkafka.node.raft_files import raft_path
+from raftkafka.node.rejoining import Rejoining
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.disk import Disk
 
@@ -80,6 +81,7 @@ class Parts:
     fetchers: Fetchers
     reconciler: Reconciler
     readiness: Readiness
+    rejoining: Rejoining
     events: PartitionEvents
     groups: GroupCoordinator
     transactions: TransactionCoordinator
@@ -100,6 +102,7 @@ def assemble(
     random: Random,
     on_fatal: Callable[[BaseException], None],
     on_registered: Callable[[str, BrokerEpoch], None],
+    serving: Callable[[], tuple[bool, str]],
     ready: Callable[[], tuple[bool, str]],
     features: FeatureRange = SUPPORTED,
     interceptor: Interceptor | None = None,
@@ -273,6 +276,15 @@ def assemble(
         fetchers=replication.fetchers,
         reconciler=replication.reconciler,
         readiness=readiness,
+        rejoining=Rejoining(
+            node_id=settings.node_id,
+            returns_votes=settings.controller.auto_balance_enable,
+            store=store,
+            consensus=raft.consensus,
+            replicas=replicas,
+            reconciler=replication.reconciler,
+            fetchers=replication.fetchers,
+        ),
         events=PartitionEvents(node_id=settings.node_id, store=store, is_current=services.is_current),
         groups=groups,
         transactions=transactions,
@@ -281,6 +293,7 @@ def assemble(
             given,
             services,
             probe=probe,
+            serving=serving,
             ready=ready,
             own_port=lambda: servers[0].port,
             security=security,

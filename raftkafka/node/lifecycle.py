@@ -11,7 +11,7 @@ import logging
 import secrets
 import socket
 from asyncio.tasks import sleep
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from random import Random
 from typing import Any, Final
 
@@ -34,6 +34,7 @@ _log = logging.getLogger("raftkafka.node")
 
 CONTROLLED_SHUTDOWN_S: Final = 5.0
 NOTICE_INTERVAL_S: Final = 1.0
+REJOIN_NOTICE_INTERVAL_S: Final = 10.0
 
 
 class Node:
@@ -96,7 +97,7 @@ class Node:
             _log.critical("the node stops: %s", error)
 
     def ready(self) -> tuple[bool, str]:
-        """Whether this node is ready, and the reason if it is not."""
+        """Whether this node serves clients, and the reason if it does not."""
         waiting_for = self.parts.consensus.waiting_for
         if waiting_for is not None:
             return False, waiting_for
@@ -105,6 +106,16 @@ class Node:
         if not self.parts.readiness.has_started:
             return False, "its metadata is not current yet"
         return True, "ready"
+
+    def rejoined(self) -> tuple[bool, str]:
+        """Whether this node serves and has taken its place, so that another may be restarted; and what is missing.
+
+        An election does not count while this broker's lease lasts, because its partitions work meanwhile.
+        """
+        parts = self.parts
+        serving = self.ready()
+        outlasts = parts.readiness.has_started and parts.registration.has_lease() and parts.consensus.reaches_majority
+        return parts.rejoining.state if serving[0] or outlasts else serving
 
     # Lifecycle
 
@@ -122,7 +133,8 @@ class Node:
             random=self._random,
             on_fatal=self.fail,
             on_registered=self._registered,
-            ready=self.ready,
+            serving=self.ready,
+            ready=self.rejoined,
             features=self._features,
             interceptor=self._interceptor,
         )
@@ -160,6 +172,7 @@ class Node:
         parts = self._parts
         for task in list(self._background):
             task.cancel()
+        parts.rejoining.stop()
         if len(parts.store.image.brokers) > 1:
             await parts.registration.leave(timeout_s=CONTROLLED_SHUTDOWN_S)
         await self._stop_parts(parts)
@@ -186,6 +199,7 @@ class Node:
     @staticmethod
     async def _stop_parts(parts: Parts) -> None:
         parts.loop_delay.stop()
+        parts.rejoining.stop()
         await parts.housekeeping.stop()
         for server in parts.servers:
             await server.stop()
@@ -210,17 +224,11 @@ class Node:
             await parts.tracing.stop()
 
     async def _say_what_is_missing(self) -> None:
-        """Log the reason why the node is not ready, whenever it changes."""
-        said = ""
-        while True:
-            ready, reason = self.ready()
-            if ready:
-                _log.info("node %d is ready", self.settings.node_id)
-                return
-            if reason != said:
-                said = reason
-                _log.info("%s", reason)
-            await sleep(NOTICE_INTERVAL_S)
+        """Log the reason why the node does not serve, and then why it has not rejoined, whenever it changes."""
+        await _say_until(self.ready, interval_s=NOTICE_INTERVAL_S)
+        _log.info("node %d is ready", self.settings.node_id)
+        if await _say_until(self.rejoined, interval_s=REJOIN_NOTICE_INTERVAL_S):
+            _log.info("node %d has rejoined the cluster", self.settings.node_id)
 
     # Callbacks of the parts
 
@@ -255,11 +263,25 @@ class Node:
         while not await parts.store.wait_for(listed, timeout_s=60):
             _log.info("waiting for this broker to be listed in its own metadata")
         parts.readiness.started()
+        parts.rejoining.start()
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
         task = background.start(work, name="the start of the node")
         self._background.add(task)
         task.add_done_callback(self._background.discard)
+
+
+async def _say_until(state: Callable[[], tuple[bool, str]], *, interval_s: float) -> bool:
+    """Log each new reason until the state is reached. True if there was any."""
+    said = ""
+    while True:
+        is_reached, reason = state()
+        if is_reached:
+            return bool(said)
+        if reason != said:
+            said = reason
+            _log.info("%s", reason)
+        await sleep(interval_s)
 
 
 def _advertised(settings: Settings, ports: list[int]) -> tuple[ListenerEndpoint, ...]:

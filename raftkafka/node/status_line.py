@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from raftkafka.node.lifecycle import Node
+from raftkafka.node.rejoining import READY
 
 
 def status_line(node: Node) -> str:
@@ -13,7 +14,9 @@ def status_line(node: Node) -> str:
     parts, own = node.parts, node.settings.node_id
     consensus = parts.consensus
     duty = "controller" if consensus.is_leader else f"the controller is node {consensus.leader_id}"
-    return f"{duty}, term {consensus.term}; {_partitions(node, own)}"
+    line = f"{duty}, term {consensus.term}; {_partitions(node, own)}"
+    missing = node.rejoined()[1]
+    return line if missing == READY else f"{line}; {missing}"
 
 
 def _partitions(node: Node, own: int) -> str:

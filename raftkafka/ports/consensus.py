@@ -154,6 +154,12 @@ class Consensus(Protocol):
         """
         ...
 
+    async def locate(self, node_id: NodeId, last: RaftVoter | None = None) -> RaftVoter | None:
+        """The address at which a connected node proves its present directory id, or None if there is none. The
+        candidates are the address that it announces, and its address in the voter set or else in `last`.
+        """
+        ...
+
     async def barrier(self, *, timeout_s: float) -> RaftIndex:
         """Leader only: confirm leadership in this term, and wait until everything committed before the call is applied
         here.

@@ -229,7 +229,7 @@ class RaftConsensus:
         if self._quorum.is_replaced:
             _log.error(
                 "node %d is a voter with another disk than this one: it follows without a vote until it is removed from "
-                "the voters and added again",
+                "the voters and added again, by an operator or by cluster.auto.balance.enable",
                 self._node_id,
             )
 
@@ -370,6 +370,10 @@ class RaftConsensus:
     async def remove_voter(self, node_id: NodeId, directory_id: bytes = b"", *, timeout_s: float) -> None:
         """See `ports.consensus`."""
         await self._change(lambda: self._changes.without(node_id, directory_id), timeout_s)
+
+    async def locate(self, node_id: NodeId, last: RaftVoter | None = None) -> RaftVoter | None:
+        """See `ports.consensus`."""
+        return await self._moves.locate(node_id, last)
 
     async def _change(self, voters: Callable[[], VoterSet], timeout_s: float) -> None:
         """Change the voters. A barrier first proves that this leader can commit in its term; the append checks again.
@@ -536,6 +540,27 @@ class RaftConsensus:
         return node_id == self._node_id or node_id in self._network.connected
 
     @property
+    def has_vote(self) -> bool:
+        return self._quorum.is_voter and (self._knows_its_vote or not self._has_forgotten)
+
+    @property
+    def has_lost_vote(self) -> bool:
+        """Whether the cluster counts on this node's vote, which has gone with its earlier Raft files."""
+        is_left_out = self._has_forgotten and self._own is not None and not self._book.index
+        return self._quorum.is_replaced or is_left_out or (self._quorum.is_voter and not self.has_vote)
+
+    @property
+    def has_applied_voters(self) -> bool:
+        """Whether this node has applied the log up to its newest voter set."""
+        return self.applied_index >= self._book.index
+
+    @property
+    def reaches_majority(self) -> bool:
+        """Whether this node and those connected to it have enough votes for an election."""
+        votes = [each for each in self._quorum.others if self.is_connected(each) and self._quorum.counts(each)]
+        return self._quorum.is_majority({*votes, *self._quorum.own})
+
+    @property
     def waiting_for(self) -> str | None:
         """Explain to the operator why this node knows no leader; None if it knows one."""
         if self._announced[0] is not None:
@@ -543,10 +568,7 @@ class RaftConsensus:
         others = [voter for voter in self._book.current if voter.node_id != self._node_id]
         missing = [voter for voter in others if not self.is_connected(voter.node_id)]
         replaced = [voter.node_id for voter in self._book.current if self._is_replaced(voter.node_id)]
-        votes = [
-            each.node_id for each in others if self.is_connected(each.node_id) and self._quorum.counts(each.node_id)
-        ]
-        if self._quorum.is_majority({*votes, *self._quorum.own}):
+        if self.reaches_majority:
             return "waiting for the election of a controller"
         reasons = [f"missing {', '.join(map(self._addresses_of, missing))}"] if missing else []
         if replaced:

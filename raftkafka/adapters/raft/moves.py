@@ -77,6 +77,20 @@ class Moves:
         self._checked[node_id] = said, voter, now + RETRY_S
         return None
 
+    async def locate(self, node_id: NodeId, last: RaftVoter | None) -> RaftVoter | None:
+        """See `ports.consensus`. As for a move, a bind address is used only if the known address does not answer."""
+        known = next((each for each in self._quorum.book.current if each.node_id == node_id), last)
+        directory_id = self._network.directory_of(node_id)
+        if known is None or not directory_id:
+            return None
+        said = self._announced.get(node_id, known)
+        new, old = [(host, said.port) for host in self._hosts(said, known)], [(known.host, known.port)]
+        for host, port in dict.fromkeys(new + old if said.directory_id else old + new):
+            found = RaftVoter(node_id=node_id, host=host, port=port, directory_id=directory_id)
+            if await self._network.answers(found):
+                return found
+        return None
+
     def _has_vote(self, node_id: NodeId) -> bool:
         return self._quorum.is_voter if node_id == self._quorum.node_id else self._quorum.counts(node_id)
 

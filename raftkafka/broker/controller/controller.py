@@ -22,6 +22,7 @@ from raftkafka.broker.background import Tasks
 from raftkafka.broker.controller.leader_balance import LeaderBalance
 from raftkafka.broker.controller.liveness import BrokerLiveness
 from raftkafka.broker.controller.queue import ControllerQueue, Decide
+from raftkafka.broker.controller.returning_voters import ReturningVoters
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
 from raftkafka.broker.zookeeper.upkeep import ZooKeeperUpkeep
@@ -147,6 +148,9 @@ class Controller:
         self._in_office_since = 0.0
         self._vacated = -1
         self._balance = LeaderBalance(settings=settings.controller, store=store, submit=queue.submit, probe=probe)
+        self._returning = ReturningVoters(
+            settings=settings.controller, consensus=consensus, store=store, submit=queue.submit
+        )
         self._zookeeper = ZooKeeperUpkeep(
             store=store,
             submit=queue.submit,
@@ -293,6 +297,7 @@ class Controller:
         self._tick()
         self._tasks.start(self._initialize(term))
         self._balance.begin()
+        self._returning.begin()
         # A broker that died earlier is already disconnected and will cause no further event.
         for broker in image.brokers.values():
             if not broker.fenced and broker.node_id != self._consensus.node_id and not self._linked(broker.node_id):
@@ -302,6 +307,7 @@ class Controller:
         self.active = False
         self._term = None
         self._balance.end()
+        self._returning.end()
         self._zookeeper.end()
         if self._timer is not None:
             self._timer.cancel()
@@ -459,7 +465,7 @@ class Controller:
         directory_id = b"" if request.voter_directory_id == NO_DIRECTORY else request.voter_directory_id
         try:
             if isinstance(request, RemoveRaftVoter):
-                await self._consensus.remove_voter(request.voter_id, directory_id, timeout_s=timeout_s)
+                await self._returning.remove_voter(request.voter_id, directory_id, timeout_s=timeout_s)
                 return RemoveRaftVoterResponse()
             voter = RaftVoter(node_id=request.voter_id, host=request.host, port=request.port, directory_id=directory_id)
             await self._consensus.add_voter(voter, timeout_s=timeout_s)

@@ -62,6 +62,9 @@ class LeaderFetcher:
     def empty(self) -> bool:
         return not self._followed.partitions
 
+    def is_refused(self, key: TopicIdPartition) -> bool:
+        return key in self._followed.refusals
+
     def set_throttle(self, throttle: ReplicaThrottle | None) -> None:
         self._followed.throttle = throttle
 
@@ -200,6 +203,11 @@ class Fetchers:
         if fetcher is None:
             fetcher = self._by_leader[leader_id] = self._make(leader_id)
         fetcher.add(partition)
+
+    def is_refused(self, key: TopicIdPartition) -> bool:
+        """Whether the leader answered the last fetch of this partition with an error."""
+        leader_id = self._leader_of.get(key)
+        return leader_id is not None and self._by_leader[leader_id].is_refused(key)
 
     def forget(self, key: TopicIdPartition) -> None:
         """Stop fetching this partition."""

@@ -13,6 +13,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterable, Sequence
+from http import HTTPStatus
 from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
@@ -142,7 +143,7 @@ def stop(processes: Sequence[subprocess.Popen[bytes]], timeout_s: float = STOP_T
 
 
 def readiness(place: NodePlace) -> str:
-    """Return "ready", or the reason why the node is not ready."""
+    """Return "ready" if the node serves clients, or the reason why it does not."""
     return readiness_at(HOST, place.ports.http)
 
 
@@ -150,10 +151,14 @@ def readiness_at(host: str, http_port: int) -> str:
     """Like `readiness`, for a node at any address. HTTP proxies are not used."""
     connection = http.client.HTTPConnection(host, http_port, timeout=2)
     try:
-        connection.request("GET", "/health/ready")
-        answer = connection.getresponse()
-        body = answer.read(1000).decode("utf-8", "replace").strip()
-        return "ready" if answer.status == 200 else body
+        # Release 0.2.0 has only the second path, with the meaning of the first.
+        for path in ("/health/serving", "/health/ready"):
+            connection.request("GET", path)
+            answer = connection.getresponse()
+            body = answer.read(1000).decode("utf-8", "replace").strip()
+            if answer.status != HTTPStatus.NOT_FOUND:
+                break
+        return "ready" if answer.status == HTTPStatus.OK else body
     except (OSError, http.client.HTTPException) as error:
         return str(error) or type(error).__name__
     finally:

@@ -21,7 +21,7 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.listeners.http.access import Access
 from raftkafka.listeners.http.connection import error_body
 from raftkafka.listeners.http.headers import SECURITY_HEADERS
-from raftkafka.listeners.http.hosts import AllowedHosts, is_same_origin
+from raftkafka.listeners.http.hosts import AllowedHosts, is_address, is_same_origin
 from raftkafka.listeners.http.target import in_origin_form
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.ports.access import CALLER, Caller, TooManyFailuresError
@@ -56,9 +56,10 @@ class Console(Protocol):
 
 
 class NodeApp:
-    """`metrics` renders the text and may have marks, and `ready` returns (ready, one-line reason); both run on the loop.
-    `console` creates the console, or is None if it is disabled. `check_metrics` raises ApiError for a user who may not
-    read the metrics. If it is None, the metrics are public.
+    """`metrics` renders the text and may have marks, and the checks `ready` and `serving` return (passed, one-line
+    reason); all run on the loop. Without `serving`, `ready` answers both. `console` creates the console, or is None if
+    it is disabled. `check_metrics` raises ApiError for a user who may not read the metrics. If it is None, the metrics
+    are public.
     """
 
     def __init__(
@@ -70,10 +71,15 @@ class NodeApp:
         access: Access,
         console: Callable[[], Console] | None,
         check_metrics: Callable[[Caller], None] | None = None,
+        serving: Callable[[], tuple[bool, str]] | None = None,
     ) -> None:
         self._check_metrics = check_metrics
         self._metrics = metrics
-        self._ready = ready
+        self._checks = {
+            "/health/live": lambda: (True, "alive"),
+            "/health/serving": serving or ready,
+            "/health/ready": ready,
+        }
         self._hosts = hosts
         self._access = access
         self._make_console = console
@@ -139,15 +145,12 @@ class NodeApp:
             return Response(
                 await in_slices(self._metrics), media_type=_METRICS_TEXT, headers={"cache-control": "no-store"}
             )
-        if path == "/health/live":
+        if path in self._checks:
             _check_reading(request)
-            return _line(HTTPStatus.OK, "alive")
-        if path == "/health/ready":
-            _check_reading(request)
-            ready, reason = self._ready()
-            return _line(HTTPStatus.OK if ready else HTTPStatus.SERVICE_UNAVAILABLE, reason)
+            passed, reason = self._checks[path]()
+            return _line(HTTPStatus.OK if passed else HTTPStatus.SERVICE_UNAVAILABLE, reason)
         if self._make_console is None:
-            raise Refused(HTTPStatus.NOT_FOUND, "NOT_FOUND", "there are /metrics, /health/live and /health/ready")
+            raise Refused(HTTPStatus.NOT_FOUND, "NOT_FOUND", f"there are /metrics, {', '.join(self._checks)}")
         if path.startswith(API):
             await self._check_api(request)
         else:
@@ -157,9 +160,11 @@ class NodeApp:
         return self._console
 
     def _check_host(self, request: Request) -> None:
-        host = request.headers.get("host")
+        host, path = request.headers.get("host"), request.scope["path"]
         # Only HTTP/1.0 may omit Host, and browsers do not use it.
-        if host is not None and not self._hosts.allow(host):
+        if host is None or self._hosts.allow(host):
+            return
+        if not ((path == "/metrics" or path in self._checks) and is_address(host)):
             raise Refused(
                 HTTPStatus.MISDIRECTED_REQUEST,
                 "MISDIRECTED_REQUEST",

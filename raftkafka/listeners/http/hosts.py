@@ -1,11 +1,13 @@
 """Checks the Host and Origin headers of requests. Layer 4, pure.
 
 A web page can point its own domain at this address (DNS rebinding), and the browser then lets it read our responses.
-That domain appears in `Host`, so the listener accepts only known names.
+That domain appears in `Host`, so the listener accepts only known names. An IP address cannot be rebound. Probes and
+scrapers send one that no setting can list, so health checks and metrics also accept every address.
 """
 
 from __future__ import annotations
 
+import ipaddress
 from collections.abc import Iterable, Sequence
 
 from raftkafka.model.frozen import frozen
@@ -49,6 +51,15 @@ def host_name(host: str) -> str:
     if host.startswith("["):
         return host[1:].partition("]")[0]
     return host.partition(":")[0]
+
+
+def is_address(host: str) -> bool:
+    """Whether a Host header names an IPv4 or IPv6 address. Browsers never look such a name up."""
+    try:
+        ipaddress.ip_address(host_name(host))
+    except ValueError:
+        return False
+    return True
 
 
 def is_same_origin(origin: str, host: str) -> bool:

@@ -52,6 +52,7 @@ def http_port(
     services: Services,
     *,
     probe: PrometheusProbe,
+    serving: Callable[[], tuple[bool, str]],
     ready: Callable[[], tuple[bool, str]],
     own_port: Callable[[], int],
     security: Security,
@@ -113,6 +114,7 @@ def http_port(
     is_open = security.authorizer is None or is_loopback(listener.host)
     app = NodeApp(
         metrics=probe.expose,
+        serving=serving,
         ready=ready,
         hosts=allowed_hosts(
             listener,

@@ -21,7 +21,7 @@ Schema = Mapping[str, Any]
 
 
 def facts() -> Found:
-    for path in ("/metrics", "/health/live", "/health/ready"):
+    for path in ("/metrics", "/health/live", "/health/serving", "/health/ready"):
         for ready in (True, False):
             status, kind = asyncio.run(_asked(path, ready=ready))
             yield f"GET {path}{'' if ready else ' of a node that is not ready'}", f"{status}, {kind}"
