@@ -9,12 +9,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextvars import ContextVar
+from heapq import merge
 from itertools import chain
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar
 
 _T = TypeVar("_T")
+_Row = TypeVar("_Row", bound=tuple[Any, ...])
 
 FEW_ROWS: Final = 16
+SORTED_AT_ONCE: Final = 4_096
 
 PAUSE: Final[ContextVar[Callable[[], None] | None]] = ContextVar("pause", default=None)
 """Set by the scheduler. The function returns at once while the slice has time left."""
@@ -43,6 +46,14 @@ def sliced_sparsely(rows: Sequence[_T]) -> Iterable[_T]:
         return rows
     step = FEW_ROWS or 1
     return chain.from_iterable(_with_pauses((rows[at : at + step] for at in range(0, len(rows), step)), if_due))
+
+
+def sliced_sort(rows: Sequence[_Row]) -> list[_Row]:
+    """As `sorted`, with marks."""
+    if len(rows) <= SORTED_AT_ONCE:
+        return sorted(rows)
+    runs = [sorted(rows[at : at + SORTED_AT_ONCE]) for at in sliced(range(0, len(rows), SORTED_AT_ONCE))]
+    return list(sliced(merge(*runs)))
 
 
 def with_own_time(work: Callable[[], _T], now: Callable[[], float]) -> tuple[_T, float]:

@@ -1,0 +1,45 @@
+"""Plans where replicas and preferred leaders should be, with as few copies as possible (ADR 44).
+
+Layer 1, pure; may pause. Invariants: a plan keeps the number of replicas of every partition, and adds replicas only to
+available brokers. It makes two replicas share a machine or a rack only to empty a leaving broker that has no better
+successor.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from collections.abc import Set as AbstractSet
+from typing import Final
+
+from raftkafka.metadata.balancing import evenness, leaders, rules
+from raftkafka.metadata.balancing.layout import Layout, Placed, Seat
+from raftkafka.model.ids import NodeId
+
+__all__ = ["Placed", "Seat", "plan"]
+
+ROUNDS_MAX: Final = 4
+"""A round moves each replica at most once, so it can enable moves that only the next round finds."""
+
+
+def plan(
+    seats: Iterable[Seat], placed: Sequence[Placed], *, leaving: AbstractSet[NodeId] = frozenset(), balance: bool = True
+) -> dict[int, tuple[NodeId, ...]]:
+    """The new replicas of the partitions that change, by their position in `placed`.
+
+    The `leaving` brokers give up every replica that another broker can take. With `balance`, the plan also separates
+    replicas that share a machine or rack, and evens out replicas, bytes and leaders.
+    """
+    layout = Layout(seats, placed, leaving)
+    rules.evacuate(layout, leaving)
+    if not balance:
+        leaders.even_out(layout, list(layout.changed()))
+        return layout.changed()
+    rules.separate(layout)
+    for _ in range(ROUNDS_MAX):
+        before = layout.moves
+        evenness.even_out_replicas(layout)
+        evenness.even_out_bytes(layout)
+        if layout.moves == before:
+            break
+    leaders.even_out(layout, layout.movable)
+    return layout.changed()

@@ -1,0 +1,88 @@
+"""The placement of all replicas while a plan is made. Layer 1, pure."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from collections.abc import Set as AbstractSet
+from copy import copy
+from typing import Final, NamedTuple
+
+from raftkafka.model.ids import NodeId
+from raftkafka.model.slices import sliced
+
+TOLERANCE: Final = 0.04
+"""A broker that is this close to its share causes no move."""
+
+
+class Seat(NamedTuple):
+    """A broker. One that is not `available` keeps its replicas, unless it is leaving, and gets no new ones."""
+
+    node_id: NodeId
+    rack: str | None
+    machine: str
+    available: bool = True
+
+
+class Placed(NamedTuple):
+    """A partition, its preferred leader first. A `pinned` one changes only if it has a replica on a leaving broker."""
+
+    topic: str
+    partition: int
+    replicas: tuple[NodeId, ...]
+    size_bytes: int = 0
+    pinned: bool = False
+
+
+class Layout:
+    """Partitions are known by their position in `placed`. `takers` are the brokers that may get replicas."""
+
+    def __init__(self, seats: Iterable[Seat], placed: Sequence[Placed], leaving: AbstractSet[NodeId]) -> None:
+        self._seats = {each.node_id: each for each in seats}
+        self.takers = sorted(node for node, each in self._seats.items() if each.available and node not in leaving)
+        self.placed = placed
+        self.replicas = [each.replicas for each in sliced(placed)]
+        self.movable = [at for at, each in sliced(enumerate(placed)) if not each.pinned]
+        self.counts: Counter[NodeId] = Counter()
+        self.sizes: Counter[NodeId] = Counter()
+        self.moves = 0
+        for each in sliced(placed):
+            for node in each.replicas:
+                self.counts[node] += 1
+                self.sizes[node] += each.size_bytes
+
+    def trial(self) -> Layout:
+        """A copy whose moves do not affect this layout."""
+        other = copy(self)
+        other.replicas, other.counts, other.sizes = self.replicas.copy(), self.counts.copy(), self.sizes.copy()
+        return other
+
+    def crowding(self, node: NodeId, others: Iterable[NodeId]) -> tuple[int, int]:
+        """How many of `others` share the machine of `node`, and how many its rack. Less is better, in this order."""
+        machines = racks = 0
+        if (seat := self._seats.get(node)) is not None:
+            for each in others:
+                if (other := self._seats.get(each)) is not None:
+                    machines += other.machine == seat.machine
+                    racks += other.rack == seat.rack
+        return machines, racks
+
+    def may_move(self, at: int, source: NodeId, taker: NodeId) -> bool:
+        """Whether the replica can move without bringing the replicas of its partition closer together."""
+        replicas = self.replicas[at]
+        if source not in replicas or taker in replicas:
+            return False
+        others = [each for each in replicas if each != source]
+        return self.crowding(taker, others) <= self.crowding(source, others)
+
+    def move(self, at: int, source: NodeId, taker: NodeId) -> None:
+        self.replicas[at] = tuple([taker if each == source else each for each in self.replicas[at]])
+        size = self.placed[at].size_bytes
+        self.counts[source] -= 1
+        self.counts[taker] += 1
+        self.sizes[source] -= size
+        self.sizes[taker] += size
+        self.moves += 1
+
+    def changed(self) -> dict[int, tuple[NodeId, ...]]:
+        return {at: each for at, each in sliced(enumerate(self.replicas)) if each != self.placed[at].replicas}
