@@ -35,6 +35,14 @@ def origin(partition: PartitionState) -> tuple[NodeId, ...]:
     return _without(partition.replicas, partition.adding)
 
 
+def replication_factor(partition: PartitionState) -> int:
+    """The number of replicas without the temporary surplus of a move.
+
+    It caps `min.insync.replicas` on the leader, so that a partition with one replica accepts writes while it moves.
+    """
+    return len(partition.replicas) - min(len(partition.adding), len(partition.removing))
+
+
 def begun(partition: PartitionState, wanted: tuple[NodeId, ...]) -> PartitionState:
     """Start a reassignment to `wanted`, replacing any in progress.
 

@@ -16,6 +16,7 @@ from typing import Protocol
 from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.broker.partitions.purgatory import CommitQueue, FetchWaiters
 from raftkafka.metadata.image import PartitionState
+from raftkafka.metadata.reassignment import replication_factor
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, ErrorCode, StorageError
 from raftkafka.model.ids import (
     NO_EPOCH,
@@ -160,6 +161,7 @@ class Partition:
         self.set_min_insync_replicas(min_insync_replicas)
         if self.leader is not None and state.leader_epoch == self.leader_epoch:
             self.state = state
+            self.set_min_insync_replicas(min_insync_replicas)
             if self.leader.replicas != state.replicas:
                 self.leader.set_replicas(state.replicas)
                 self._renew_tail(len(state.replicas) > 1)
@@ -186,7 +188,7 @@ class Partition:
             log_end_offset=self.log.log_end_offset,
             counted_offset=self._counted(),
             high_watermark=high_watermark,
-            min_insync_replicas=min_insync_replicas,
+            min_insync_replicas=min(min_insync_replicas, replication_factor(state)),
             now=self._now(),
             lag_time_max_s=self._lag_time_max_s,
         )
@@ -199,7 +201,9 @@ class Partition:
     def set_min_insync_replicas(self, count: int) -> None:
         """Update the minimum ISR size for acks=all."""
         self.min_insync_replicas = count
-        if self.leader is not None and self.leader.set_min_insync_replicas(count):
+        if self.leader is None or self.state is None:
+            return
+        if self.leader.set_min_insync_replicas(min(count, replication_factor(self.state))):
             self._watermark_moved()
 
     def follow(self, state: PartitionState) -> None:
