@@ -163,9 +163,10 @@ def _cluster(image: Image) -> ClusterStatistics:
                 leaderless += 1
             elif partition.leader != partition.preferred_leader:
                 moved += 1
-    fenced = sum(broker.fenced for broker in image.brokers.values())
+    members = image.members()
+    fenced = sum(broker.fenced for broker in members.values())
     return ClusterStatistics(
-        brokers_active=len(image.brokers) - fenced,
+        brokers_active=len(members) - fenced,
         brokers_fenced=fenced,
         topics=len(image.topics),
         partitions=partitions,

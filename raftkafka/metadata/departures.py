@@ -30,7 +30,11 @@ def forget(draft: Draft, node_id: NodeId) -> ErrorCode:
 
     goals = draft.upkeep
     draft.upkeep = replace(
-        goals, draining=others(goals.draining), removing=others(goals.removing), sharing=others(goals.sharing)
+        goals,
+        draining=others(goals.draining),
+        removing=others(goals.removing),
+        sharing=others(goals.sharing),
+        returning=tuple([each for each in goals.returning if each.node_id != node_id]),
     )
     return ErrorCode.NONE
 

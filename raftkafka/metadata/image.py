@@ -274,6 +274,11 @@ class Image(_Derived):
         """The brokers that are not retired, by ascending id."""
         return {node_id: broker for node_id, broker in sorted(self.brokers.items()) if not broker.retired}
 
+    def takes_replicas(self, node_id: NodeId) -> bool:
+        """True for a registered broker, fenced or not, unless it is being drained or removed."""
+        broker, goals = self.brokers.get(node_id), self.upkeep
+        return not (broker is None or broker.retired or node_id in goals.draining or node_id in goals.removing)
+
     def is_active(self, node_id: NodeId) -> bool:
         """True for a broker that is registered, unfenced and not shutting down."""
         broker = self.brokers.get(node_id)

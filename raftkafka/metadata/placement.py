@@ -1,14 +1,15 @@
-"""Places the replicas of new partitions, spreading leaders evenly and replicas across racks.
+"""Places the replicas of new partitions, spreading leaders evenly and replicas across machines and racks.
 
 Layer 1, pure. The algorithm is Kafka's (AdminUtils.assignReplicasToBrokers, KIP-36): brokers are arranged so that racks
 alternate, leaders go round this list from a random start, and the followers' distance to the leader grows with each
-round, so that the followers of one leader are spread as well.
+round, so that the followers of one leader are spread as well. A partition gets two replicas on one machine only if no
+other machine is left.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from raftkafka.metadata.image import Broker
 from raftkafka.model.ids import NodeId
@@ -19,6 +20,13 @@ class RandomSource(Protocol):
     """The subset of `random.Random` that placement needs, passed in to keep it pure."""
 
     def randrange(self, stop: int, /) -> int: ...
+
+
+class _Places(NamedTuple):
+    """How many machines and racks have an active broker."""
+
+    machines: int
+    racks: int
 
 
 def place(
@@ -74,47 +82,53 @@ def _round(
     replication_factor: int,
 ) -> tuple[tuple[NodeId, ...], ...]:
     placed: list[tuple[NodeId, ...]] = []
+    places = _Places(len({each.machine for each in active}), len({each.rack for each in active}))
     for index in sliced(indexes):
         if index and index % len(active) == 0:
             shift += 1
-        replicas = _spread(active, (start + index) % len(active), shift, min(replication_factor, len(active)))
+        replicas = _spread(active, (start + index) % len(active), shift, min(replication_factor, len(active)), places)
         _fill_up(replicas, idle, start + index, replication_factor)
         placed.append(tuple([broker.node_id for broker in replicas]))
     return tuple(placed)
 
 
 def _fill_up(replicas: list[Broker], idle: Sequence[Broker], start: int, count: int) -> None:
-    """Fill the remaining slots with inactive brokers, preferring racks without a replica."""
+    """Fill the remaining slots with inactive brokers, preferring machines and then racks without a replica."""
     left = [idle[(start + each) % len(idle)] for each in range(len(idle))]
     while len(replicas) < count:
-        racks = {broker.rack for broker in replicas}
-        chosen = next((broker for broker in left if broker.rack not in racks), left[0])
+        machines, racks = {broker.machine for broker in replicas}, {broker.rack for broker in replicas}
+        chosen = min(left, key=lambda broker: (broker.machine in machines, broker.rack in racks))
         left.remove(chosen)
         replicas.append(chosen)
 
 
 def _racks_alternating(brokers: Sequence[Broker]) -> list[Broker]:
-    """Brokers in an order in which the racks take turns, by id within each rack."""
-    racks: dict[str, list[Broker]] = {}
+    """Brokers in an order in which the racks take turns, and the machines within each rack; otherwise by id."""
+    racks: dict[str, dict[str, list[Broker]]] = {}
     for broker in sorted(brokers, key=lambda each: each.node_id):
-        racks.setdefault(broker.rack or "", []).append(broker)
-    turns = [racks[rack] for rack in sorted(racks)]
-    return [rack[turn] for turn in range(max(map(len, turns), default=0)) for rack in turns if turn < len(rack)]
+        racks.setdefault(broker.rack or "", {}).setdefault(broker.machine, []).append(broker)
+    return _in_turns([_in_turns(list(racks[rack].values())) for rack in sorted(racks)])
 
 
-def _spread(brokers: Sequence[Broker], first: int, shift: int, count: int) -> list[Broker]:
-    """`count` distinct brokers beginning at `first`; no rack twice before every rack has one."""
-    racks_in_all = len({broker.rack for broker in brokers})
+def _in_turns(groups: Sequence[Sequence[Broker]]) -> list[Broker]:
+    return [group[turn] for turn in range(max(map(len, groups), default=0)) for group in groups if turn < len(group)]
+
+
+def _spread(brokers: Sequence[Broker], first: int, shift: int, count: int, places: _Places) -> list[Broker]:
+    """`count` distinct brokers beginning at `first`; no machine or rack twice before every one has a replica."""
     chosen = [brokers[first]]
-    racks = {brokers[first].rack}
+    machines, racks = {brokers[first].machine}, {brokers[first].rack}
     others = len(brokers) - 1
-    step = 0
+    step = chosen_at = 0
     while len(chosen) < count:
         candidate = brokers[(first + 1 + (shift + step) % others) % len(brokers)]
         step += 1
-        # A second pass over the ring may repeat racks, because every usable rack has been considered by then.
-        rack_is_free = candidate.rack not in racks or len(racks) == racks_in_all
-        if candidate not in chosen and rack_is_free:
+        machine_is_free = candidate.machine not in machines or len(machines) == places.machines
+        # If a whole pass over the ring finds no broker that satisfies both, the machine matters more.
+        rack_is_free = candidate.rack not in racks or len(racks) == places.racks or step - chosen_at > others
+        if candidate not in chosen and machine_is_free and rack_is_free:
             chosen.append(candidate)
+            machines.add(candidate.machine)
             racks.add(candidate.rack)
+            chosen_at = step
     return chosen

@@ -98,6 +98,8 @@ class Node:
 
     def ready(self) -> tuple[bool, str]:
         """Whether this node serves clients, and the reason if it does not."""
+        if self.parts.registration.removed:
+            return False, self.parts.registration.last_error
         waiting_for = self.parts.consensus.waiting_for
         if waiting_for is not None:
             return False, waiting_for
@@ -251,7 +253,7 @@ class Node:
             broker = image.brokers.get(own)
             return broker is not None and broker.epoch >= broker_epoch
 
-        while not await parts.store.wait_for(applied, timeout_s=60):
+        while not await parts.store.wait_for(applied, timeout_s=60) or not applied(parts.store.image):
             _log.info("waiting for this broker's registration to be applied")
         parts.reconciler.image_is_current()
 

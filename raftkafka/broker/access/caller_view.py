@@ -159,7 +159,7 @@ class View:
                     leaders=leaders[node_id],
                     replicas=replicas[node_id],
                 )
-                for node_id, broker in sorted(image.brokers.items())
+                for node_id, broker in image.members().items()
             ),
             topics=len(image.topics),
             partitions=leaders.total(),

@@ -69,6 +69,7 @@ from raftkafka.model.api.transactions import (
     TxnOffsetCommit,
     WriteTxnMarkers,
 )
+from raftkafka.model.api.upkeep import AlterUpkeep, DescribeUpkeep, SetMachine, UnregisterBroker
 from raftkafka.model.api.znodes import AlterZkSession, ChangeZnodes, TouchZkSessions
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
@@ -155,6 +156,9 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     UpdateFeatures: at_controller,
     AddRaftVoter: at_controller,
     RemoveRaftVoter: at_controller,
+    UnregisterBroker: at_controller,
+    AlterUpkeep: at_controller,
+    DescribeUpkeep: at_controller,
     DescribeAcls: on_cluster(_O.DESCRIBE),
     CreateAcls: at_controller,
     DeleteAcls: at_controller,
@@ -171,6 +175,7 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     BrokerHeartbeat: unrestricted,
     AlterPartition: unrestricted,
     AllocateProducerIds: unrestricted,
+    SetMachine: unrestricted,
     AlterZkSession: unrestricted,
     ChangeZnodes: unrestricted,
     TouchZkSessions: unrestricted,
@@ -188,6 +193,9 @@ CONTROLLER_RULES: Final[Mapping[type[Request], Rule]] = {
     UpdateFeatures: on_cluster(_O.ALTER),
     AddRaftVoter: on_cluster(_O.ALTER),
     RemoveRaftVoter: on_cluster(_O.ALTER),
+    UnregisterBroker: on_cluster(_O.ALTER),
+    AlterUpkeep: on_cluster(_O.ALTER),
+    DescribeUpkeep: on_cluster(_O.DESCRIBE),
     CreateAcls: on_cluster(_O.ALTER),
     DeleteAcls: on_cluster(_O.ALTER),
     AlterUserScramCredentials: on_cluster(_O.ALTER),

@@ -23,6 +23,8 @@ from raftkafka.broker.controller.leader_balance import LeaderBalance
 from raftkafka.broker.controller.liveness import BrokerLiveness
 from raftkafka.broker.controller.queue import ControllerQueue, Decide
 from raftkafka.broker.controller.returning_voters import ReturningVoters
+from raftkafka.broker.controller.upkeep import Mover
+from raftkafka.broker.controller.upkeep_requests import UpkeepRequests
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
 from raftkafka.broker.zookeeper.upkeep import ZooKeeperUpkeep
@@ -39,6 +41,7 @@ from raftkafka.metadata.decide import (
     quotas,
     reassignments,
     topics,
+    upkeep,
     users,
     znodes,
 )
@@ -70,6 +73,7 @@ from raftkafka.model.api.quotas import AlterClientQuotas
 from raftkafka.model.api.reassignments import AlterPartitionReassignments, ListPartitionReassignments
 from raftkafka.model.api.scram import AlterUserScramCredentials
 from raftkafka.model.api.topics import CreateTopics, DeleteTopics
+from raftkafka.model.api.upkeep import AlterUpkeep, DescribeUpkeep, SetMachine, UnregisterBroker
 from raftkafka.model.api.znodes import AlterZkSession, ChangeZnodes, TouchZkSessions
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -159,6 +163,8 @@ class Controller:
             probe=probe,
             delete_topic_enable=settings.delete_topic_enable,
         )
+        self._upkeep = self._new_upkeep()
+        self._moving = Tasks("upkeep")
         self.active = False
         consensus.on_leader_change(self._leader_changed)
         consensus.on_peer_change(self._peer_changed)
@@ -181,6 +187,13 @@ class Controller:
             case AddRaftVoter() | RemoveRaftVoter():
                 changed: Response = await self.check_here(caller, request, self._change_voters)
                 return changed
+            case AlterUpkeep():
+                submit = partial(self._submit_for, caller, request)
+                planned: Response = await self.check_here(caller, request, partial(self._upkeep.alter, submit=submit))
+                return planned
+            case DescribeUpkeep():
+                progress: Response = await self.check_here(caller, request, lambda _: self._upkeep.describe())
+                return progress
             case CreateTopics():
                 default = self._settings.default_replication_factor
                 factors = [
@@ -198,6 +211,10 @@ class Controller:
         if isinstance(request, ChangeZnodes):
             self._look_for_resignation()
         return answer
+
+    async def _submit_for(self, caller: RequestContext | None, request: Request, decide: Decide) -> Response:
+        """Submit a decision for a request that the guard allows or refuses as a whole."""
+        return await self._submit(lambda image: self._guarded(caller, image, request, lambda _: decide(image)))
 
     def check_here(self, caller: RequestContext | None, request: Request, proceed: Callable[[Any], Any]) -> Any:
         """Apply the guard with this node's image, to a request that does not pass through this node's queue."""
@@ -252,11 +269,16 @@ class Controller:
                 return znodes.decide_change_znodes(image, request, self._rules())
             case ElectLeaders():
                 return elections.decide_elect_leaders(image, request)
+            case UnregisterBroker():
+                return upkeep.decide_unregister(image, request.broker_id, voters=self._upkeep.mover.voters())
+            case SetMachine():
+                return upkeep.decide_set_machine(image, request)
             case _:
                 raise ApiError(ErrorCode.INVALID_REQUEST, f"{type(request).__name__} is not for the controller")
 
     async def stop(self) -> None:
         self._resign()
+        await self._moving.stop()
         await self._tasks.stop()
 
     # Gaining and losing leadership
@@ -297,16 +319,33 @@ class Controller:
         self._tick()
         self._tasks.start(self._initialize(term))
         self._balance.begin()
+        self._upkeep = self._new_upkeep()
+        self._moving.start(self._upkeep.mover.run())
         self._returning.begin()
         # A broker that died earlier is already disconnected and will cause no further event.
         for broker in image.brokers.values():
             if not broker.fenced and broker.node_id != self._consensus.node_id and not self._linked(broker.node_id):
                 self._suspect(broker.node_id)
 
+    def _new_upkeep(self) -> UpkeepRequests:
+        """For one term of office: plans and absences of an earlier one are out of date."""
+        settings, store, consensus, peers = self._settings.controller, self._store, self._consensus, self._peers
+        mover = Mover(
+            settings=settings,
+            store=store,
+            consensus=consensus,
+            peers=peers,
+            submit=self._submit,
+            elect_preferred=self._balance.restore,
+            remove_voter=self._returning.remove_voter,
+        )
+        return UpkeepRequests(settings=settings, store=store, peers=peers, mover=mover)
+
     def _resign(self) -> None:
         self.active = False
         self._term = None
         self._balance.end()
+        self._moving.cancel()
         self._returning.end()
         self._zookeeper.end()
         if self._timer is not None:
@@ -482,7 +521,7 @@ class Controller:
         registration ends. After startup, do not wait for missing brokers.
         """
         left_s = min(self._in_office_since + BROKERS_START_S - self._now(), timeout_ms / 2000)
-        expected = min(wanted, max(len(self._store.image.brokers), len(self._consensus.voters())))
+        expected = min(wanted, max(len(self._store.image.members()), len(self._consensus.voters())))
         if left_s > 0:
             await self._store.wait_for(lambda image: len(available_brokers(image)) >= expected, timeout_s=left_s)
 

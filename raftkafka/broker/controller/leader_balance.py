@@ -60,18 +60,17 @@ class LeaderBalance:
         while True:
             await sleep(self._settings.leader_imbalance_check_interval_s)
             try:
-                await self.restore()
+                await self.restore(self._settings.leader_imbalance_per_broker_percentage)
             except ApiError as error:
                 # The outcome of the last entry does not matter: the next check starts from the current image.
                 _log.info("leaders are not balanced: %s", error)
 
-    async def restore(self) -> None:
-        """Return their preferred leaderships to the brokers that lack too many.
+    async def restore(self, percentage: int = 0) -> None:
+        """Return their preferred leaderships to the brokers that lack more than `percentage` of them.
 
         Raises:
             ApiError: as `ControllerQueue.submit`.
         """
-        percentage = self._settings.leader_imbalance_per_broker_percentage
         planned = await in_slices(list, elections.balance(self._store.image, percentage=percentage))
         for first in range(0, len(planned), CHANGES_PER_ENTRY):
             some = [

@@ -24,6 +24,7 @@ from raftkafka.model.api.broker_lifecycle import (
     BrokerRegistrationResponse,
 )
 from raftkafka.model.api.producers import AllocateProducerIds, AllocateProducerIdsResponse
+from raftkafka.model.api.upkeep import SetMachine, SetMachineResponse
 from raftkafka.model.api.znodes import (
     AlterZkSession,
     AlterZkSessionResponse,
@@ -44,6 +45,7 @@ _OfABroker = (
     | BrokerHeartbeat
     | AlterPartition
     | AllocateProducerIds
+    | SetMachine
     | AlterZkSession
     | ChangeZnodes
     | TouchZkSessions
@@ -102,6 +104,11 @@ class ControllerHandler:
             lambda error: AllocateProducerIdsResponse(error_code=error.code),
         )
 
+    async def set_machine(self, context: RequestContext, request: SetMachine) -> SetMachineResponse:
+        return await self._answer(
+            context, request, SetMachineResponse, lambda error: SetMachineResponse(error_code=error.code)
+        )
+
     async def alter_zk_session(self, context: RequestContext, request: AlterZkSession) -> AlterZkSessionResponse:
         return await self._answer(
             context, request, AlterZkSessionResponse, lambda error: AlterZkSessionResponse(error_code=error.code)
@@ -137,6 +144,7 @@ def routes(services: Services) -> Routes:
         BrokerHeartbeat: handler.heartbeat,
         AlterPartition: handler.alter_partition,
         AllocateProducerIds: handler.allocate_producer_ids,
+        SetMachine: handler.set_machine,
         AlterZkSession: handler.alter_zk_session,
         ChangeZnodes: handler.change_znodes,
         TouchZkSessions: handler.touch_zk_sessions,

@@ -33,6 +33,7 @@ async def forward(
     *,
     timeout_ms: int,
     refused: Callable[[ApiError], _Answer],
+    purpose: str = FORWARD_PURPOSE,
 ) -> _Answer:
     """The controller's response of type `kind`, or on failure the one that `refused` builds from the error.
 
@@ -47,7 +48,7 @@ async def forward(
     while True:
         began = now()
         try:
-            answer = await channel.ask(request, timeout_s=timeout_s, caller=context, purpose=FORWARD_PURPOSE)
+            answer = await channel.ask(request, timeout_s=timeout_s, caller=context, purpose=purpose)
         except ApiError as error:
             if error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
                 raise

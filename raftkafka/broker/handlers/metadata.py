@@ -156,7 +156,7 @@ class MetadataHandler:
             cluster_id=image.cluster_id,
             controller_id=self._controller_id(),
             feature_level=image.feature_level,
-            brokers=tuple([_described(broker, context.listener) for _, broker in sorted(image.brokers.items())]),
+            brokers=tuple([_described(broker, context.listener) for broker in image.members().values()]),
         )
 
     def describe_history(

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
+from asyncio.tasks import sleep
 from collections.abc import Callable
 from typing import Protocol
 
@@ -27,8 +28,9 @@ from raftkafka.model.api.broker_lifecycle import (
     ListenerEndpoint,
     OfflineReplica,
 )
+from raftkafka.model.api.upkeep import SetMachine
 from raftkafka.model.errors import ApiError, ErrorCode, StartupError, UnfitSettingsError
-from raftkafka.model.features import SUPPORTED, FeatureRange
+from raftkafka.model.features import SUPPORTED, UPKEEP, FeatureRange
 from raftkafka.model.ids import NO_BROKER_EPOCH, BrokerEpoch, DirectoryId, NodeId
 from raftkafka.model.settings.values import ControllerSettings
 
@@ -84,7 +86,11 @@ class Registration:
         on_registered: Callable[[str, BrokerEpoch], None],
         on_fatal: Callable[[StartupError], None],
         features: FeatureRange = SUPPORTED,
+        machine: str | None = None,
+        is_voter: Callable[[], bool] = lambda: False,
     ) -> None:
+        self._machine = machine or ""
+        self._is_voter = is_voter
         self._node_id = node_id
         self._cluster_id = cluster_id
         self._incarnation_id = incarnation_id
@@ -109,6 +115,8 @@ class Registration:
         self._leased = asyncio.Event()
         self.broker_epoch: BrokerEpoch = NO_BROKER_EPOCH
         self.fenced = True
+        self.removed = False
+        """True once the cluster has removed this broker. It registers again only at its next start."""
         self.last_error = "not registered yet"
         store.subscribe(self._on_change)
 
@@ -142,7 +150,7 @@ class Registration:
 
         It gives up when no controller has answered for GIVE_UP_S: where a whole cluster stops, the last nodes have none.
         """
-        if self._task is None or self.broker_epoch == NO_BROKER_EPOCH:
+        if self._task is None or self.broker_epoch == NO_BROKER_EPOCH or self.removed:
             return False
         self._shutting_down = True
         self._wake.set()
@@ -164,12 +172,37 @@ class Registration:
     async def _run(self, listeners: tuple[ListenerEndpoint, ...]) -> None:
         while True:
             self._wake.clear()
+            if self.removed:
+                await self._stay_out()
             registered = self.broker_epoch != NO_BROKER_EPOCH
             began = self._now()
             ok = await self._heartbeat() if registered else await self._register(listeners)
             settled = ok and registered and (not self.fenced) and not self._shutting_down
             # A slow response has used up a part of the lease, so the interval counts from the request.
             await self._pause(max(0.0, began + self._heartbeat_s - self._now()) if settled else RETRY_S)
+
+    async def _stay_out(self) -> None:
+        """Wait while this node is removed. A voter must register again, or it could lead without an address."""
+        while not (self._is_voter() and self._has_applied_removal()):
+            await sleep(self._heartbeat_s)
+        self.removed, self.broker_epoch = False, NO_BROKER_EPOCH
+
+    def _has_applied_removal(self) -> bool:
+        """The vote is taken before the registration, so from then on this node knows whether it has one."""
+        return self._store.applied_index >= self.broker_epoch and self._node_id not in self._store.image.brokers
+
+    async def _name_machine(self) -> None:
+        """Called before a heartbeat, so that the machine is known when this broker gets its first replica."""
+        image = self._store.image
+        own = image.brokers.get(self._node_id)
+        if image.feature_level < UPKEEP or own is None or own.epoch != self.broker_epoch:
+            return
+        if own.named_machine != self._machine:
+            request = SetMachine(broker_id=self._node_id, broker_epoch=self.broker_epoch, machine=self._machine)
+            try:
+                await self._channel.ask(request, timeout_s=self._timeout_s)
+            except ApiError as error:
+                self._note(str(error))
 
     async def _pause(self, seconds: float) -> None:
         try:
@@ -218,6 +251,7 @@ class Registration:
         return True
 
     async def _heartbeat(self) -> bool:
+        await self._name_machine()
         request = BrokerHeartbeat(
             broker_id=self._node_id,
             broker_epoch=self.broker_epoch,
@@ -233,6 +267,11 @@ class Registration:
             self._note(str(error))
             return False
         assert isinstance(answer, BrokerHeartbeatResponse)
+        if answer.error_code is ErrorCode.BROKER_ID_NOT_REGISTERED and self._store.image.feature_level >= UPKEEP:
+            self.last_error = "this node was removed from the cluster: stop it, or restart it to join again"
+            _log.warning("%s", self.last_error)
+            self.removed = self.fenced = True
+            return False
         if answer.error_code in (ErrorCode.STALE_BROKER_EPOCH, ErrorCode.BROKER_ID_NOT_REGISTERED):
             _log.warning(
                 "the controller does not know this registration (%s), registering again", answer.error_code.name

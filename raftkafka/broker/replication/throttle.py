@@ -1,7 +1,8 @@
 """The throttle of one side of replication, applied to the replicas that topics list (KIP-73).
 
 Layer 3. As in Kafka, all partitions share one bucket. The list of throttled replicas is read from the topic's configs
-on every use, which costs nothing unless a rate is set.
+on every use, which costs nothing unless a rate is set. While the controller moves replicas, a second bucket limits the
+other replicas that a follower is adding.
 """
 
 from __future__ import annotations
@@ -16,30 +17,45 @@ from raftkafka.replica.throttle import UNLIMITED, Throttle, is_listed
 
 
 class ReplicaThrottle:
-    """`side` is leader or follower, `rate` in bytes per second."""
+    """`side` is leader or follower, the rates are in bytes per second, and `moves_rate` is 0 for no limit."""
 
     def __init__(
-        self, *, side: str, rate: int, node_id: NodeId, store: MetadataStore, now: Callable[[], float]
+        self,
+        *,
+        side: str,
+        rate: int,
+        node_id: NodeId,
+        store: MetadataStore,
+        now: Callable[[], float],
+        moves_rate: int = 0,
     ) -> None:
         self._key = f"{side}.replication.throttled.replicas"
         self._node_id = node_id
         self._store = store
         self._now = now
-        self._throttle = Throttle(rate=rate, now=now())
+        self._listed = None if rate == UNLIMITED else Throttle(rate=rate, now=now())
+        self._moves = Throttle(rate=moves_rate, now=now()) if moves_rate else None
 
     def holds_up(self, partition: Partition) -> bool:
         """Whether this partition is throttled now. The caller checks whether the follower is in sync."""
-        return self._throttle.is_exceeded(self._now()) and self._lists(partition)
+        bucket = self._bucket(partition)
+        return bucket is not None and bucket.is_exceeded(self._now())
 
     def pause_s(self, partition: Partition) -> float:
         """Seconds until this partition may be replicated again."""
-        pause_s = self._throttle.pause_s(self._now())
-        return pause_s if pause_s > 0 and self._lists(partition) else 0.0
+        bucket = self._bucket(partition)
+        return 0.0 if bucket is None else bucket.pause_s(self._now())
 
     def record(self, partition: Partition, count: int) -> None:
         """Record `count` replicated bytes of this partition."""
-        if self._lists(partition):
-            self._throttle.record(count, self._now())
+        if (bucket := self._bucket(partition)) is not None:
+            bucket.record(count, self._now())
+
+    def _bucket(self, partition: Partition) -> Throttle | None:
+        if self._listed is not None and self._lists(partition):
+            return self._listed
+        state = partition.state
+        return self._moves if state is not None and self._node_id in state.adding else None
 
     def _lists(self, partition: Partition) -> bool:
         key = partition.topic_partition
@@ -54,7 +70,7 @@ class ReplicaThrottles:
         self._live = live
         self._store = store
         self._now = now
-        self._rates = (UNLIMITED, UNLIMITED)
+        self._rates = (UNLIMITED, UNLIMITED, 0)
         self.leader: ReplicaThrottle | None = None
         self.follower: ReplicaThrottle | None = None
         self.renew()
@@ -62,14 +78,25 @@ class ReplicaThrottles:
     def renew(self) -> None:
         """Reload the settings, which may have changed."""
         replica = self._live.replica
-        rates = (replica.leader_throttled_rate, replica.follower_throttled_rate)
+        rates = (
+            replica.leader_throttled_rate,
+            replica.follower_throttled_rate,
+            self._store.image.upkeep.throttled_rate,
+        )
         if rates[0] != self._rates[0]:
             self.leader = self._made("leader", rates[0])
-        if rates[1] != self._rates[1]:
-            self.follower = self._made("follower", rates[1])
+        if rates[1:] != self._rates[1:]:
+            self.follower = self._made("follower", *rates[1:])
         self._rates = rates
 
-    def _made(self, side: str, rate: int) -> ReplicaThrottle | None:
-        if rate == UNLIMITED:
+    def _made(self, side: str, rate: int, moves_rate: int = 0) -> ReplicaThrottle | None:
+        if rate == UNLIMITED and not moves_rate:
             return None
-        return ReplicaThrottle(side=side, rate=rate, node_id=self._live.file.node_id, store=self._store, now=self._now)
+        return ReplicaThrottle(
+            side=side,
+            rate=rate,
+            moves_rate=moves_rate,
+            node_id=self._live.file.node_id,
+            store=self._store,
+            now=self._now,
+        )

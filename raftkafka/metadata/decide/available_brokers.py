@@ -11,7 +11,11 @@ from raftkafka.model.errors import ApiError, ErrorCode
 
 def available_brokers(image: Image) -> list[Broker]:
     """The candidates for placement; empty if no broker could lead."""
-    brokers = [broker for broker in image.brokers.values() if not broker.in_controlled_shutdown]
+    brokers = [
+        broker
+        for node_id, broker in image.brokers.items()
+        if not broker.in_controlled_shutdown and image.takes_replicas(node_id)
+    ]
     return brokers if any(broker.active for broker in brokers) else []
 
 

@@ -107,7 +107,7 @@ def _command(
         if not reassignment.in_progress(partition):
             raise ApiError(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, "No reassignment is in progress.")
     else:
-        check_replicas(image, wanted.replicas)
+        check_replicas(image, wanted.replicas, held=partition.replicas)
         now = len(reassignment.target(partition))
         if len(wanted.replicas) != now and not request.allow_replication_factor_change:
             raise ApiError(

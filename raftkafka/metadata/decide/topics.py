@@ -14,6 +14,7 @@ from typing import Final
 from raftkafka.metadata.commands import CreateTopic, DeleteTopic
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.decide.available_brokers import brokers_for
+from raftkafka.metadata.decide.replica_lists import check_replicas
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.metadata.placement import RandomSource, place
 from raftkafka.metadata.topic_configs import spelled, why_invalid, why_not_together
@@ -217,6 +218,7 @@ def _assigned(image: Image, topic: NewTopic) -> tuple[tuple[NodeId, ...], ...]:
         unknown = [replica for replica in replicas if replica not in image.brokers]
         if unknown:
             raise ApiError(ErrorCode.INVALID_REPLICA_ASSIGNMENT, f"partition {index}: unknown brokers {unknown}")
+        check_replicas(image, replicas)
         if not any(image.is_active(replica) for replica in replicas):
             raise ApiError(
                 ErrorCode.INVALID_REPLICA_ASSIGNMENT,

@@ -68,6 +68,7 @@ def build_replication(
         fetchers.set_throttle(throttles.follower)
 
     live.on_change.append(on_settings_change)
+    store.subscribe(lambda image, changes: on_settings_change() if changes.upkeep else None)
     reconciler = Reconciler(
         node_id=settings.node_id,
         store=store,

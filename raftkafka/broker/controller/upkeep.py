@@ -1,0 +1,231 @@
+"""The controller pursues the goals in the image: it balances, drains and removes brokers, and repairs (ADR 44).
+
+Layer 3. One `Mover` runs for each term of office and keeps nothing that its successor needs. Invariant: every step is a
+decision in the controller's queue or a change of the voters, so none takes effect without a majority.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from asyncio.tasks import sleep
+from collections.abc import Awaitable, Callable
+from dataclasses import replace
+from typing import Final
+
+from raftkafka.broker.controller.absences import Absences
+from raftkafka.broker.controller.queue import Decide
+from raftkafka.broker.controller.sizes import partition_sizes
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.turns import in_slices
+from raftkafka.metadata import moves
+from raftkafka.metadata.decide import Decision, upkeep
+from raftkafka.metadata.image import Image
+from raftkafka.metadata.moves import Aim, Move, Sizes, Survey
+from raftkafka.metadata.upkeep import Upkeep
+from raftkafka.model.api import Response
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.features import UPKEEP
+from raftkafka.model.ids import NodeId
+from raftkafka.model.settings.values import ControllerSettings
+from raftkafka.model.slices import sliced
+from raftkafka.ports.consensus import Consensus, NotLeaderError, OutcomeUnknownError
+from raftkafka.ports.peer import Peers
+
+_log = logging.getLogger("raftkafka.controller")
+
+STEP_S: Final = 0.25
+IDLE_S: Final = 3_600.0
+PARTITIONS_PER_STEP: Final = 10_000
+"""A step scans all partitions, so a larger cluster takes fewer steps."""
+PLAN_AGAIN_S: Final = 30.0
+"""A new plan waits for the moves of the last one, but not longer than this."""
+COPIES_PER_BROKER_MAX: Final = 64
+MOVES_PER_STEP_MAX: Final = 400
+
+
+class Mover:
+    """`elect_preferred` returns all leaderships to their preferred replicas. `remove_voter` is that of
+    `ReturningVoters`, which knows the votes that are about to be returned.
+    """
+
+    def __init__(
+        self,
+        *,
+        settings: ControllerSettings,
+        store: MetadataStore,
+        consensus: Consensus,
+        peers: Peers,
+        submit: Callable[[Decide], Awaitable[Response]],
+        elect_preferred: Callable[[], Awaitable[None]],
+        remove_voter: Callable[..., Awaitable[None]],
+    ) -> None:
+        self._remove_voter = remove_voter
+        self._settings = settings
+        self._store = store
+        self._consensus = consensus
+        self._peers = peers
+        self._submit = submit
+        self._elect_preferred = elect_preferred
+        self._now = asyncio.get_running_loop().time
+        self._absences = Absences(absence_s=settings.auto_balance_absence_ms / 1000)
+        self._aim: Aim | None = None
+        self._takers_since = self._now()
+        self._plan_again_at = 0.0
+        self._idle_at: tuple[Image, Aim] | None = None
+        self.absent: frozenset[NodeId] = frozenset()
+        self.queued: list[Move] = []
+        self.sizes: Sizes = {}
+        self.failure: str | None = None
+        """Why the last step failed."""
+
+    async def run(self) -> None:
+        """Take steps until cancelled."""
+        while True:
+            if not self._has_work(self._store.image):
+                self._aim, self.queued, self.sizes, self._idle_at = None, [], {}, None
+                await self._store.wait_for(self._has_work, timeout_s=IDLE_S)
+                continue
+            await sleep(STEP_S * max(1, self._store.image.topic_index().partition_count // PARTITIONS_PER_STEP))
+            try:
+                await self._step()
+                self.failure = None
+            except ApiError as error:
+                # The outcome does not matter: the next step starts from the image.
+                if str(error) != self.failure:
+                    _log.info("the upkeep of the cluster is delayed: %s", error)
+                self.failure = str(error)
+
+    def _has_work(self, image: Image) -> bool:
+        goals = image.upkeep
+        is_wanted = self._settings.auto_balance_enable or goals.balancing or goals.leaving or goals.throttled_rate
+        return image.feature_level >= UPKEEP and bool(is_wanted)
+
+    def voters(self) -> frozenset[NodeId]:
+        """The nodes that have a vote, or are about to get theirs back."""
+        listed = [each.node_id for each in self._consensus.voters()]
+        return frozenset(listed + [each.node_id for each in self._store.image.upkeep.returning])
+
+    async def take_vote(self, node_id: NodeId) -> None:
+        """Remove the node from the voters if it is one. Raises ApiError."""
+        try:
+            if node_id in self.voters():
+                await self._remove_voter(node_id, timeout_s=self._settings.request_timeout_ms / 1000)
+        except NotLeaderError as error:
+            raise ApiError(ErrorCode.NOT_CONTROLLER, str(error)) from error
+        except OutcomeUnknownError as error:
+            raise ApiError(ErrorCode.REQUEST_TIMED_OUT, f"the outcome is unknown: {error}") from error
+
+    async def _step(self) -> None:
+        if self._settings.auto_balance_enable:
+            await self._set_own_goals()
+        image = self._store.image
+        aim = self._aim_at(image)
+        goals = image.upkeep
+        if not (aim.leaving or goals.balancing or goals.throttled_rate):
+            self.sizes, self._idle_at = {}, None
+            return
+        if self._idle_at is not None and self._idle_at[0] is image and self._idle_at[1] == aim:
+            return
+        found = await in_slices(moves.survey, image, aim, self.sizes)
+        wants_plan = aim.balance or found.replaceable
+        if wants_plan and not self.queued and (not found.flowing or self._now() >= self._plan_again_at):
+            await self._plan(image, aim)
+            if aim.balance and not self.queued and not found.flowing:
+                await self._end_balance(aim)
+        if self.queued:
+            await self._begin_moves(aim, found)
+        # Dead brokers first: the voters that remain must have a majority.
+        for node_id in sorted(goals.removing, key=image.is_active):
+            if not found.held[node_id]:
+                await self._remove(node_id)
+        is_over = not (goals.balancing or wants_plan or self.queued or found.flowing or found.delayed)
+        if is_over and not any(found.held[each] for each in goals.leaving):
+            await self._change_goals(lambda now: replace(now, throttled_rate=0) if now == goals else now)
+        if not wants_plan and not self.queued and not goals.removing:
+            self._idle_at = (image, aim)
+
+    def _aim_at(self, image: Image) -> Aim:
+        """The current aim. If it is a new one, the plan is dropped."""
+        aim = Aim.of(image, self.absent)
+        if aim != self._aim:
+            if self._aim is None or aim.takers != self._aim.takers:
+                self._takers_since = self._now()
+            self._aim, self.queued, self._plan_again_at = aim, [], 0.0
+        return aim
+
+    async def _set_own_goals(self) -> None:
+        image = self._store.image
+        absent = self._absences.absent(image, self._now())
+        for node_id in sorted(absent - self.absent):
+            _log.warning("broker %d has stayed away too long: rebuilding its replicas on other brokers", node_id)
+        self.absent = absent
+        aim = self._aim_at(image)
+        # Nodes that are added together should get their shares from one plan.
+        is_settled = self._now() - self._takers_since >= self._settings.broker_session_timeout_ms / 1000
+        await self._change_goals(lambda goals: upkeep.automatic_goals(goals, aim, is_settled=is_settled), aim)
+
+    async def _change_goals(self, change: Callable[[Upkeep], Upkeep], aim: Aim | None = None) -> None:
+        goals = self._store.image.upkeep
+        if change(goals) != goals:
+            await self._decide(lambda image: upkeep.decide_goals(image, change(image.upkeep)), aim)
+
+    async def _decide(self, decide: Decide, aim: Aim | None) -> None:
+        """Submit a decision that is void if the aim has changed when its turn comes."""
+
+        def if_current(image: Image) -> Decision:
+            is_current = aim is None or Aim.of(image, self.absent) == aim
+            return decide(image) if is_current else upkeep.decide_goals(image, image.upkeep)
+
+        await self._submit(if_current)
+
+    async def _plan(self, image: Image, aim: Aim) -> None:
+        # A broker that does not answer must not delay a repair, but it would distort a balance.
+        self.sizes = await partition_sizes(self._peers, image, needs_all=aim.balance and not aim.leaving)
+        self.queued = await in_slices(moves.plan, image, aim, self.sizes)
+        self._plan_again_at = self._now() + PLAN_AGAIN_S
+        if self.queued:
+            _log.info("moving %d partitions among the brokers %s", len(self.queued), sorted(aim.takers))
+
+    async def _begin_moves(self, aim: Aim, found: Survey) -> None:
+        begun, self.queued = await in_slices(_next_moves, self.queued, found)
+        rate = self._settings.balance_throttled_rate
+        if begun:
+            await self._decide(lambda image: upkeep.decide_moves(image, begun, throttled_rate=rate), aim)
+
+    async def _end_balance(self, aim: Aim) -> None:
+        await self._elect_preferred()
+        await self._change_goals(lambda goals: upkeep.balanced(goals, aim), aim)
+        if not self._store.image.upkeep.balancing:
+            _log.info("the brokers %s are balanced", sorted(aim.takers))
+
+    async def _remove(self, node_id: NodeId) -> None:
+        """Take the vote of an empty broker, then unregister it. A controller that removes itself resigns in between."""
+        if node_id in self._store.image.upkeep.removing:
+            await self.take_vote(node_id)
+
+        def decide(image: Image) -> Decision:
+            goals = image.upkeep
+            if node_id not in goals.removing or node_id in self.voters():
+                return upkeep.decide_goals(image, goals)
+            if node_id in image.members():
+                return upkeep.decide_unregister(image, node_id, voters=self.voters())
+            return upkeep.decide_goals(image, replace(goals, removing=upkeep.ids(set(goals.removing) - {node_id})))
+
+        await self._submit(decide)
+        if node_id not in self._store.image.brokers:
+            _log.info("broker %d is removed from the cluster", node_id)
+
+
+def _next_moves(queued: list[Move], found: Survey) -> tuple[list[Move], list[Move]]:
+    """The moves that may begin now, and those that must wait."""
+    receiving = found.receiving.copy()
+    begun: list[Move] = []
+    waiting: list[Move] = []
+    for move in sliced(queued):
+        if len(begun) < MOVES_PER_STEP_MAX and all(receiving[each] < COPIES_PER_BROKER_MAX for each in move.added):
+            receiving.update(move.added)
+            begun.append(move)
+        else:
+            waiting.append(move)
+    return begun, waiting

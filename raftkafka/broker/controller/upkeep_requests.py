@@ -1,0 +1,183 @@
+"""The controller's answers to AlterUpkeep and DescribeUpkeep: the plan for a goal, and the progress. Layer 3."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import Set as AbstractSet
+from dataclasses import replace
+from functools import partial
+
+from raftkafka.broker.controller.queue import Decide
+from raftkafka.broker.controller.sizes import partition_sizes
+from raftkafka.broker.controller.upkeep import Mover
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.turns import in_slices
+from raftkafka.metadata import moves, reassignment
+from raftkafka.metadata.decide import Decision, upkeep
+from raftkafka.metadata.image import Image
+from raftkafka.metadata.moves import Aim, Move, Sizes
+from raftkafka.metadata.upkeep import Upkeep
+from raftkafka.model.api import Response
+from raftkafka.model.api.upkeep import (
+    MOVES_LISTED_MAX,
+    AlterUpkeep,
+    AlterUpkeepResponse,
+    BrokerLoad,
+    DescribeUpkeepResponse,
+    LeavingBroker,
+    PlannedBroker,
+    PlannedMove,
+    UnregisterBrokerResponse,
+    UpkeepAction,
+)
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.features import UPKEEP
+from raftkafka.model.ids import NodeId, TopicIdPartition
+from raftkafka.model.settings.values import ControllerSettings
+from raftkafka.model.slices import sliced
+from raftkafka.ports.peer import Peers
+
+Submit = Callable[[Decide], Awaitable[Response]]
+
+
+class UpkeepRequests:
+    def __init__(self, *, settings: ControllerSettings, store: MetadataStore, peers: Peers, mover: Mover) -> None:
+        self._settings = settings
+        self._store = store
+        self._peers = peers
+        self.mover = mover
+
+    async def alter(self, request: AlterUpkeep, submit: Submit) -> AlterUpkeepResponse:
+        """Plan first, so that the response shows the whole way. `submit` checks the caller's rights again.
+
+        Raises:
+            ApiError: see `AlterUpkeepResponse` and `ControllerQueue.submit`.
+        """
+        image, mover = self._store.image, self.mover
+
+        def goals_at(image: Image) -> Upkeep:
+            return upkeep.requested_goals(image, request, voters=mover.voters(), absent=mover.absent)
+
+        def decide(image: Image) -> Decision:
+            return upkeep.decide_goals(image, goals_at(image))
+
+        if image.feature_level < UPKEEP and not await in_slices(_removes_only_registrations, image, request):
+            raise ApiError(
+                ErrorCode.UNSUPPORTED_VERSION,
+                f"This needs feature level {UPKEEP}, and the cluster has {image.feature_level}. "
+                "Run `rk cluster upgrade` first.",
+            )
+        wanted = replace(image, upkeep=await in_slices(goals_at, image))
+        answer = AlterUpkeepResponse()
+        if request.action is not UpkeepAction.CANCEL:
+            aim = Aim.of(wanted, mover.absent)
+            sizes = await partition_sizes(self._peers, image, needs_all=aim.balance and not aim.leaving)
+            rate = wanted.upkeep.throttled_rate or self._settings.balance_throttled_rate
+            answer = replace(await in_slices(_planned, wanted, aim, sizes, mover.voters()), throttled_rate=rate)
+        if request.validate_only:
+            return answer
+        if image.feature_level >= UPKEEP:
+            await submit(decide)
+        else:
+            await self._remove_at_once(upkeep.ids(request.node_ids), submit)
+        return answer
+
+    async def _remove_at_once(self, node_ids: Iterable[NodeId], submit: Submit) -> None:
+        """Remove stopped, empty brokers without storing a goal, which the feature level does not allow."""
+        for node_id in node_ids:
+            await self.mover.take_vote(node_id)
+            if node_id in self._store.image.members():
+                answer = await submit(partial(upkeep.decide_unregister, node_id=node_id, voters=self.mover.voters()))
+                assert isinstance(answer, UnregisterBrokerResponse)
+                if answer.error_code is not ErrorCode.NONE:
+                    raise ApiError(answer.error_code, answer.error_message or "")
+
+    async def describe(self) -> DescribeUpkeepResponse:
+        return await in_slices(self._progress, self._store.image)
+
+    def _progress(self, image: Image) -> DescribeUpkeepResponse:
+        mover, goals = self.mover, image.upkeep
+        aim, queued, sizes = Aim.of(image, mover.absent), mover.queued, mover.sizes
+        found = moves.survey(image, aim, sizes)
+
+        def listed(nodes: Iterable[NodeId]) -> tuple[LeavingBroker, ...]:
+            return tuple([LeavingBroker(node_id=each, replicas=found.held[each]) for each in sorted(nodes)])
+
+        down = f"broker {min(aim.down)} is down" if goals.balancing and aim.down else None
+        return DescribeUpkeepResponse(
+            automatic=self._settings.auto_balance_enable and image.feature_level >= UPKEEP,
+            balancing=goals.balancing,
+            draining=listed(goals.draining),
+            removing=listed(goals.removing),
+            absent=listed(aim.leaving - goals.leaving),
+            moving=found.moving,
+            queued=max(len(queued), found.replaceable),
+            bytes_left=found.copying_bytes + _bytes_of(queued, sizes),
+            throttled_rate=goals.throttled_rate,
+            waiting_for=mover.failure or down or found.obstacle,
+        )
+
+
+def _removes_only_registrations(image: Image, request: AlterUpkeep) -> bool:
+    named = set(request.node_ids)
+    if request.action is not UpkeepAction.REMOVE or not named.isdisjoint(image.active()):
+        return False
+    return all(named.isdisjoint(each.replicas) for _, each in sliced(image.partitions()))
+
+
+def _planned(image: Image, aim: Aim, sizes: Sizes, voters: AbstractSet[NodeId]) -> AlterUpkeepResponse:
+    planned = moves.plan(image, aim, sizes)
+    before = _loads(image, sizes, {})
+    after = _loads(image, sizes, {each.key: each.after for each in sliced(planned)})
+    return AlterUpkeepResponse(
+        brokers=tuple(
+            [
+                PlannedBroker(
+                    node_id=node_id,
+                    rack=broker.rack,
+                    machine=broker.machine,
+                    is_voter=node_id in voters,
+                    before=before[node_id],
+                    after=after[node_id],
+                )
+                for node_id, broker in image.members().items()
+            ]
+        ),
+        moves=tuple(
+            [
+                PlannedMove(
+                    topic=image.topics[each.key.topic_id].name,
+                    partition=each.key.partition,
+                    before=each.before,
+                    after=each.after,
+                    size_bytes=sizes.get(each.key, 0),
+                )
+                for each in sliced(planned[:MOVES_LISTED_MAX])
+            ]
+        ),
+        move_count=len(planned),
+        copy_count=sum(len(each.added) for each in sliced(planned)),
+        copy_bytes=_bytes_of(planned, sizes),
+    )
+
+
+def _bytes_of(planned: Sequence[Move], sizes: Sizes) -> int:
+    return sum(len(each.added) * sizes.get(each.key, 0) for each in sliced(planned))
+
+
+def _loads(
+    image: Image, sizes: Sizes, changed: Mapping[TopicIdPartition, tuple[NodeId, ...]]
+) -> dict[NodeId, BrokerLoad]:
+    counts: Counter[NodeId] = Counter()
+    leads: Counter[NodeId] = Counter()
+    held: Counter[NodeId] = Counter()
+    for key, partition in sliced(image.partitions()):
+        replicas = changed.get(key) or reassignment.target(partition)
+        leads[replicas[0]] += 1
+        for node_id in replicas:
+            counts[node_id] += 1
+            held[node_id] += sizes.get(key, 0)
+    return {
+        each: BrokerLoad(replicas=counts[each], leaders=leads[each], size_bytes=held[each]) for each in image.brokers
+    }
