@@ -1,6 +1,10 @@
 """raftkafka: a Kafka-style distributed log in Python; every node embeds a Raft state machine, so there is no ZooKeeper."""
 
-from raftkafka import _old_names
+from raftkafka import _process_one
+
+_process_one.protect()
+
+from raftkafka import _old_names  # noqa: E402
 
 __version__ = "0.3.0"
 
