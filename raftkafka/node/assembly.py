@@ -21,6 +21,7 @@ from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.logs.housekeeping import Housekeeping
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.membership.catch_up import CatchUp
+from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.membership.registration import Registration
 from raftkafka.broker.partitions.events import PartitionEvents
@@ -76,6 +77,7 @@ class Parts:
     consensus: RaftConsensus
     peers: NodePeers
     controller: Controller
+    channel: ControllerChannel
     registration: Registration
     isr: IsrProposer
     fetchers: Fetchers
@@ -271,6 +273,7 @@ def assemble(
         consensus=raft.consensus,
         peers=raft.peers,
         controller=raft.controller,
+        channel=raft.channel,
         registration=registration,
         isr=replication.isr,
         fetchers=replication.fetchers,

@@ -13,7 +13,7 @@ import logging
 import os
 import signal
 import sys
-from collections.abc import Mapping
+from collections.abc import Callable, Coroutine, Mapping
 from dataclasses import replace
 from logging.handlers import WatchedFileHandler
 from pathlib import Path
@@ -42,7 +42,10 @@ _log = logging.getLogger("raftkafka.node")
 
 CONFIGURATION_EXIT: Final = 78
 """EX_CONFIG of sysexits.h. The systemd unit does not restart a node that exits with it."""
+SECRET_BYTES_MIN: Final = 16
 _STDERR: Final = 2
+
+Alongside = Callable[[Node], Coroutine[Any, Any, None]]
 
 
 def load_settings(path: str, overrides: Mapping[str, str] = MappingProxyType({})) -> Settings:
@@ -81,26 +84,26 @@ def _secret(key: str, path: Path) -> bytes:
         secret = path.read_bytes().strip()
     except OSError as error:
         raise ConfigurationError(f"{key} {path}: cannot be read: {error.strerror}") from error
-    if len(secret) < 16:
-        raise ConfigurationError(f"{key} {path}: has {len(secret)} bytes, at least 16 are needed")
+    if len(secret) < SECRET_BYTES_MIN:
+        raise ConfigurationError(f"{key} {path}: has {len(secret)} bytes, at least {SECRET_BYTES_MIN} are needed")
     return secret
 
 
 def run_broker(path: str, overrides: Mapping[str, str] = MappingProxyType({})) -> int:
     """Run the node configured in `path` until SIGTERM or SIGINT, and return the exit code. `overrides` take precedence."""
-    _configure_logging()
+    configure_logging()
     try:
         settings = load_settings(path, overrides)
     except ConfigurationError as error:
-        return _refuse(error)
+        return refuse(error)
     return run_settings(settings)
 
 
-def run_settings(settings: Settings) -> int:
+def run_settings(settings: Settings, *, alongside: Alongside | None = None) -> int:
     """Run one node until SIGTERM or SIGINT. Return 0 after a clean stop, 78 for unusable settings, and 1 for other
-    failures.
+    failures. `alongside` runs as a task of the started node, and an error that it raises stops the node.
     """
-    _configure_logging()
+    configure_logging()
     for handler in logging.getLogger().handlers:
         if isinstance(handler, JournalHandler):
             handler.node_id = settings.node_id
@@ -112,10 +115,14 @@ def run_settings(settings: Settings) -> int:
     supervision = Supervision(manager)
     try:
         descriptors = raise_limit()
-        uvloop.run(_run(within_limit(settings, descriptors), OsDisk(files_max=files_within(descriptors)), supervision))
+        uvloop.run(
+            _run(
+                within_limit(settings, descriptors), OsDisk(files_max=files_within(descriptors)), supervision, alongside
+            )
+        )
     except RaftKafkaError as error:
         supervision.failed(str(error))
-        return _refuse(error)
+        return refuse(error)
     finally:
         if manager is not None:
             manager.close()
@@ -136,7 +143,8 @@ def _open_audit_log(path: Path | None) -> None:
     AUDIT_LOG.propagate = False
 
 
-def _refuse(error: RaftKafkaError) -> int:
+def refuse(error: RaftKafkaError) -> int:
+    """Print why the node does not run, and return the exit code."""
     journal = any(isinstance(handler, JournalHandler) for handler in logging.getLogger().handlers)
     lines = [each.sentence for each in error.errors] if isinstance(error, UnusableSettingsError) else [str(error)]
     for line in lines:
@@ -147,7 +155,7 @@ def _refuse(error: RaftKafkaError) -> int:
     return CONFIGURATION_EXIT if blames_settings(error) else 1
 
 
-async def _run(settings: Settings, disk: OsDisk, supervision: Supervision) -> None:
+async def _run(settings: Settings, disk: OsDisk, supervision: Supervision, alongside: Alongside | None) -> None:
     loop = asyncio.get_running_loop()
     stop = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
@@ -168,15 +176,18 @@ async def _run(settings: Settings, disk: OsDisk, supervision: Supervision) -> No
         collector.start()
         supervision.ready(lambda: status_line(node))
         try:
-            await _until_stopped(node, stop, supervision)
+            await _until_stopped(node, stop, supervision, alongside)
         finally:
             collector.stop()
 
 
-async def _until_stopped(node: Node, stop: asyncio.Event, supervision: Supervision) -> None:
+async def _until_stopped(
+    node: Node, stop: asyncio.Event, supervision: Supervision, alongside: Alongside | None
+) -> None:
     loop = asyncio.get_running_loop()
     stopped = loop.create_task(stop.wait())
     failed = loop.create_task(node.failure())
+    beside = loop.create_task(_beside(node, alongside))
     try:
         await asyncio.wait({stopped, failed}, return_when=asyncio.FIRST_COMPLETED)
         if failed.done():
@@ -184,11 +195,20 @@ async def _until_stopped(node: Node, stop: asyncio.Event, supervision: Supervisi
     finally:
         stopped.cancel()
         failed.cancel()
+        beside.cancel()
         supervision.stopping()
         await node.stop()
 
 
-def _configure_logging() -> None:
+async def _beside(node: Node, alongside: Alongside | None) -> None:
+    try:
+        if alongside is not None:
+            await alongside(node)
+    except Exception as error:  # noqa: BLE001 - `Node.failure` raises it again
+        node.fail(error)
+
+
+def configure_logging() -> None:
     if logging.getLogger().handlers:
         return
     if goes_to_journal(os.environ, _STDERR):

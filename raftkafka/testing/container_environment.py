@@ -1,4 +1,4 @@
-"""Translates the environment variables of Kafka's Docker images into the settings of a node. Layer 6."""
+"""Narrows the variables of Kafka's Docker images to the settings of a test cluster's node. Layer 6."""
 
 from __future__ import annotations
 
@@ -12,25 +12,22 @@ from raftkafka.model.settings import server_jaas
 from raftkafka.model.settings.findings import Level
 from raftkafka.model.settings.jaas import parse_file
 from raftkafka.model.settings.java_options import JAAS_FILE, jaas_path, system_properties
-from raftkafka.model.settings.key_forms import PREFIX, is_about_security
+from raftkafka.model.settings.key_forms import PREFIX
 from raftkafka.model.settings.providers import Providers, is_provider_key
-from raftkafka.model.settings.recognition import SHAPING, is_known, is_read
+from raftkafka.model.settings.recognition import SHAPING, is_read
+from raftkafka.model.settings.variables import translation
+from raftkafka.model.settings.variables.translation import (
+    NODE_IDS,
+    PROTOCOLS,
+    TOPICS,
+    Value,
+    content_of,
+    key_of,
+    translate,
+)
 from raftkafka.testing.container_files import ContainerFiles
 from raftkafka.testing.errors import ClusterError
 from raftkafka.testing.properties import OWN_KEYS
-
-_TOPICS: Final = "KAFKA_CREATE_TOPICS"
-_PROTOCOLS: Final = "listener.security.protocol.map"
-_SEPARATORS: Final = {"_": ".", "__": "_", "___": "-"}
-_NODE_IDS: Final = ("node.id", "broker.id")
-_CLUSTER_IDS: Final = ("CLUSTER_ID", "KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID")
-
-_SECRETS: Final = "/etc/kafka/secrets"
-"""The images of Confluent and Apache look here for the files that the variables below name."""
-_STORE_NAMES: Final = {f"ssl.{each}.filename": f"ssl.{each}.location" for each in ("keystore", "truststore")}
-_PASSWORD_FILES: Final = {
-    f"ssl.{each}.credentials": f"ssl.{each}.password" for each in ("key", "keystore", "truststore")
-}
 
 _OWN_PREFIX: Final = f"{PREFIX}plaintext."
 
@@ -43,35 +40,37 @@ def properties_of(
     The node has one listener, named PLAINTEXT whatever its protocol is. It takes the settings of the container's `listener`.
     """
     found: dict[str, str] = {}
-    unused: list[str] = []
     variables = {name: str(value) for name, value in environment.items()}
     files = ContainerFiles(volumes, variables)
-    providers = Providers({_key_of(name): value for name, value in variables.items()}, files)
+    try:
+        translated = translate(files, listeners=[listener])
+    except ConfigurationError as error:
+        raise ClusterError(str(error)) from None
+    providers = Providers({key: value.text for key, value in translated.settings.items()}, files)
     for _, text in providers.mistakes():
         raise ClusterError(text)
     prefix = f"{PREFIX}{listener.lower()}."
-    for name, value in variables.items():
-        key = _key_of(name)
-        if key == _PROTOCOLS:
-            protocol = dict(re.findall(r"(\w+)\s*:\s*(\w+)", value)).get(listener, protocol)
-        elif key in _STORE_NAMES:
-            found[_STORE_NAMES[key]] = files.on_host(f"{_SECRETS}/{value}")
-        elif key in _PASSWORD_FILES:
-            found[_PASSWORD_FILES[key]] = files.text(f"{_SECRETS}/{value}", variable=name).rstrip("\r\n")
-        elif name in _CLUSTER_IDS:
-            found["initial.cluster.id"] = value
-        elif is_provider_key(key) or JAAS_FILE in system_properties({name: value}):
+    idle = {value.origin for key, value in translated.extras.items() if key != TOPICS}
+    idle |= {value.origin for value in translated.unused.values()} | {name for name in variables if not key_of(name)}
+    for key, value in translated.settings.items():
+        if key == PROTOCOLS:
+            protocol = dict(re.findall(r"(\w+)\s*:\s*(\w+)", value.text)).get(listener, protocol)
+        elif is_provider_key(key) or key in NODE_IDS:
             continue
         elif _applies(key, prefix):
-            found[key.replace(prefix, _OWN_PREFIX)] = files.on_host(
-                _resolved(providers, name, value) if is_read(key) else value
-            )
-        elif name != _TOPICS and key not in _NODE_IDS:
-            unused.append(f"the variable {name}")
+            text = _resolved(providers, value.origin, value.text) if is_read(key) else value.text
+            found[key.replace(prefix, _OWN_PREFIX)] = files.on_host(text)
+        else:
+            idle.add(value.origin)
+    unused = [
+        f"the variable {name}"
+        for name, value in variables.items()
+        if name in idle and JAAS_FILE not in system_properties({name: value})
+    ]
     for mechanism, module in _of_jaas_file(files, listener, has_logins=protocol.startswith("SASL")).items():
         found.setdefault(f"{_OWN_PREFIX}{mechanism.lower()}.{server_jaas.KEY}", module)
     if protocol != "PLAINTEXT":
-        found[_PROTOCOLS] = f"PLAINTEXT:{protocol}"
+        found[PROTOCOLS] = f"PLAINTEXT:{protocol}"
     return found, unused + [f"the volume {each}" for each in sorted(files.unused)]
 
 
@@ -90,9 +89,9 @@ def _of_jaas_file(files: ContainerFiles, listener: str, *, has_logins: bool) -> 
         path = jaas_path(properties)
         if path is None:
             return {}
-        sections = parse_file(files.text(path, variable="KAFKA_OPTS").encode(), source=path, properties=properties)
+        sections = parse_file(content_of(path, "KAFKA_OPTS", files).text.encode(), source=path, properties=properties)
     except (ValueError, ConfigurationError) as error:
-        raise ClusterError(f"KAFKA_OPTS: {error}") from None
+        raise ClusterError(f"KAFKA_OPTS: {str(error).removeprefix('KAFKA_OPTS: ')}") from None
     modules = server_jaas.section_of(sections, listener) if has_logins else ()
     for module in modules:
         for level, text in server_jaas.objections(module):
@@ -103,39 +102,26 @@ def _of_jaas_file(files: ContainerFiles, listener: str, *, has_logins: bool) -> 
 
 def node_id_of(environment: Mapping[str, object]) -> int:
     """The id in KAFKA_NODE_ID or KAFKA_BROKER_ID. It is 1 without them, and for -1, which asks Kafka to choose one."""
-    given = {_key_of(name): (name, str(value).strip()) for name, value in environment.items()}
-    name, value = next((given[key] for key in _NODE_IDS if key in given), ("", "-1"))
+    given = {key_of(name): (name, str(value).strip()) for name, value in environment.items()}
+    name, value = next((given[key] for key in NODE_IDS if key in given), ("", "-1"))
     if value != "-1" and not value.isdecimal():
         raise ClusterError(f"{name}: {value!r} is not a node id")
     return 1 if value == "-1" else int(value)
 
 
-def _key_of(variable: str) -> str:
-    if not variable.startswith("KAFKA_"):
-        return ""
-    name = variable.removeprefix("KAFKA_").removeprefix("CFG_").lower()
-    return re.sub("_{1,3}", lambda match: _SEPARATORS[match[0]], name)
-
-
 def _applies(key: str, prefix: str) -> bool:
-    """False for settings that describe the container's own addresses, roles and further listeners.
-
-    An unknown security key applies, so that the node refuses it. `security.protocol` is for the image's own tools.
-    """
+    """False for settings that describe the container's own addresses, roles and further listeners."""
     is_other_listener = key.startswith(PREFIX) and not key.startswith(prefix)
-    is_wanted = is_known(key) or (is_about_security(key) and key != "security.protocol")
-    return is_wanted and not (key in OWN_KEYS | SHAPING or key.startswith("zookeeper.") or is_other_listener)
+    return not (key in OWN_KEYS | SHAPING or key.startswith("zookeeper.") or is_other_listener)
 
 
 def topics_of(environment: Mapping[str, object]) -> list[tuple[str, int, dict[str, str]]]:
     """The name, partition count and configs of each topic in KAFKA_CREATE_TOPICS."""
-    topics = []
-    for entry in str(environment.get(_TOPICS, "")).replace(",", " ").split():
-        match = re.fullmatch(r"([^:]+)(?::(\d+)(?::\d+(?::(\w+))?)?)?", entry)
-        if match is None:
-            raise ClusterError(f"{_TOPICS}: {entry!r} is not NAME:PARTITIONS:REPLICAS[:POLICY]")
-        topics.append((match[1], int(match[2] or 1), {"cleanup.policy": match[3]} if match[3] else {}))
-    return topics
+    given = {key_of(name): Value(text=str(value), origin=name) for name, value in environment.items()}
+    try:
+        return [(name, partitions, configs) for name, partitions, _, configs in translation.topics_of(given)]
+    except ConfigurationError as error:
+        raise ClusterError(str(error)) from None
 
 
 def read_env_file(path: Path) -> dict[str, str]:

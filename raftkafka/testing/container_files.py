@@ -6,9 +6,6 @@ import posixpath
 from collections.abc import Mapping
 from pathlib import Path, PurePosixPath
 
-from raftkafka.model.text_files import text_of
-from raftkafka.testing.errors import ClusterError
-
 
 class ContainerFiles:
     """`mounts` maps a path in the container to a file or directory of the host.
@@ -35,11 +32,3 @@ class ContainerFiles:
 
     def real_path(self, path: str) -> str:
         return posixpath.normpath(path)
-
-    def text(self, path: str, *, variable: str) -> str:
-        """The content of the file that `variable` names. Raises ClusterError."""
-        try:
-            return text_of(self.read(path))
-        except (OSError, ValueError) as error:
-            why = error.strerror if isinstance(error, OSError) else f"it {error}"
-            raise ClusterError(f"{variable}: {path} cannot be read ({why}); is it in a volume?") from None

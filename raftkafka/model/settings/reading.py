@@ -40,7 +40,8 @@ class Reading:
     their placeholders unresolved. `changes` are notes about an upgrade.
 
     `is_elsewhere`: the node may have other files and variables than `surroundings`, so a missing one is only a warning.
-    The setting that needs it then has its default.
+    The setting that needs it then has its default. `origins` name the source of an override in messages, and `defaults`
+    hold the values of the settings that no key sets.
     """
 
     def __init__(
@@ -52,6 +53,8 @@ class Reading:
         surroundings: Surroundings = NOTHING,
         checks: Checks = NO_CHECKS,
         is_elsewhere: bool = False,
+        origins: Mapping[str, str] = MappingProxyType({}),
+        defaults: Settings | None = None,
     ) -> None:
         self.surroundings = surroundings
         self.changes: list[Finding] = []
@@ -63,7 +66,8 @@ class Reading:
         self._wrong: set[str] = set()
         self._overrides = overrides
         self.found: dict[str, Property] = {}
-        self.settings = Settings()
+        self._origins = origins
+        self.settings = defaults or Settings()
         file = self._decoded(content)
         if file is None:
             return
@@ -222,9 +226,8 @@ class Reading:
                 self.note(key.name, f"'{key.name}' is ignored: '{winner.name}' takes precedence")
         return values
 
-    @staticmethod
-    def _assemble(values: dict[tuple[str, str], object]) -> Settings:
-        settings = Settings()
+    def _assemble(self, values: dict[tuple[str, str], object]) -> Settings:
+        settings = self.settings
         # mypy cannot follow field names that come from a table; the table's own test checks name and type of every row.
         sections: dict[str, dict[str, Any]] = {}
         for (section, field), value in values.items():
@@ -258,6 +261,6 @@ class Reading:
 
     def _finding(self, name: str, level: Level, text: str) -> Finding:
         found = self.found.get(name)
-        overridden = name in self._overrides
+        file = self._origins.get(name, OVERRIDE) if name in self._overrides else self._source
         line = 0 if found is None else found.line
-        return Finding(file=OVERRIDE if overridden else self._source, line=line, level=level, text=text)
+        return Finding(file=file, line=line, level=level, text=text)

@@ -1,0 +1,2 @@
+#!/bin/sh
+exec /opt/raftkafka/bin/python -I -m raftkafka.cli.container.storage "$@"

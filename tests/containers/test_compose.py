@@ -1,0 +1,111 @@
+"""Our Compose files, and files in the styles of the three Kafka images, start the image and serve a client."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+from confluent_kafka import KafkaError
+from cryptography import x509
+from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.serialization import pkcs12
+
+from tests.containers.clients import consume, produce, refusal
+from tests.containers.composition import up
+from tests.containers.image import REPOSITORY
+from tests.secure_cluster import stranger
+
+pytestmark = pytest.mark.skipif(shutil.which("docker-compose") is None, reason="docker-compose is not installed")
+
+STYLES = Path(__file__).with_name("compose")
+OURS = REPOSITORY / "deploy" / "compose"
+
+
+@pytest.fixture
+def files(tmp_path):
+    """A certificate for localhost in each form that the Compose files mount, and a JAAS file."""
+    directory = tmp_path / "files"
+    directory.mkdir()
+    pem = stranger(directory, "node", hosts=("localhost",)).read_bytes()
+    key, certificate = serialization.load_pem_private_key(pem, None), x509.load_pem_x509_certificate(pem)
+    encryption = serialization.BestAvailableEncryption(b"plover")
+    (directory / "node.p12").write_bytes(
+        pkcs12.serialize_key_and_certificates(b"n", key, certificate, None, encryption)
+    )
+    (directory / "password").write_text("plover\n")
+    (directory / "node.pem").write_bytes(certificate.public_bytes(serialization.Encoding.PEM))
+    (directory / "node.key").write_bytes(pem[: pem.index(b"-----BEGIN CERTIFICATE")])
+    (directory / "jaas.conf").write_text(
+        "KafkaServer { org.apache.kafka.common.security.plain.PlainLoginModule required "
+        'username="admin" password="heron" user_admin="heron" user_guest="egret"; };'
+    )
+    return directory
+
+
+def login(mechanism, user, password, protocol="SASL_PLAINTEXT"):
+    return {
+        "security.protocol": protocol,
+        "sasl.mechanism": mechanism,
+        "sasl.username": user,
+        "sasl.password": password,
+    }
+
+
+def test_our_file_for_one_node(engine):
+    up(engine, OURS / "one-node.yaml")
+    produce(engine, 9092, b"a")
+    assert consume(engine, 9092, 1) == {b"a"}
+
+
+def test_our_file_for_three_nodes_survives_the_loss_of_one(engine):
+    nodes = up(engine, OURS / "three-nodes.yaml", KAFKA_CLUSTER_SECRET="sixteen-characters-or-more")
+    assert len(produce(engine, 9092, b"a").topics["orders"].partitions[0].replicas) == 3
+    assert consume(engine, 9092, 1) == {b"a"}
+    assert nodes["kafka-1"].stop() == 0
+    produce(engine, 9094, b"b")
+    assert consume(engine, 9096, 2) == {b"a", b"b"}
+
+
+def test_apache(engine):
+    up(engine, STYLES / "apache.yaml")
+    found = produce(engine, 9092, b"a")
+    assert (found.cluster_id, list(found.brokers)) == ("cmFmdGthZmthLWFwYWNoZQ", [7])
+    assert len(found.topics["orders"].partitions) == 3
+    assert consume(engine, 9092, 1) == {b"a"}
+    assert (engine.directory / "volume-logs" / "meta.properties").exists()
+
+
+def test_confluent_with_zookeeper(engine):
+    containers = up(engine, STYLES / "confluent-zookeeper.yaml")
+    assert containers["topics"].wait() == 0, containers["topics"].log
+    assert len(produce(engine, 29092, b"a").topics["orders"].partitions) == 2
+    assert consume(engine, 29092, 1) == {b"a"}
+
+
+def test_confluent_with_tls_logins_and_acls(engine, files):
+    up(engine, STYLES / "confluent-secure.yaml")
+    trust = {"ssl.ca.location": str(files / "stranger-ca.pem")}
+    admin, guest = (login("PLAIN", *each, "SASL_SSL") | trust for each in [("admin", "heron"), ("guest", "egret")])
+    produce(engine, 9092, b"a", admin)
+    assert refusal(engine, 9092, guest).code() == KafkaError.TOPIC_AUTHORIZATION_FAILED
+    assert consume(engine, 9092, 1, admin) == {b"a"}
+
+
+def test_bitnami_with_three_nodes_and_users(engine):
+    up(engine, STYLES / "bitnami-three.yaml")
+    found = produce(engine, 19090, b"a", login("PLAIN", "shop", "heron"))
+    assert (found.cluster_id, sorted(found.brokers)) == ("cmFmdGthZmthLWJpdG5hbQ", [0, 1, 2])
+    assert consume(engine, 19091, 1, login("SCRAM-SHA-512", "billing", "egret")) == {b"a"}
+    assert refusal(engine, 19092, login("PLAIN", "user", "bitnami")).code() == KafkaError._AUTHENTICATION
+    assert (engine.directory / "volume-kafka-0" / "data" / "meta.properties").exists()
+
+
+def test_bitnami_with_client_certificates(engine, files):
+    node = up(engine, STYLES / "bitnami-tls.yaml")["kafka"]
+    anonymous = {"security.protocol": "SSL", "ssl.ca.location": str(files / "stranger-ca.pem")}
+    known = anonymous | {
+        "ssl.certificate.location": str(files / "node.pem"),
+        "ssl.key.location": str(files / "node.key"),
+    }
+    assert list(produce(engine, 9095, b"a", known).brokers) == [0]
+    assert refusal(engine, 9095, anonymous).code() in (KafkaError._SSL, KafkaError._TRANSPORT), node.log
+    assert consume(engine, 9095, 1, known) == {b"a"}
