@@ -24,7 +24,7 @@ PIP := $(BIN)/python -m pip --disable-pip-version-check $(shell test -t 2 || ech
 CHROMIUM := $(shell command -v chromium || command -v chromium-browser)
 COMMA := ,
 
-.PHONY: help demo test test-all test-console lint conformance conformance-jars conformance-clients conformance-programs conformance-kazoo histories bench sim sim-bugs sim-bugs-broker sim-bugs-others sim-raft fuzz fuzz-compiled chaos test-alerts test-runbooks test-systemd test-upgrade test-pythons wheels dist clean distclean install
+.PHONY: help demo test test-all test-console lint conformance conformance-jars conformance-clients conformance-programs conformance-kazoo histories bench sim sim-bugs sim-bugs-broker sim-bugs-others sim-raft fuzz fuzz-compiled chaos test-alerts test-runbooks test-systemd test-containers test-chart test-upgrade test-pythons wheels dist clean distclean install
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):[^#]*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 26
@@ -163,14 +163,29 @@ test-upgrade: $(VENV)/.installed-dev ## a rolling upgrade from the first release
 test-systemd: $(VENV)/.installed-dev ## the units under a real systemd in a container, as root; TRANSCRIPT=file records the run
 	@$(BIN)/python -m tests.systemd $(if $(TRANSCRIPT),--transcript "$(TRANSCRIPT)")
 
+test-containers: $(VENV)/.installed-dev .tools/compose ## build the image and run it under runc, as root; prints its size and start time
+	$(call pytest,tests/containers)
+	@$(BIN)/python -m tests.containers.start_time
+
+test-chart: $(VENV)/.installed-dev .tools/kubernetes ## the Helm chart against a real API server, and its pods in namespaces, as root
+	$(call pytest,tests/chart)
+
+# Programs that Debian lacks or has in an old version. Without micromamba, the tests look for them on the PATH.
+test-containers test-chart: export PATH := $(PATH):$(CURDIR)/.tools/compose/bin:$(CURDIR)/.tools/kubernetes/bin
+.tools/compose: PACKAGES := docker-compose
+.tools/kubernetes: PACKAGES := kubernetes-helm kubernetes-server kubernetes-client etcd
+.tools/compose .tools/kubernetes:
+	@if command -v micromamba >/dev/null; then micromamba create --quiet --yes --prefix "$(CURDIR)/$@" --channel conda-forge $(PACKAGES); \
+	else echo "micromamba is not installed, so these must be on the PATH: $(PACKAGES)" >&2; fi
+
 install: $(VENV)/.installed ## create .venv and install rk into it
 
 clean: ## remove build output and caches, but keep .venv
 	@rm -rf .demo .pytest_cache .mypy_cache .ruff_cache .import_linter_cache .hypothesis build dist
-	@find . -path ./$(VENV) -prune -o -path ./.pythons -prune -o -name __pycache__ -type d -print0 | xargs -0 rm -rf
+	@find . -path ./$(VENV) -prune -o -path ./.pythons -prune -o -path ./.tools -prune -o -name __pycache__ -type d -print0 | xargs -0 rm -rf
 
-distclean: clean ## also remove .venv and the interpreters in .pythons
-	@rm -rf $(VENV) .pythons
+distclean: clean ## also remove .venv, the interpreters in .pythons and the programs in .tools
+	@rm -rf $(VENV) .pythons .tools
 
 # The target is a stamp file, because a directory's mtime changes whenever a file is added to it.
 $(VENV)/.installed: pyproject.toml setup.py $(wildcard raftkafka/*/_*.[ch] raftkafka/*/*/_*.[ch]) | $(VENV)/bin/pip
