@@ -171,6 +171,8 @@ def assemble(
         on_registered=on_registered,
         on_fatal=on_fatal,
         features=features,
+        machine=settings.machine,
+        is_voter=lambda: any(each.node_id == settings.node_id for each in raft.consensus.voters()),
     )
     raft.consensus.on_leader_change(lambda leader, term: registration.report_soon())
     groups = build_groups(given, channel=raft.channel, has_lease=registration.has_lease)
