@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import math
 import os
+
+from raftkafka._cgroups import cpu_quota
 
 
 def usable_cores() -> int:
-    """Linux reports the cores to which the process is bound. Other systems report all of them."""
-    if hasattr(os, "sched_getaffinity"):
-        return len(os.sched_getaffinity(0))
-    return os.cpu_count() or 1
+    """Linux reports the cores to which the process is bound, and its CPU quota. Other systems report all cores."""
+    cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    quota = cpu_quota()
+    return cores if quota is None else min(cores, math.ceil(quota))

@@ -117,7 +117,11 @@ class NodePeers:
             async with self._timeout(node_id, timeout_s):
                 longest_s = timeout_s + EXTENSION_MAX_S
                 connection = await Connection.open(
-                    *address, client_id=self._client_id, connect_timeout_s=longest_s, tls=self._client_tls()
+                    *address,
+                    client_id=self._client_id,
+                    connect_timeout_s=longest_s,
+                    tls=self._client_tls(),
+                    in_a_hurry=True,
                 )
                 await connection.request(ApiVersions(), timeout_s=longest_s)
         except (TimeoutError, ConnectionFailedError, ConnectionClosedError, RequestTimedOutError, ApiError):
@@ -197,6 +201,7 @@ class NodePeers:
                     ),
                     busy_poll=self._busy_poll,
                     tls=self._client_tls(),
+                    in_a_hurry=True,
                 )
         except TimeoutError as error:
             raise ConnectionFailedError(

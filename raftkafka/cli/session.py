@@ -15,6 +15,7 @@ from typing import Any, Final, TypeVar
 import uvloop
 
 from raftkafka.cli.output import say
+from raftkafka.client.connection import names
 from raftkafka.client.connection.address import Address, parse_bootstrap
 
 Result = TypeVar("Result")
@@ -111,10 +112,9 @@ async def _explain(bootstrap: str, left_s: float) -> None:
 
 async def _why_silent(server: Address) -> str:
     """Why the server cannot be reached; empty if it accepts connections."""
-    loop = asyncio.get_running_loop()
     try:
         async with asyncio.timeout(_PROBE_S):
-            transport, _ = await loop.create_connection(asyncio.Protocol, server.host, server.port)
+            transport, _ = await names.connect(asyncio.Protocol, server.host, server.port)
     except socket.gaierror:
         return f"the host name {server.host} cannot be resolved"
     except TimeoutError:

@@ -22,6 +22,7 @@ from typing import Any, Final
 
 import uvloop
 
+from raftkafka._cgroups import memory_limit_bytes
 from raftkafka.adapters.disk import OsDisk
 from raftkafka.adapters.journal import JournalHandler, goes_to_journal
 from raftkafka.adapters.service_manager import ServiceManager
@@ -34,6 +35,8 @@ from raftkafka.model.settings.values import Settings
 from raftkafka.node.collector import Collector
 from raftkafka.node.descriptors import files_within, raise_limit, within_limit
 from raftkafka.node.lifecycle import Node
+from raftkafka.node.memory import within_memory
+from raftkafka.node.own_names import wait_for_own_names
 from raftkafka.node.refusals import blames_settings
 from raftkafka.node.status_line import status_line
 from raftkafka.node.supervision import Supervision
@@ -115,11 +118,8 @@ def run_settings(settings: Settings, *, alongside: Alongside | None = None) -> i
     supervision = Supervision(manager)
     try:
         descriptors = raise_limit()
-        uvloop.run(
-            _run(
-                within_limit(settings, descriptors), OsDisk(files_max=files_within(descriptors)), supervision, alongside
-            )
-        )
+        settings = within_memory(within_limit(settings, descriptors), memory_limit_bytes())
+        uvloop.run(_run(settings, OsDisk(files_max=files_within(descriptors)), supervision, alongside))
     except RaftKafkaError as error:
         supervision.failed(str(error))
         return refuse(error)
@@ -171,6 +171,9 @@ async def _run(settings: Settings, disk: OsDisk, supervision: Supervision, along
     loop.set_exception_handler(on_exception)
     with supervision:
         supervision.starting()
+        await _until_named_or_stopped(settings, stop)
+        if stop.is_set():
+            return
         await node.start()
         collector = Collector()
         collector.start()
@@ -179,6 +182,15 @@ async def _run(settings: Settings, disk: OsDisk, supervision: Supervision, along
             await _until_stopped(node, stop, supervision, alongside)
         finally:
             collector.stop()
+
+
+async def _until_named_or_stopped(settings: Settings, stop: asyncio.Event) -> None:
+    named, stopped = asyncio.create_task(wait_for_own_names(settings)), asyncio.create_task(stop.wait())
+    done, pending = await asyncio.wait({named, stopped}, return_when=asyncio.FIRST_COMPLETED)
+    for task in pending:
+        task.cancel()
+    if named in done:
+        named.result()
 
 
 async def _until_stopped(

@@ -5,12 +5,14 @@ from __future__ import annotations
 import asyncio
 import http.client
 import shutil
+import socket
 from typing import TYPE_CHECKING, Final
 
 import pytest
 
 from raftkafka.cli.up.layout import HOST
 from raftkafka.client import Admin
+from tests import slow_names
 
 if TYPE_CHECKING:
     from tests.cluster_fixtures import ClusterFactory
@@ -89,8 +91,8 @@ async def test_a_rollout_under_load_fails_no_write(new_cluster: ClusterFactory, 
         await load.end()
     assert load.failures == []
     await load.assert_nothing_lost(cluster)
-    returned = sum(cluster.node_log(each).count("has its vote back") for each in cluster.node_ids)
-    assert disks == "emptied" or returned == 0
+    async with Admin(cluster.bootstrap) as admin:
+        assert len((await admin.describe_quorum()).voters) == 3
 
 
 async def test_a_voter_with_a_new_disk_and_a_new_address_gets_its_vote_back(new_cluster: ClusterFactory) -> None:
@@ -124,3 +126,41 @@ async def test_without_the_setting_a_new_disk_waits_for_the_operator(new_cluster
     async with Admin(cluster.bootstrap) as admin:
         await admin.remove_voter(3)
     await rejoined(cluster, 3)
+
+
+async def test_slow_names_delay_a_cluster_but_do_not_stop_it(
+    new_cluster: ClusterFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(socket, "getaddrinfo", slow_names.slow(socket.getaddrinfo))
+    cluster = new_cluster(3, AUTOMATIC)
+    cluster.program = ("-m", "tests.slow_names")
+    voters = ",".join(f"{each.node_id}@node{each.node_id}.test:{each.ports.raft}" for each in cluster.places)
+    for place in cluster.places:
+        settings = {
+            "controller.quorum.voters": voters,
+            "controller.listener": f"CONTROLLER://{HOST}:{place.ports.raft}",
+            "advertised.listeners": f"PLAINTEXT://{place.address.replace(HOST, f'node{place.node_id}.test')}",
+            "allow.insecure.listeners": "true",
+        }
+        cluster.configure(place.node_id, settings)
+    cluster.start()
+    await rejoined(cluster)
+    await cluster.create_topic("t")
+    async with cluster.load("t") as load:
+        await load.more(20)
+        await load.end()
+    await cluster.stop(3)
+    empty_disk(cluster, 3)
+    cluster.start(3)
+    await rejoined(cluster, 3)
+    assert load.failures == []
+    await load.assert_nothing_lost(cluster)
+
+
+async def test_a_node_that_waits_for_its_own_name_stops_on_sigterm(new_cluster: ClusterFactory) -> None:
+    cluster = new_cluster(3, {"allow.insecure.listeners": "true"})
+    cluster.program = ("-m", "tests.slow_names")
+    cluster.configure(1, {"controller.listener": f"CONTROLLER://never.test:{cluster.place(1).ports.raft}"})
+    cluster.start(1)
+    await cluster.logged(1, "cannot listen on never.test yet")
+    await cluster.stop(1)

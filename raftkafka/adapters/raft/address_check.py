@@ -10,6 +10,7 @@ import struct
 from ssl import SSLContext
 from typing import Final, cast
 
+from raftkafka.client.connection.names import connect, look_up
 from raftkafka.model.errors import ProtocolError
 from raftkafka.ports.consensus import RaftVoter
 from raftkafka.wire.node_auth import MESSAGE_MAX_BYTES, NodeAuthClient
@@ -21,11 +22,11 @@ _LENGTH: Final = struct.Struct("<I")
 
 async def answers(voter: RaftVoter, auth: NodeAuthClient, tls: SSLContext | None = None) -> bool:
     """Return True if the node that `auth` expects answers at `voter`'s address, with `voter`'s directory."""
-    loop = asyncio.get_running_loop()
     check = _Check(auth)
     try:
+        await look_up(voter.host)
         async with asyncio.timeout(CHECK_TIMEOUT_S):
-            transport, _ = await loop.create_connection(lambda: check, voter.host, voter.port, ssl=tls)
+            transport, _ = await connect(lambda: check, voter.host, voter.port, tls=tls, in_a_hurry=True)
             try:
                 await check.proved
             finally:

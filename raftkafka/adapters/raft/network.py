@@ -27,6 +27,7 @@ from raftkafka.adapters.raft.log_limit import LimitedLog
 from raftkafka.adapters.raft.messages import Answer, AppendEntries, Message, decode, encode
 from raftkafka.adapters.raft.patience import Patience
 from raftkafka.broker.access.audit import Refusals, visitor
+from raftkafka.client.connection.names import connect
 from raftkafka.model.api.sasl import CLUSTER_SECRET
 from raftkafka.model.errors import StartupError
 from raftkafka.model.ids import NodeId
@@ -314,9 +315,7 @@ class Network:
         link = self._dialled(voter)
         try:
             async with asyncio.timeout(CONNECT_TIMEOUT_S + self._slack_s(voter.node_id)):
-                await asyncio.get_running_loop().create_connection(
-                    lambda: link, voter.host, voter.port, ssl=self._client_tls()
-                )
+                await connect(lambda: link, voter.host, voter.port, tls=self._client_tls(), in_a_hurry=True)
         except (OSError, TimeoutError, UnicodeError, asyncio.CancelledError):
             link.abandon()
             raise

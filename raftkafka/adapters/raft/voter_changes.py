@@ -18,6 +18,7 @@ from raftkafka.adapters.raft.core import Outcome, RaftCore
 from raftkafka.adapters.raft.library import COMMAND_VOTERS
 from raftkafka.adapters.raft.network import Network
 from raftkafka.adapters.raft.voters import VOTERS_MAX, Quorum, VoterSet, encode
+from raftkafka.client.connection.names import connect, look_up
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId
 from raftkafka.ports.consensus import NotLeaderError, RaftVoter
@@ -68,10 +69,10 @@ class VoterChanges:
     @staticmethod
     async def _reached(voter: RaftVoter) -> None:
         """Check that the address accepts connections, because voters with higher ids will dial it."""
-        loop = asyncio.get_running_loop()
         try:
+            await look_up(voter.host)
             async with asyncio.timeout(REACH_TIMEOUT_S):
-                transport, _ = await loop.create_connection(asyncio.Protocol, voter.host, voter.port)
+                transport, _ = await connect(asyncio.Protocol, voter.host, voter.port, in_a_hurry=True)
         except (OSError, TimeoutError, ValueError, OverflowError) as error:
             raise ApiError(
                 ErrorCode.INVALID_REQUEST,

@@ -48,7 +48,7 @@ from raftkafka.storage.config import LogConfig, log_config
 from raftkafka.storage.directory import LogDirectory, write_identity
 from raftkafka.storage.log import Log
 from raftkafka.storage.open_segments import OpenSegments
-from raftkafka.storage.tail import TailMemory
+from raftkafka.storage.tail import MEMORY_BYTES, TailMemory
 
 _log = logging.getLogger("raftkafka.log")
 
@@ -73,6 +73,7 @@ class LogDirs:
         isr_may_change: Callable[[Partition], None],
         went_offline: Callable[[], None],
         on_all_failed: Callable[[StorageError], None],
+        tails_max_bytes: int = MEMORY_BYTES,
     ) -> None:
         """Lock and identify every directory.
 
@@ -91,7 +92,7 @@ class LogDirs:
         self._on_all_failed = on_all_failed
         self._dirs: list[OpenLogDir] = []
         self._open_segments = OpenSegments(settings.log.open_segments_max)
-        self.tail_memory = TailMemory()
+        self.tail_memory = TailMemory(tails_max_bytes)
         self._dir_of: dict[TopicIdPartition, OpenLogDir] = {}
         self.found = FoundLogs(node_id=settings.node_id, dirs=self._dirs, dir_of=self._dir_of, new_id=new_id)
         self._broker_epoch = NO_BROKER_EPOCH

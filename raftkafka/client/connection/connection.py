@@ -15,6 +15,7 @@ from functools import partial
 from ssl import SSLCertVerificationError, SSLContext, SSLEOFError, SSLError
 from typing import TYPE_CHECKING, Final, cast
 
+from raftkafka.client.connection.names import connect
 from raftkafka.client.types import AuthenticationFailedError
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.sasl import (
@@ -167,24 +168,25 @@ class Connection(asyncio.BufferedProtocol):
         busy_poll: BusyPoll | None = None,
         tls: SSLContext | None = None,
         login: Login | None = None,
+        in_a_hurry: bool = False,
     ) -> Connection:
         """Open a connection that is ready for requests, encrypted with `tls` and logged in with `login`.
 
-        With `node_auth`, both sides authenticate as nodes.
+        With `node_auth`, both sides authenticate as nodes. For `in_a_hurry`, see `names.connect`.
 
         Raises:
             ConnectionFailedError: no connection within `connect_timeout_s`, or the peer is not the expected node.
             AuthenticationFailedError: without `node_auth`, one side rejects the other's credentials.
         """
-        loop = asyncio.get_running_loop()
         connection: Connection | None = None
         try:
             async with asyncio.timeout(connect_timeout_s):
-                _, connection = await loop.create_connection(
+                _, connection = await connect(
                     lambda: cls(client_id=client_id, response_max_bytes=response_max_bytes, busy_poll=busy_poll),
                     host,
                     port,
-                    ssl=tls,
+                    tls=tls,
+                    in_a_hurry=in_a_hurry,
                 )
                 if node_auth is not None:
                     await connection._authenticate(node_auth, timeout_s=connect_timeout_s)

@@ -12,6 +12,7 @@ from ssl import SSLContext
 from struct import Struct
 from typing import Final
 
+from raftkafka.client.connection import names
 from raftkafka.client.connection.address import Address
 from raftkafka.client.connection.connection import Connection, ConnectionClosedError, ConnectionFailedError
 from raftkafka.client.types import OtherBrokerError
@@ -67,14 +68,18 @@ class FirstContact:
         )
 
     async def _answers_kafka(self, address: Address) -> bool:
+        reader = asyncio.StreamReader()
         try:
+            await names.look_up(address.host)
             async with asyncio.timeout(PROBE_TIMEOUT_S):
-                reader, writer = await asyncio.open_connection(address.host, address.port, ssl=self._tls)
+                transport, _ = await names.connect(
+                    lambda: asyncio.StreamReaderProtocol(reader), address.host, address.port, tls=self._tls
+                )
                 try:
-                    writer.write(_API_VERSIONS)
+                    transport.write(_API_VERSIONS)
                     _, correlation_id = _ANSWER.unpack(await reader.readexactly(_ANSWER.size))
                 finally:
-                    writer.transport.abort()
+                    transport.abort()
         except (OSError, asyncio.IncompleteReadError):
             return False
         return bool(correlation_id == _CORRELATION_ID)

@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from raftkafka._cgroups import memory_limit_bytes
 from raftkafka._cores import usable_cores
 from raftkafka.adapters.receiver import RECEIVER
 from raftkafka.adapters.sender import NEW_GROUP, SENDER
@@ -24,6 +25,7 @@ from raftkafka.listeners.surroundings import Dispatch as AnyDispatch
 from raftkafka.metadata.ip_rates import Rates
 from raftkafka.model.ids import TopicId
 from raftkafka.model.settings.values import Listener
+from raftkafka.node.memory import held_max_bytes
 from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.interceptor import Interceptor
 from raftkafka.node.parts.security import Security
@@ -94,6 +96,7 @@ def build_listeners(
                 cluster_secret=given.cluster_secret,
                 cluster_id=cluster_id,
                 probe=given.probe,
+                held_max_bytes=held_max_bytes(settings, memory_limit_bytes()),
                 busy_poll=given.busy_poll,
                 names=given.store,
                 tls=security.tls.get(listener.name),
