@@ -11,6 +11,7 @@ from collections.abc import Callable
 from random import Random
 from typing import TYPE_CHECKING
 
+from raftkafka._cgroups import memory_limit_bytes
 from raftkafka.adapters.peers import NodePeers
 from raftkafka.adapters.prometheus import PrometheusProbe
 from raftkafka.adapters.raft.consensus import RaftConsensus
@@ -46,6 +47,7 @@ from raftkafka.model.ids import BrokerEpoch
 from raftkafka.model.settings.validate import validate
 from raftkafka.model.settings.values import Settings, TracesExporter
 from raftkafka.node.loop_delay import LoopDelayMeter
+from raftkafka.node.memory import tails_max_bytes
 from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.groups import build_groups
 from raftkafka.node.parts.housekeeping import build_housekeeping
@@ -156,6 +158,7 @@ def assemble(
         isr_may_change=lambda partition: replication.isr.consider(partition),  # noqa: PLW0108
         went_offline=lambda: registration.report_soon(),  # noqa: PLW0108
         on_all_failed=on_fatal,
+        tails_max_bytes=tails_max_bytes(memory_limit_bytes()),
     )
     raft = build_raft(given, directory=raft_directory, cluster_id=cluster_id, tracing=tracing, security=security)
     registration = Registration(
