@@ -31,6 +31,9 @@ ROWS_MAX: Final = 500
 
 NEW_LEADER_PAUSE_S: Final = 0.02
 
+THROTTLED_PAUSE_MAX_S: Final = 1.0
+"""Then the throttle is asked again, because its rate may have been raised."""
+
 RETRIES_PER_S: Final = 5_000
 """Partitions that the leader keeps refusing back off until they are asked for at about this rate in total."""
 
@@ -106,7 +109,7 @@ class Followed:
             session.forget(key)
             return False
         if self.throttle is not None and (pause_s := self._held_up_s(partition)) > 0:
-            self.pausing.begin(key, until=now + pause_s)
+            self.pausing.begin(key, until=now + min(pause_s, THROTTLED_PAUSE_MAX_S))
             session.forget(key)
             return False
         log, row = partition.log, session.rows.get(key)
