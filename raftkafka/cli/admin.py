@@ -16,12 +16,18 @@ if TYPE_CHECKING:
 async def admin_of(
     bootstrap_server: str, timeout_ms: int, *, server_properties: str | None = None
 ) -> AsyncIterator[Admin]:
-    """Yield a started client, and print a notice if the cluster is slow to respond.
-
-    With `server_properties`, the client logs in as that local node.
-    """
-    from raftkafka.cli.security import client_options
+    """Yield a started client, and print a notice if the cluster is slow to respond."""
     from raftkafka.cli.session import told_when_slow
+
+    servers, client = client_of(bootstrap_server, timeout_ms, server_properties=server_properties)
+    with told_when_slow(servers, timeout_ms):
+        async with client:
+            yield client
+
+
+def client_of(bootstrap_server: str, timeout_ms: int, *, server_properties: str | None = None) -> tuple[str, Admin]:
+    """Return the servers and an unstarted client. With `server_properties`, the client logs in as that local node."""
+    from raftkafka.cli.security import client_options
     from raftkafka.client.admin.admin import Admin
 
     options = client_options()
@@ -30,13 +36,10 @@ async def admin_of(
 
         bootstrap_server, connect = as_node(server_properties)
         options = {"connect": connect}
-    client = Admin(
+    return bootstrap_server, Admin(
         bootstrap_server,
         client_id="rk-admin",
         default_api_timeout_ms=timeout_ms,
         connect_timeout_ms=min(timeout_ms, CONNECT_TIMEOUT_MS_MAX),
         **options,
     )
-    with told_when_slow(bootstrap_server, timeout_ms):
-        async with client:
-            yield client

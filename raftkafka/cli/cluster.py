@@ -1,15 +1,17 @@
-"""`rk cluster`: status, leader elections, Raft voters and the feature level. Layer 5."""
+"""`rk cluster`: status, leader elections, Raft voters and the feature level. `upkeep` has the other commands. Layer 5."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 import click
 
-from raftkafka.cli.admin import admin_of
-from raftkafka.cli.options import bootstrap_option, json_option, timeout_option
+from raftkafka.cli.admin import admin_of, client_of
+from raftkafka.cli.options import bootstrap_option, json_option, node_option, timeout_option
 from raftkafka.cli.output import as_json, line, say, sentence, table
+from raftkafka.cli.upkeep.command import balance, drain, remove
+from raftkafka.cli.upkeep.report import goal_lines, upkeep_document
 from raftkafka.model.frozen import frozen
 
 if TYPE_CHECKING:
@@ -17,6 +19,9 @@ if TYPE_CHECKING:
     from raftkafka.client.types import TopicPartition
     from raftkafka.model.api.cluster import DescribeClusterResponse, DescribeQuorumResponse, QuorumReplica
     from raftkafka.model.api.elections import ElectedPartition
+    from raftkafka.model.api.upkeep import DescribeUpkeepResponse
+
+_GOALS_WAIT_S: Final = 5.0
 
 
 @frozen
@@ -25,14 +30,15 @@ class _Status:
 
     cluster: DescribeClusterResponse
     quorum: DescribeQuorumResponse
+    upkeep: DescribeUpkeepResponse | None
     partitions: int
     leaderless: int
     under_replicated: int
 
 
-@click.group(no_args_is_help=True)
+@click.group(no_args_is_help=True, commands=[balance, drain, remove])
 def cluster() -> None:
-    """Show the cluster's status, elect leaders, and change the Raft voters."""
+    """Show the cluster's status, balance it, remove brokers, and change leaders and voters."""
 
 
 @cluster.command()
@@ -40,10 +46,13 @@ def cluster() -> None:
     "--watch", metavar="SECONDS", type=click.FloatRange(min=0.1), help="Repeat at this interval until Ctrl-C."
 )
 @bootstrap_option
+@node_option
 @timeout_option
 @json_option
-def status(watch: float | None, bootstrap_server: str, timeout_ms: int, json: bool) -> int:
-    """Show brokers, the controller, the Raft voters and term, and counts of unhealthy partitions.
+def status(
+    watch: float | None, bootstrap_server: str, server_properties: str | None, timeout_ms: int, json: bool
+) -> int:
+    """Show brokers, the controller, the Raft voters and term, counts of unhealthy partitions, and running moves.
 
     With --watch, the command reports an unreachable cluster and keeps trying.
     """
@@ -52,17 +61,14 @@ def status(watch: float | None, bootstrap_server: str, timeout_ms: int, json: bo
     from raftkafka.cli.session import run
 
     async def show() -> None:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
+        async with admin_of(bootstrap_server, timeout_ms, server_properties=server_properties) as admin:
             _show(await _ask(admin), json=json, again=False)
 
     async def follow(seconds: float) -> None:
-        from raftkafka.cli.security import client_options
-        from raftkafka.client.admin.admin import Admin
         from raftkafka.model.errors import ApiError
 
-        async with Admin(
-            bootstrap_server, client_id="rk-admin", default_api_timeout_ms=timeout_ms, **client_options()
-        ) as admin:
+        _, admin = client_of(bootstrap_server, timeout_ms, server_properties=server_properties)
+        async with admin:
             while True:
                 try:
                     _show(await _ask(admin), json=json, again=True)
@@ -85,10 +91,27 @@ async def _ask(admin: Admin) -> _Status:
     return _Status(
         cluster=cluster,
         quorum=quorum,
+        upkeep=await _goals(admin, cluster.feature_level),
         partitions=len(partitions),
         leaderless=sum(each.leader_id < 0 for each in partitions),
         under_replicated=sum(len(each.isr_nodes) < len(each.replica_nodes) for each in partitions),
     )
+
+
+async def _goals(admin: Admin, feature_level: int) -> DescribeUpkeepResponse | None:
+    """None if the cluster cannot have goals, or the controller does not respond. The rest of the status is still useful."""
+    import asyncio
+
+    from raftkafka.model.errors import ApiError
+    from raftkafka.model.features import UPKEEP
+
+    if feature_level < UPKEEP:
+        return None
+    try:
+        async with asyncio.timeout(_GOALS_WAIT_S):
+            return await admin.describe_upkeep()
+    except (ApiError, TimeoutError):
+        return None
 
 
 def _show(status: _Status, *, json: bool, again: bool) -> None:
@@ -109,6 +132,8 @@ def _show(status: _Status, *, json: bool, again: bool) -> None:
         f"partitions {status.partitions}, without a leader {status.leaderless}, "
         f"under-replicated {status.under_replicated}"
     )
+    for each in goal_lines(status.upkeep) if status.upkeep else ():
+        line(each)
     line("")
     table(
         ("BROKER", "ADDRESS", "RACK", "STATE"),
@@ -292,6 +317,7 @@ def _document(status: _Status) -> dict[str, object]:
             "leaderless": status.leaderless,
             "under_replicated": status.under_replicated,
         },
+        "upkeep": status.upkeep and upkeep_document(status.upkeep),
     }
 
 

@@ -68,7 +68,7 @@ class UpkeepAdministration(ABC):
         from raftkafka.model.api.upkeep import AlterUpkeepResponse
 
         wanted = _brokers(node_ids)
-        known = await self._registered()
+        known = set() if validate_only else await self._registered()
         while True:
             try:
                 return await self._alter_upkeep("REMOVE", wanted, throttled_rate, validate_only)

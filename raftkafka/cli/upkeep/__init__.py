@@ -1,0 +1,1 @@
+"""`rk cluster balance`, `drain` and `remove`. Layer 5."""

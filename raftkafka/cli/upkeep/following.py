@@ -1,0 +1,64 @@
+"""Waits for a goal of the controller, and shows its progress on stderr. Layer 5.
+
+The wait has no limit, because copying may take hours. It outlasts a failover and the loss of the bootstrap server.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING, Final
+
+from raftkafka.cli.live_line import LiveLine
+from raftkafka.cli.output import printable, sentence
+from raftkafka.cli.upkeep.goals import Goal, State
+from raftkafka.cli.upkeep.report import progress_text
+from raftkafka.model.api.upkeep import DescribeUpkeepResponse
+from raftkafka.model.errors import ApiError, ErrorCode
+
+if TYPE_CHECKING:
+    from raftkafka.client.admin.admin import Admin
+
+POLL_S: Final = 0.5
+LINE_EVERY_S: Final = 5.0
+"""How often progress is printed if stderr is not a terminal."""
+
+_PASSING: Final = (ErrorCode.NOT_CONTROLLER, ErrorCode.REQUEST_TIMED_OUT, ErrorCode.BROKER_NOT_AVAILABLE)
+
+
+async def follow(admin: Admin, goal: Goal) -> State:
+    """Return DONE or ABANDONED. Raises ApiError for an error that waiting does not mend, such as a withdrawn right."""
+    now, live = asyncio.get_running_loop().time, LiveLine()
+    obstacle, printed, printed_s = None, "", now() - LINE_EVERY_S
+    try:
+        while True:
+            try:
+                upkeep = await _upkeep(admin)
+                state = await goal.state(admin, upkeep)
+            except ApiError as error:
+                if error.code not in _PASSING:
+                    raise
+                found: str | None = f"still waiting: {sentence(error)}"
+            else:
+                if state is not State.STARTED:
+                    return state
+                found = upkeep.waiting_for and f"waiting for {printable(upkeep.waiting_for)}"
+                text = progress_text(upkeep)
+                live.show(text)
+                if not live.visible and text != printed and now() - printed_s >= LINE_EVERY_S:
+                    live.say(text)
+                    printed, printed_s = text, now()
+            if found and found != obstacle:
+                live.say(found)
+            obstacle = found
+            await asyncio.sleep(POLL_S)
+    finally:
+        live.close()
+
+
+async def _upkeep(admin: Admin) -> DescribeUpkeepResponse:
+    try:
+        return await admin.describe_upkeep()
+    except ApiError as error:
+        if error.code is not ErrorCode.UNSUPPORTED_VERSION:
+            raise
+        return DescribeUpkeepResponse()  # below feature level 5 there are no goals, and a removal is immediate
