@@ -33,6 +33,7 @@ WRITES: Final = frozenset(
         49,  # AlterClientQuotas
         51,  # AlterUserScramCredentials
         57,  # UpdateFeatures
+        64,  # UnregisterBroker
     }
 )
 

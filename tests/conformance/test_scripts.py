@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.cluster_fixtures import SharedClusters
+from raftkafka.client import Admin
+from tests.cluster_fixtures import ClusterFactory, SharedClusters
 from tests.clusters import Cluster
 from tests.conformance.apache_kafka import JARS, JAVA, MISSING
 
@@ -46,6 +47,7 @@ def output(*command: object) -> tuple[str, int]:
         ("kafka-metadata-quorum.sh", "MetadataQuorumCommand", "S describe --replication"),
         ("kafka-cluster.sh", "ClusterTool", "cluster-id S"),
         ("kafka-cluster.sh", "ClusterTool", "list-endpoints S"),
+        ("kafka-cluster.sh", "ClusterTool", "unregister S --id 7"),
     ],
 )
 async def test_same_output_and_exit_code(script: str, tool: str, line: str, node: Cluster) -> None:
@@ -56,6 +58,24 @@ async def test_same_output_and_exit_code(script: str, tool: str, line: str, node
     ours = await asyncio.to_thread(output, SCRIPTS / script, *words)
     theirs = await asyncio.to_thread(output, JAVA, "-Xmx256m", "-cp", f"{JARS}/*", f"{TOOLS}.{tool}", *words)
     assert ours == theirs
+
+
+async def test_both_tools_unregister_a_stopped_broker(new_cluster: ClusterFactory) -> None:
+    cluster = new_cluster(3)
+    for node_id in cluster.node_ids:
+        cluster.configure(node_id, {"controller.quorum.voters": f"1@127.0.0.1:{cluster.place(1).ports.raft}"})
+    for node_id in (2, 3):
+        cluster.configure(node_id, {"process.roles": "broker"})
+    cluster.start()
+    await cluster.ready()
+    await cluster.stop(2, 3)
+    words = ["unregister", "--bootstrap-server", cluster.place(1).address, "--id"]
+    java = [JAVA, "-Xmx256m", "-cp", f"{JARS}/*", f"{TOOLS}.ClusterTool"]
+    assert await asyncio.to_thread(output, *java, *words, 2) == ("Broker 2 is no longer registered.\n", 0)
+    ours = await asyncio.to_thread(output, SCRIPTS / "kafka-cluster.sh", *words, 3)
+    assert ours == ("Broker 3 is no longer registered.\n", 0)
+    async with Admin(cluster.place(1).address) as admin:
+        assert [each.node_id for each in (await admin.describe_cluster()).brokers] == [1]
 
 
 async def test_same_dump_of_a_segment(node: Cluster) -> None:

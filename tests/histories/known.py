@@ -303,6 +303,12 @@ KNOWN: Final = (
         "The name is wrong, not the level.",
     ),
     Known(
+        "UnregisterBroker",
+        "A broker that holds replicas, or that is a running Raft voter, is refused with INVALID_REQUEST. "
+        "[`rk cluster remove`](cli.md#balance-drain-and-remove) removes such a broker.",
+        "Kafka leaves the replicas assigned to a broker that no longer exists. Here every node is also part of Raft.",
+    ),
+    Known(
         "error messages",
         "Some responses explain an error where Kafka sends only the code.",
         "Clients show the text to their users.",

@@ -18,6 +18,7 @@ RAW_APIS: Final = {
     "RenewDelegationToken": 39,
     "ExpireDelegationToken": 40,
     "DescribeDelegationToken": 41,
+    "UnregisterBroker": 64,
     "ConsumerGroupHeartbeat": 68,
 }
 """The keys of the APIs that kafka-python does not know."""

@@ -1,4 +1,4 @@
-"""`kafka-cluster.sh`: the id of a cluster and the addresses of its brokers. Layer 5."""
+"""`kafka-cluster.sh`: shows the id and the brokers of a cluster, and unregisters a broker. Layer 5."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ def run() -> NoReturn:
 
 
 def parser() -> Parser:
-    whole = parser_of("kafka-cluster.sh", "Shows a cluster's id and brokers.")
+    whole = parser_of("kafka-cluster.sh", "Shows a cluster's id and brokers, and unregisters a broker.")
     commands = whole.add_subparsers(dest=COMMAND, required=True, metavar="COMMAND")
     summaries = {
         "cluster-id": "Print the cluster id.",
         "list-endpoints": "List endpoints.",
         "api-versions": "Print each broker's API versions.",
-        "unregister": "Not supported: a broker stays registered.",
+        "unregister": "Remove a broker that holds no replicas. `rk cluster remove` moves them away first.",
         "unregister-controller": "Not supported; see kafka-metadata-quorum.sh remove-controller.",
     }
     for name, summary in summaries.items():
@@ -49,12 +49,29 @@ def main(arguments: argparse.Namespace) -> int:
 
             return run_async(show_versions(servers, config_file))
         case "unregister":
-            raise UsageError("The target cluster does not support the broker unregistration API.")
+            run_async(_unregister(arguments.id, servers, config_file))
+            return 0
         case "unregister-controller":
             raise UsageError("The target cluster does not support the controller unregistration API.")
         case command:
             run_async(_show(command, servers, config_file, arguments))
             return 0
+
+
+async def _unregister(node_id: int, servers: str, config_file: str | None) -> None:
+    from raftkafka.cli.scripts.admin import admin_at
+    from raftkafka.model.errors import ApiError, ErrorCode
+
+    if not -(1 << 31) <= node_id < 1 << 31:
+        raise UsageError(f"argument --id/-i: {node_id} is not a node id")
+    async with admin_at(servers, config_file) as admin:
+        try:
+            await admin.unregister_broker(node_id)
+        except ApiError as error:
+            if error.code is ErrorCode.UNSUPPORTED_VERSION:
+                raise UsageError("The target cluster does not support the broker unregistration API.") from error
+            raise
+    sys.stdout.write(f"Broker {node_id} is no longer registered.\n")
 
 
 async def _show(command: str, servers: str, config_file: str | None, arguments: argparse.Namespace) -> None:

@@ -81,6 +81,7 @@ APIS: Final[Mapping[int, Api]] = {
     57: cluster.UPDATE_FEATURES,
     60: cluster.DESCRIBE_CLUSTER,
     61: transaction_reports.DESCRIBE_PRODUCERS,
+    64: cluster.UNREGISTER_BROKER,
     65: transaction_reports.DESCRIBE_TRANSACTIONS,
     66: transaction_reports.LIST_TRANSACTIONS,
     68: consumer_groups.CONSUMER_GROUP_HEARTBEAT,

@@ -1,5 +1,5 @@
 """Cluster metadata and client identity: Metadata (3), SaslHandshake (17), InitProducerId (22), SaslAuthenticate (36),
-DescribeQuorum (55), UpdateFeatures (57), DescribeCluster (60). Layer 2.
+DescribeQuorum (55), UpdateFeatures (57), DescribeCluster (60), UnregisterBroker (64). Layer 2.
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ from raftkafka.model.api.cluster import (
 from raftkafka.model.api.features import FeatureUpdate, UpdateFeatures, UpdateFeaturesResponse
 from raftkafka.model.api.producers import InitProducerId, InitProducerIdResponse
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslAuthenticateResponse, SaslHandshake, SaslHandshakeResponse
+from raftkafka.model.api.upkeep import UnregisterBroker, UnregisterBrokerResponse
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_NODE, NO_TOPIC_ID, NodeId
 from raftkafka.model.rights import AclResourceType
@@ -434,4 +435,17 @@ UPDATE_FEATURES: Final = Api(
         ),
     ),
     answers=_updated,
+)
+
+UNREGISTER_BROKER: Final = Api(
+    low=0,
+    high=0,
+    flexible=0,
+    request=Structure(UnregisterBroker, Field("broker_id", INT32)),
+    response=Structure(
+        UnregisterBrokerResponse,
+        Field("throttle_time_ms", INT32),
+        Field("error_code", ERROR),
+        Field("error_message", STRING, nullable=0),
+    ),
 )

@@ -1,6 +1,6 @@
-"""Steps that no right allows: messages of a login that is over, and APIs whose features are off.
+"""Steps that fail with any rights: messages of a login that is over, APIs whose features are off, and UnregisterBroker.
 
-kafka-python cannot encode the latter, so each has one version and a body that is written by hand.
+kafka-python can encode only the first kind, and each of the others has one version and a body that is written by hand.
 """
 
 from __future__ import annotations
@@ -100,6 +100,23 @@ class DescribeDelegationToken(RawStep):
 
     def body(self, client: Client) -> bytes:
         return struct.pack(">i", -1)  # all owners
+
+
+@step
+class UnregisterBroker(RawStep):
+    """Never names the only broker, which other histories need."""
+
+    client_versions = range(1)
+    error_at = 9
+    weight = 1
+    broker: int = 2
+
+    @classmethod
+    def draw(cls, dice: Dice) -> dict[str, Any]:
+        return {"broker": dice.choice([2, 0, -1, -(1 << 31), (1 << 31) - 1])}
+
+    def body(self, client: Client) -> bytes:
+        return struct.pack(">xix", self.broker)  # the header and the body end with their tagged fields
 
 
 @step

@@ -59,7 +59,7 @@ def test_help_and_version(name: str, capsys: pytest.CaptureFixture[str]) -> None
             "kafka-metadata-quorum.sh --bootstrap-server a:1 remove-controller -i 1 -d x",
             "Failed to parse --controller-directory-id: x",
         ),
-        ("kafka-cluster.sh unregister --bootstrap-server a:1 --id 3", "does not support the broker unregistration API"),
+        ("kafka-cluster.sh unregister --bootstrap-server a:1 --id 2147483648", "2147483648 is not a node id"),
         ("kafka-transactions.sh list", "required: --bootstrap-server (see: kafka-transactions.sh --help)"),
         ("kafka-transactions.sh --bootstrap-server a:1 abort --topic a", "required: --partition"),
         ("T abort --topic a --partition 0", "--start-offset, or with --producer-id"),
