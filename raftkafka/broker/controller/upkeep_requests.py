@@ -24,6 +24,7 @@ from raftkafka.model.api.upkeep import (
     AlterUpkeep,
     AlterUpkeepResponse,
     BrokerLoad,
+    BrokerMachine,
     DescribeUpkeepResponse,
     LeavingBroker,
     PlannedBroker,
@@ -116,6 +117,7 @@ class UpkeepRequests:
             bytes_left=found.copying_bytes + _bytes_of(queued, sizes),
             throttled_rate=goals.throttled_rate,
             waiting_for=mover.failure or down or found.obstacle,
+            machines=tuple([BrokerMachine(node_id=at, machine=each.machine) for at, each in image.members().items()]),
         )
 
 

@@ -95,13 +95,14 @@ def cancel(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> No
 def generate(
     topics: Sequence[str], brokers: str, disable_rack_aware: bool, bootstrap_server: str, timeout_ms: int, json: bool
 ) -> None:
-    """Propose a placement of partitions on the given brokers.
+    """Propose an even placement of topics on the given brokers, with as few copies as possible.
 
     Prints a FILE for `rk reassign execute` and moves nothing. With --json, the output includes the current replicas.
+    `rk cluster balance` evens out all topics together, and also weighs their sizes.
     """
     from raftkafka.cli.reassign.files import as_file, assignment_of
     from raftkafka.cli.session import run
-    from raftkafka.client.admin.replica_placement import SpreadError, spread
+    from raftkafka.client.admin.replica_placement import SpreadError, machines_of, spread
 
     try:
         wanted = [int(each) for each in brokers.split(",")]
@@ -112,7 +113,8 @@ def generate(
         async with admin_of(bootstrap_server, timeout_ms) as admin:
             described = await admin.describe_topics(list(dict.fromkeys(topics)))
             cluster = await admin.describe_cluster()
-        proposed = spread(described, cluster.brokers, wanted, rack_aware=not disable_rack_aware)
+            machines = await machines_of(admin)
+        proposed = spread(described, cluster.brokers, wanted, rack_aware=not disable_rack_aware, machines=machines)
         return as_file(assignment_of(described)), as_file(proposed)
 
     try:

@@ -1,19 +1,39 @@
-"""Proposes an even replica placement over chosen brokers, as Kafka's tool does. Layer 3."""
+"""Proposes an even placement of partitions over chosen brokers, with as few copies as possible. Layer 3.
+
+The controller's planner does the work. Here it sees only the given partitions, and not their sizes.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from types import MappingProxyType
+from typing import TYPE_CHECKING
 
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.cluster import DescribedBroker, TopicMetadata
-from raftkafka.model.errors import RaftKafkaError
+from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
+from raftkafka.model.ids import NodeId
 from raftkafka.model.slices import sliced
+
+if TYPE_CHECKING:
+    from raftkafka.client.admin.admin import Admin
 
 Replicas = Sequence[int]
 
 
 class SpreadError(RaftKafkaError):
     """The partitions cannot be placed on these brokers; the message says why."""
+
+
+async def machines_of(admin: Admin) -> dict[int, str]:
+    """The machine of each broker. Empty if the cluster is of an earlier release, or the caller may not describe it."""
+    try:
+        return {each.node_id: each.machine for each in (await admin.describe_upkeep()).machines}
+    except ApiError as error:
+        if error.code in (ErrorCode.UNSUPPORTED_VERSION, ErrorCode.CLUSTER_AUTHORIZATION_FAILED):
+            return {}
+        raise
 
 
 def spread(
@@ -23,18 +43,12 @@ def spread(
     *,
     rack_aware: bool,
     replication_factor: int | None = None,
+    machines: Mapping[int, str] = MappingProxyType({}),
 ) -> dict[TopicPartition, Replicas]:
-    """A proposal that spreads each topic's partitions evenly over the `wanted` brokers, and over their racks. Without a
-    `replication_factor` each topic keeps its own.
+    """A proposal for every partition of the topics. Without a `replication_factor` each partition keeps its own.
 
     Raises SpreadError: a broker is unknown or named twice, too few are named, or only some of them have a rack.
     """
-    from random import Random
-
-    from raftkafka.metadata.image import Broker
-    from raftkafka.metadata.placement import place
-    from raftkafka.model.ids import BrokerEpoch
-
     if not wanted or len(set(wanted)) != len(wanted):
         raise SpreadError("the broker list is empty, or contains duplicate entries")
     known = {int(each.node_id): each for each in brokers}
@@ -43,23 +57,48 @@ def spread(
     racks = {each: known[each].rack if rack_aware else None for each in wanted}
     if None in racks.values() and len(set(racks.values())) > 1:
         raise SpreadError("not all brokers have rack information; ignore racks with --disable-rack-aware")
-    chosen = [
-        Broker(
-            node_id=known[each].node_id,
-            epoch=BrokerEpoch(0),
-            incarnation_id=b"",
-            listeners=(),
-            rack=racks[each],
-            fenced=False,  # a requested broker may still be starting
-        )
-        for each in wanted
-    ]
-    proposed: dict[TopicPartition, Replicas] = {}
-    for topic in sliced(topics):
-        factor = replication_factor or len(topic.partitions[0].replica_nodes)
-        if factor > len(chosen):
-            raise SpreadError(f"Replication factor: {factor} larger than available brokers: {len(chosen)}.")
-        placed = place(chosen, partitions=len(topic.partitions), replication_factor=factor, random=Random())
-        for index, nodes in enumerate(placed):
-            proposed[TopicPartition(topic.name, index)] = list(nodes)
-    return proposed
+    current: dict[TopicPartition, Replicas] = {
+        TopicPartition(topic.name, each.partition): each.replica_nodes
+        for topic in sliced(topics)
+        for each in sliced(topic.partitions)
+    }
+    if replication_factor is not None:
+        current = _resized(current, wanted, replication_factor)
+    return rearranged(current, racks, machines)
+
+
+def rearranged(
+    current: Mapping[TopicPartition, Replicas],
+    racks: Mapping[int, str | None],
+    machines: Mapping[int, str] = MappingProxyType({}),
+) -> dict[TopicPartition, Replicas]:
+    """A proposal that uses only the brokers in `racks`. One that `machines` lacks has a machine of its own.
+
+    Raises SpreadError if a partition has more replicas than there are brokers.
+    """
+    from raftkafka.metadata.balancing import Placed, Seat, plan
+
+    _check_room(max(map(len, sliced(current.values())), default=0), len(racks))
+    seats = [Seat(NodeId(node), rack, machines.get(node, f"broker {node}")) for node, rack in racks.items()]
+    placed = [Placed(key.topic, key.partition, tuple(map(NodeId, each))) for key, each in sliced(current.items())]
+    changed = plan(seats, placed, leaving={node for each in sliced(placed) for node in each.replicas} - racks.keys())
+    return {key: list(changed.get(at, placed[at].replicas)) for at, key in sliced(enumerate(current))}
+
+
+def _resized(
+    current: Mapping[TopicPartition, Replicas], wanted: Sequence[int], factor: int
+) -> dict[TopicPartition, Replicas]:
+    """Keep the first `factor` replicas, and add missing ones on the emptiest brokers."""
+    _check_room(factor, len(wanted))
+    resized: dict[TopicPartition, Replicas] = {}
+    counts = Counter(node for each in sliced(current.values()) for node in each[:factor])
+    for key, each in sliced(current.items()):
+        added = sorted(set(wanted) - set(each), key=counts.__getitem__)[: max(0, factor - len(each))]
+        counts.update(added)
+        resized[key] = [*each[:factor], *added]
+    return resized
+
+
+def _check_room(factor: int, brokers: int) -> None:
+    if factor > brokers:
+        raise SpreadError(f"Replication factor: {factor} larger than available brokers: {brokers}.")

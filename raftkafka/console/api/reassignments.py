@@ -8,7 +8,7 @@ from http import HTTPStatus
 from typing import Annotated, Final
 
 from raftkafka.broker.turns import in_slices
-from raftkafka.client.admin.replica_placement import SpreadError, spread
+from raftkafka.client.admin.replica_placement import SpreadError, machines_of, spread
 from raftkafka.client.admin.throttles import moves_of, set_throttles
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.errors import bad_request
@@ -115,8 +115,11 @@ async def plan_reassignment(call: Call[NoQuery, PlanRequest]) -> Plan:
     topics = [await context.broker.topic(name) for name in dict.fromkeys(wanted.topics)]
     brokers = await context.broker.brokers()
     racks = {each.rack for each in brokers if each.node_id in wanted.brokers}
+    machines = await machines_of(await context.admin())
     try:
-        proposed = await in_slices(spread, topics, brokers, wanted.brokers, rack_aware=None not in racks)
+        proposed = await in_slices(
+            spread, topics, brokers, wanted.brokers, rack_aware=None not in racks, machines=machines
+        )
     except SpreadError as error:
         raise bad_request(str(error), "INVALID_REPLICA_ASSIGNMENT") from error
     sizes = await replica_sizes(context, [topic.name for topic in topics])

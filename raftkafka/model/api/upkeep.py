@@ -124,12 +124,20 @@ class LeavingBroker:
 
 
 @frozen
+class BrokerMachine:
+    node_id: NodeId
+    machine: str
+
+
+@frozen
 class DescribeUpkeepResponse(Response):
     """A balance is over when `balancing` is false, a drain when the broker has no replicas, and a removal when the
     broker is no longer listed. `absent` brokers have stayed away so long that their replicas are rebuilt elsewhere.
 
     `moving` partitions are being reassigned and `queued` ones wait for their turn; together they have `bytes_left` to
     copy, counting begun copies in full. `waiting_for` says what prevents progress, if anything does.
+
+    `machines` lets a client that places replicas itself keep them apart.
     """
 
     error_code: ErrorCode = ErrorCode.NONE
@@ -144,6 +152,7 @@ class DescribeUpkeepResponse(Response):
     bytes_left: Size = 0
     throttled_rate: Size = 0
     waiting_for: str | None = None
+    machines: tuple[BrokerMachine, ...] = ()
 
 
 @frozen

@@ -179,7 +179,7 @@ async def _act(action: str, parsed: Parsed) -> None:
 async def _generate(admin: Admin, parsed: Parsed) -> None:
     from raftkafka.cli import json_file
     from raftkafka.cli.reassign.files import as_file, assignment_of, parse_topics
-    from raftkafka.client.admin.replica_placement import spread
+    from raftkafka.client.admin.replica_placement import machines_of, spread
 
     topics = json_file.read(parsed.needed("topics-to-move-json-file"), parse_topics)
     brokers = parsed.needed("broker-list")
@@ -189,7 +189,13 @@ async def _generate(admin: Admin, parsed: Parsed) -> None:
         raise UsageError(f"Cannot parse argument '{brokers}' of option broker-list") from None
     described = await admin.describe_topics(topics)
     cluster = await admin.describe_cluster()
-    proposed = spread(described, cluster.brokers, wanted, rack_aware=not parsed.has("disable-rack-aware"))
+    proposed = spread(
+        described,
+        cluster.brokers,
+        wanted,
+        rack_aware=not parsed.has("disable-rack-aware"),
+        machines=await machines_of(admin),
+    )
     sys.stdout.write(
         f"Current partition replica assignment\n{as_file(assignment_of(described))}\n\n"
         f"Proposed partition reassignment configuration\n{as_file(proposed)}\n"

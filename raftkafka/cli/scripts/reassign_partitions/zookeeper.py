@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 from raftkafka.cli import json_file
 from raftkafka.cli.scripts.options import Parsed, UsageError
 from raftkafka.cli.scripts.zookeeper.client import connected, decoded, encoded, not_kafkas, read_configs, write_configs
-from raftkafka.cli.scripts.zookeeper.cluster import live_brokers, placed, racks, replicas_of
+from raftkafka.cli.scripts.zookeeper.cluster import live_brokers, racks, replicas_of
 from raftkafka.cli.scripts.zookeeper.session import Client, NodeExistsError, NoNodeError, ZookeeperError
 from raftkafka.client.admin.throttles import FOLLOWERS, LEADERS, RATES, moves_of, topic_values
 
@@ -41,6 +41,7 @@ def act(action: str, parsed: Parsed) -> None:
 
 def _generate(client: Client, parsed: Parsed) -> None:
     from raftkafka.cli.reassign.files import as_file, parse_topics
+    from raftkafka.client.admin.replica_placement import rearranged
     from raftkafka.client.types import TopicPartition
 
     topics = json_file.read(parsed.needed("topics-to-move-json-file"), parse_topics)
@@ -54,12 +55,7 @@ def _generate(client: Client, parsed: Parsed) -> None:
     now = _assignment(client, topics)
     if missing := [topic for topic in topics if TopicPartition(topic, 0) not in now]:
         raise ZookeeperError(f"Topic(s) {', '.join(missing)} do not exist")
-    nodes = racks(client, parsed, among=wanted)
-    proposed: dict[TopicPartition, Replicas] = {}
-    for topic in topics:
-        count = sum(each.topic == topic for each in now)
-        found = placed(nodes, count, len(now[TopicPartition(topic, 0)]))
-        proposed |= {TopicPartition(topic, at): replicas for at, replicas in enumerate(found)}
+    proposed = rearranged(now, racks(client, parsed, among=wanted))
     sys.stdout.write(
         f"Current partition replica assignment\n{as_file(now)}\n\n"
         f"Proposed partition reassignment configuration\n{as_file(proposed)}\n"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections import Counter
+from typing import Any
 
 import pytest
 
@@ -84,6 +85,23 @@ def test_a_proposal_is_even_and_keeps_the_replication_factor() -> None:
     assert all(len(set(replicas)) == 2 for replicas in proposed.values())
     leaders = Counter(replicas[0] for replicas in proposed.values())
     assert leaders == {1: 4, 2: 4, 3: 4}
+
+
+def test_a_proposal_copies_no_more_than_it_must() -> None:
+    def copies(before: TopicMetadata, wanted: list[int], **options: Any) -> int:
+        proposed = spread([before], brokers(*[None] * 4), wanted, rack_aware=True, **options)
+        return sum(len({*proposed[key]} - {*replicas}) for key, replicas in assignment_of([before]).items())
+
+    assert copies(topic(57, 3), [1, 2, 3]) == 0
+    assert copies(topic(12, 3), [1, 2, 3, 4]) == 9
+    assert copies(topic(12, 3), [1, 2, 4]) == 12
+    assert copies(topic(12, 1), [1, 2, 3], replication_factor=3) == 24
+
+
+def test_a_proposal_keeps_replicas_on_different_machines() -> None:
+    machines = {1: "a", 2: "a", 3: "b", 4: "b"}
+    proposed = spread([topic(8, 2)], brokers(*[None] * 4), [1, 2, 3, 4], rack_aware=True, machines=machines)
+    assert all({machines[node] for node in replicas} == {"a", "b"} for replicas in proposed.values())
 
 
 def test_a_proposal_uses_the_wanted_brokers_and_every_rack() -> None:
