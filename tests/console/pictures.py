@@ -40,6 +40,7 @@ PAGES: Final = {
     "group": "/groups/billing",
     "transactions": "/transactions",
     "messages": "/messages",
+    "upkeep": "/upkeep",
     "reassign": "/reassign?topics=orders",
     "election": "/election",
     "timeline": "/timeline",

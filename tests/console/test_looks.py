@@ -22,6 +22,7 @@ PAGES: Final = (
     "/map",
     "/groups",
     "/transactions",
+    "/upkeep",
     "/reassign",
     "/election",
     "/messages",

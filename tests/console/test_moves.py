@@ -66,6 +66,17 @@ async def test_a_reassignment_is_generated_previewed_run_and_watched(visitor: Vi
     await visitor.page.get_by_text("No partition is being moved.").wait_for()
 
 
+async def test_internal_topics_can_be_reassigned(visitor: Visitor) -> None:
+    await visitor.cluster.create_topic("committed")
+    async with Admin(visitor.cluster.bootstrap) as admin:
+        await admin.alter_consumer_group_offsets("mover", {TopicPartition("committed", 0): 0})
+        await admin.delete_consumer_groups(["mover"])
+    await visitor.open("/reassign")
+    await visitor.page.locator('.pick [data-value="__consumer_offsets"]').check()
+    await visitor.button("Generate").click()
+    await visitor.page.get_by_text("No partition has to move.").wait_for()
+
+
 async def test_a_plan_can_be_typed_over(visitor: Visitor) -> None:
     await visitor.cluster.create_topic("typed", replicas=2)
     await place(visitor, "typed", [1, 2])

@@ -24,6 +24,7 @@ from raftkafka.console.api import (
     topic_changes,
     topics,
     transactions,
+    upkeep,
 )
 from raftkafka.console.api.routes import Call, NoQuery, Route
 
@@ -48,6 +49,7 @@ ROUTES: Final[tuple[Route, ...]] = (
     *messages.ROUTES,
     *groups.ROUTES,
     *transactions.ROUTES,
+    *upkeep.ROUTES,
     *reassignments.ROUTES,
     *elections.ROUTES,
     *timeline.ROUTES,

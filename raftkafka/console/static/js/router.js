@@ -16,6 +16,7 @@ const ROUTES = [
   ["/groups", () => import("./pages/groups.js"), "groups"],
   ["/groups/:group", () => import("./pages/group.js"), "groups"],
   ["/transactions", () => import("./pages/transactions.js"), "transactions"],
+  ["/upkeep", () => import("./pages/upkeep.js"), "upkeep"],
   ["/reassign", () => import("./pages/reassign.js"), "reassign"],
   ["/election", () => import("./pages/election.js"), "election"],
   ["/messages", () => import("./pages/messages.js"), "messages"],

@@ -12,7 +12,7 @@ import { showKeys } from "./keyboard.js";
 const NAV = [
   ["nav.look", [["overview", "/"], ["brokers", "/brokers"], ["topics", "/topics"], ["map", "/map"], ["groups", "/groups"], ["transactions", "/transactions"]]],
   ["nav.records", [["messages", "/messages"]]],
-  ["nav.move", [["reassign", "/reassign"], ["election", "/election"]]],
+  ["nav.move", [["upkeep", "/upkeep"], ["reassign", "/reassign"], ["election", "/election"]]],
   ["nav.past", [["timeline", "/timeline"]]],
   ["nav.security", [["rights", "/rights"]]],
 ];

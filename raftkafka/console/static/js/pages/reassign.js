@@ -1,6 +1,6 @@
 // Reassignment: choose, generate, look at what would move, run, watch, cancel.
 
-import { brokerIds, button, card, check, field, head, meter, topicLink } from "../components/parts.js";
+import { brokerIds, button, card, field, head, meter, topicLink } from "../components/parts.js";
 import { bytes, bytesRate, number, percent } from "../format.js";
 import { del, get, post } from "../api.js";
 import { h, put } from "../dom.js";
@@ -9,13 +9,14 @@ import { Table } from "../components/table.js";
 import { allTopics } from "./topics.js";
 import { keepFresh } from "../fresh.js";
 import { openDialog } from "../components/dialog.js";
+import { picker } from "../components/picker.js";
 import { t } from "../i18n/texts.js";
 
 const WATCH_MS = 1_000;
 
 export async function open({ root, query, signal, title }) {
   title(t("nav.reassign"));
-  const [{ topics }, cluster] = await Promise.all([allTopics({}, signal), get("/cluster", {}, signal)]);
+  const [{ topics }, cluster] = await Promise.all([allTopics({ internal: true }, signal), get("/cluster", {}, signal)]);
   const asked = new Set((query.topics ?? "").split(",").filter(Boolean));
   const running = new Table({ label: t("reassign.running"), key: (row) => `${row.topic}-${row.partition}`, columns: runningColumns((row) => cancel([row]).catch(sayProblem)), short: true, empty: t("reassign.idle") });
   const stop = button(t("reassign.cancel_all"), () => openDialog({ title: t("reassign.cancel_all"), body: h("p", {}, t("reassign.cancel.text")), actions: [{ label: t("reassign.cancel_all"), kind: "danger primary", run: () => cancel(null) }] }), { kind: "danger small" });
@@ -69,19 +70,6 @@ function planner({ topics, brokers, asked, onRun }) {
   return card(t("reassign.plan"), h("div.stack", {}, h("p.muted", {}, t("reassign.text")), h("div.columns", {},
     h("div.field", {}, h("span.label", {}, t("nav.topics")), pickTopics.element),
     h("div.field", {}, h("span.label", {}, t("reassign.brokers")), pickBrokers.element)), h("div.bar", {}, generate), line, result));
-}
-
-function picker(entries, chosen) {
-  const picked = new Set(chosen);
-  const boxes = entries.map(([value, text]) => check(text, { checked: picked.has(value), "data-value": value, onchange: (event) => (event.target.checked ? picked.add(value) : picked.delete(value)) }));
-  const list = h("div.pick", { tabindex: "-1" }, boxes);
-  const filter = h("input.input.tight", { type: "search", placeholder: t("filter"), "aria-label": t("filter"), oninput: (event) => {
-    const wanted = event.target.value.trim().toLowerCase();
-    boxes.forEach((box, index) => {
-      box.hidden = !entries[index][1].toLowerCase().includes(wanted);
-    });
-  } });
-  return { element: h("div.stack", {}, entries.length > 8 ? filter : null, list), chosen: () => entries.map(([value]) => value).filter((value) => picked.has(value)) };
 }
 
 /** Previews the plan, with editable target replicas. */

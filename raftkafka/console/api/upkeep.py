@@ -1,0 +1,202 @@
+"""The controller's goals: plan, start, watch and cancel a balance, a drain or a removal. Layer 4."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from http import HTTPStatus
+from typing import Annotated, Final, Literal
+
+from raftkafka.broker.turns import in_slices
+from raftkafka.console.api.errors import bad_request
+from raftkafka.console.api.reassignments import Id, PlannedMove
+from raftkafka.console.api.routes import Call, NoQuery, Route
+from raftkafka.console.api.schema import INT64_MAX, Range, Says, Size
+from raftkafka.console.context import Context
+from raftkafka.model.api.upkeep import AlterUpkeepResponse, BrokerLoad, LeavingBroker
+from raftkafka.model.frozen import frozen
+from raftkafka.model.slices import sliced
+
+
+@frozen
+class Goal:
+    action: Literal["balance", "drain", "remove"]
+    brokers: Annotated[tuple[Id, ...], Size(0, 1_000), Says("the brokers to drain or remove; none for a balance")] = ()
+    throttle_bytes_per_s: Annotated[
+        int | None, Range(1, INT64_MAX), Says("per broker; null keeps the current or configured rate")
+    ] = None
+
+
+@frozen
+class Load:
+    replicas: int
+    leaders: Annotated[int, Says("the partitions that prefer the broker as their leader")]
+    bytes: int
+
+
+@frozen
+class BrokerInPlan:
+    id: int
+    rack: str | None
+    machine: str
+    voter: bool
+    before: Load
+    after: Load
+
+
+@frozen
+class GoalPlan:
+    brokers: tuple[BrokerInPlan, ...]
+    assignments: Annotated[tuple[PlannedMove, ...], Says("at most 10,000, of the topics that the caller may describe")]
+    partitions: Annotated[int, Says("the number of partitions that change")]
+    copies: Annotated[int, Says("the number of new replicas")]
+    bytes_to_move: int
+    throttle_bytes_per_s: int | None
+
+
+@frozen
+class Leaving:
+    id: int
+    replicas: Annotated[int, Says("the number that the broker still holds")]
+
+
+@frozen
+class Goals:
+    automatic: Annotated[bool, Says("cluster.auto.balance.enable")]
+    balancing: bool
+    draining: Annotated[tuple[Leaving, ...], Says("a drained broker stays listed until its drain is cancelled")]
+    removing: tuple[Leaving, ...]
+    absent: Annotated[tuple[Leaving, ...], Says("brokers that stay away, and whose replicas are rebuilt elsewhere")]
+    moving: int
+    queued: int
+    bytes_left: Annotated[int, Says("counts begun copies in full")]
+    throttle_bytes_per_s: int | None
+    waiting_for: Annotated[str | None, Says("what prevents progress")]
+
+
+@frozen
+class Withdrawal:
+    brokers: Annotated[tuple[Id, ...], Size(0, 1_000), Says("the brokers to keep; none cancels the balance")] = ()
+
+
+async def get_upkeep(call: Call[NoQuery, None]) -> Goals:
+    found = await (await call.context.admin()).describe_upkeep()
+    return Goals(
+        automatic=found.automatic,
+        balancing=found.balancing,
+        draining=_leaving(found.draining),
+        removing=_leaving(found.removing),
+        absent=_leaving(found.absent),
+        moving=found.moving,
+        queued=found.queued,
+        bytes_left=found.bytes_left,
+        throttle_bytes_per_s=found.throttled_rate or None,
+        waiting_for=found.waiting_for,
+    )
+
+
+async def plan_upkeep(call: Call[NoQuery, Goal]) -> GoalPlan:
+    return await _submit(call.context, call.body, validate_only=True)
+
+
+async def start_upkeep(call: Call[NoQuery, Goal]) -> GoalPlan:
+    return await _submit(call.context, call.body, validate_only=False)
+
+
+async def cancel_upkeep(call: Call[NoQuery, Withdrawal]) -> None:
+    admin = await call.context.admin()
+    await (admin.cancel_drain(call.body.brokers) if call.body.brokers else admin.cancel_balance())
+
+
+async def _submit(context: Context, goal: Goal, *, validate_only: bool) -> GoalPlan:
+    if (goal.action == "balance") == bool(goal.brokers):
+        raise bad_request(
+            f"body.brokers: {goal.action} takes {'no brokers' if goal.brokers else 'at least one broker'}"
+        )
+    admin, rate = await context.admin(), goal.throttle_bytes_per_s or 0
+    if goal.action == "balance":
+        plan = await admin.balance_cluster(throttled_rate=rate, validate_only=validate_only)
+    else:
+        ask = admin.drain_brokers if goal.action == "drain" else admin.remove_brokers
+        plan = await ask(goal.brokers, throttled_rate=rate, validate_only=validate_only)
+    return await in_slices(_plan, plan, {each.name for each in await context.broker.topics()})
+
+
+def _plan(plan: AlterUpkeepResponse, shown: Collection[str]) -> GoalPlan:
+    brokers = [
+        BrokerInPlan(
+            id=each.node_id,
+            rack=each.rack,
+            machine=each.machine,
+            voter=each.is_voter,
+            before=_load(each.before),
+            after=_load(each.after),
+        )
+        for each in plan.brokers
+    ]
+    moves = [
+        PlannedMove(
+            topic=each.topic,
+            partition=each.partition,
+            before=each.before,
+            after=each.after,
+            bytes_to_move=each.size_bytes * len(set(each.after) - set(each.before)),
+        )
+        for each in sliced(plan.moves)
+        if each.topic in shown
+    ]
+    return GoalPlan(
+        brokers=tuple(brokers),
+        assignments=tuple(moves),
+        partitions=plan.move_count,
+        copies=plan.copy_count,
+        bytes_to_move=plan.copy_bytes,
+        throttle_bytes_per_s=plan.throttled_rate or None,
+    )
+
+
+def _load(load: BrokerLoad) -> Load:
+    return Load(replicas=load.replicas, leaders=load.leaders, bytes=load.size_bytes)
+
+
+def _leaving(brokers: Sequence[LeavingBroker]) -> tuple[Leaving, ...]:
+    return tuple([Leaving(id=each.node_id, replicas=each.replicas) for each in brokers])
+
+
+ROUTES: Final = (
+    Route(
+        method="GET",
+        path="/upkeep",
+        summary="The controller's goals and their progress",
+        handler=get_upkeep,
+        answer=Goals,
+        refusals=(HTTPStatus.CONFLICT,),
+    ),
+    Route(
+        method="POST",
+        path="/upkeep/plan",
+        summary="Plan a balance, a drain or a removal; nothing is changed",
+        handler=plan_upkeep,
+        body=Goal,
+        answer=GoalPlan,
+        refusals=(HTTPStatus.CONFLICT,),
+    ),
+    Route(
+        method="POST",
+        path="/upkeep",
+        summary="Make the controller balance the cluster, or drain or remove brokers",
+        handler=start_upkeep,
+        body=Goal,
+        answer=GoalPlan,
+        status=HTTPStatus.ACCEPTED,
+        refusals=(HTTPStatus.CONFLICT,),
+    ),
+    Route(
+        method="DELETE",
+        path="/upkeep",
+        summary="Cancel a balance, a drain or a removal; moves that have begun still finish",
+        handler=cancel_upkeep,
+        body=Withdrawal,
+        status=HTTPStatus.NO_CONTENT,
+        refusals=(HTTPStatus.CONFLICT,),
+    ),
+)
