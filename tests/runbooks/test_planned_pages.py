@@ -16,6 +16,7 @@ import pytest
 from raftkafka import __version__
 from raftkafka.cli.up.layout import HOST
 from raftkafka.client import Admin, ConfigResource, Consumer, ResourceType, TopicPartition
+from raftkafka.model.features import SUPPORTED
 from tests.cluster_fixtures import ClusterFactory, new_cluster, pytest_runtest_makereport
 from tests.clusters import ROOT, Cluster
 from tests.runbooks.pages import NEXT_VERSION, RUNBOOKS, Command, Runner, names, steps
@@ -182,7 +183,7 @@ class VersionedCluster(Cluster):
         for copy in (old, new):
             shutil.copytree(ROOT / "raftkafka", copy, ignore=shutil.ignore_patterns("__pycache__"))
         replaced(new / "__init__.py", f'"{__version__}"', f'"{self.NEW}"')
-        replaced(old / "model" / "features.py", "highest=4", "highest=1")
+        replaced(old / "model" / "features.py", f"highest={SUPPORTED.highest}", "highest=1")
         self.choose(self.OLD)
 
     @property
