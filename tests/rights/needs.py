@@ -9,12 +9,20 @@ CLUSTER_ONLY = {
     "AddRaftVoter": "ALTER",
     "RemoveRaftVoter": "ALTER",
     "ElectLeaders": "ALTER",
+    "UnregisterBroker": "ALTER",
+    "AlterUpkeep": "ALTER",
+    "DescribeUpkeep": "DESCRIBE",
+    "GET /upkeep": "DESCRIBE",
+    "POST /upkeep": "ALTER",
+    "POST /upkeep/plan": "ALTER",
+    "DELETE /upkeep": "ALTER",
 }
 """Requests whose effect the test does not observe. Without this right on the cluster, they must be refused."""
 
 NODES_ONLY = {
     "BrokerRegistration",
     "BrokerHeartbeat",
+    "SetMachine",
     "AlterPartition",
     "AllocateProducerIds",
     "AlterZkSession",
@@ -28,6 +36,9 @@ NAMES_ANY_TOPIC = {
     "ListPartitionReassignments": "DESCRIBE",
     "ListConfigResources": "DESCRIBE_CONFIGS",
     "ElectLeaders": "ALTER",
+    "AlterUpkeep": "ALTER",
+    "DescribeUpkeep": "DESCRIBE",
+    "GET /upkeep": "DESCRIBE",
     "GET /brokers/{broker}": "DESCRIBE",
     "GET /reassignments": "DESCRIBE",
     "DELETE /reassignments": "ALTER",

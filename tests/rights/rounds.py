@@ -102,7 +102,8 @@ class Round:
         needed = needs.CLUSTER_ONLY.get(action)
         # Version 0 of ElectLeaders has error codes only for the partitions that it names.
         is_mute = "(version=0, topic_partitions=None" in str(exchange.request)
-        if needed and not self.rights.may(needed) and exchange.errors != (set() if is_mute else {REFUSED_ON_CLUSTER}):
+        refusal = set() if is_mute else {403 if protocol == "http" else REFUSED_ON_CLUSTER}
+        if needed and not self.rights.may(needed) and exchange.errors != refusal:
             self.findings.setdefault(f"{protocol} {action} is not refused", told)
         if action in needs.NODES_ONLY and not exchange.errors:
             self.findings.setdefault(f"{protocol} {action} is served to a user", told)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import uuid
 from typing import Any, NamedTuple
 
+from raftkafka.model.api.upkeep import UpkeepAction
 from raftkafka.model.zookeeper.ops import Delete
 from tests.rights.scene import BROKER_CONFIG, LONG_MS, MECHANISM, PASSWORD, TOPIC_CONFIG, batch
 
@@ -72,6 +73,15 @@ BY_ACTION = {
     "POST /rights": _ACL_FIELDS | _HTTP_ACL_FIELDS,
     "DELETE /rights": _ACL_FIELDS | _HTTP_ACL_FIELDS,
     "AddRaftVoter": {"host": "127.0.0.1", "timeout_ms": 20},
+    # A goal that the controller accepts would go on moving replicas after its round.
+    "AlterUpkeep": [
+        {"action": UpkeepAction.BALANCE, "node_ids": (), "validate_only": True},
+        {"action": UpkeepAction.DRAIN, "node_ids": (1,), "validate_only": True},
+        *[{"action": each, "node_ids": (NO_SUCH_NODE,)} for each in UpkeepAction if each is not UpkeepAction.BALANCE],
+    ],
+    "POST /upkeep": [{"action": each, "brokers": (NO_SUCH_NODE,)} for each in ("drain", "remove")],
+    "POST /upkeep/plan": [{"action": "balance", "brokers": ()}, {"action": "drain"}, {"action": "remove"}],
+    "UnregisterBroker": {"broker_id": NO_SUCH_NODE},
     "AlterClientQuotas": {"key": "producer_byte_rate", "value": 1e9},
     "AlterUserScramCredentials": {"mechanism": 1},
     "SaslHandshake": {"mechanism": MECHANISM},
@@ -85,6 +95,7 @@ BY_ACTION = {
     "ChangeZnodes": {"session_id": 1},
     "TouchZkSessions": {"session_id": 1},
 }
+"""A list holds alternatives."""
 
 
 class Values:
@@ -93,7 +104,8 @@ class Values:
     def __init__(self, rng, scene, action, *, topics, groups):
         self._rng, self._scene, self._action = rng, scene, action
         self._topics, self._groups = topics, groups
-        self._fixed = CONSTANTS | BY_ACTION.get(action, {})
+        own = BY_ACTION.get(action, {})
+        self._fixed = CONSTANTS | (rng.choice(own) if isinstance(own, list) else own)
         if action == "POST /login":
             self._fixed |= {"token": None, "user": scene.user, "password": PASSWORD}
         self._topic, self._group = rng.choice(topics), rng.choice(groups)

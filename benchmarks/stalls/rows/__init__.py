@@ -14,12 +14,13 @@ from benchmarks.stalls.rows import (
     replication,
     topics,
     transactions,
+    upkeep,
     zookeeper,
 )
 
 _ROWS: Final = [
     row
-    for module in (records, admin, groups, transactions, zookeeper, nodes, http, jobs, topics, replication)
+    for module in (records, admin, groups, transactions, zookeeper, nodes, http, jobs, topics, replication, upkeep)
     for row in module.ROWS
 ]
 ROWS: Final = sorted(_ROWS, key=lambda row: "wide" in row.needs)

@@ -67,6 +67,7 @@ ROWS = [
     _route("/groups/{group}", whole),
     _route("/transactions?limit=500", _page(500), needs=("transactions",)),
     _route("/transactions/hanging"),
+    _route("/upkeep"),
     _route("/reassignments"),
     _route("/reassignments/plan", body=lambda s: {"topics": [*s.topics][:1_000], "brokers": [1]}),
     _route("/elections/preferred", body=lambda s: {}),

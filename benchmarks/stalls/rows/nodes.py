@@ -22,7 +22,7 @@ ABSENT = 3
 """A broker that registers and stays fenced, because it sends no heartbeat."""
 
 
-def _registration(scene: Scene) -> BrokerRegistration:
+def registration(scene: Scene) -> BrokerRegistration:
     held = [HeldLogs(topic_id=scene.topic_ids[name], partitions=tuple(range(n))) for name, n in scene.topics.items()]
     return BrokerRegistration(
         broker_id=ABSENT,
@@ -34,7 +34,7 @@ def _registration(scene: Scene) -> BrokerRegistration:
 
 
 async def _stuck_reassignments(scene: Scene) -> ListPartitionReassignments:
-    await (await scene.as_node(ABSENT)).ask(_registration(scene))
+    await (await scene.as_node(ABSENT)).ask(registration(scene))
     await scene.operator.ask(reassign(scene, (1, ABSENT)))
     return ListPartitionReassignments()
 
@@ -58,7 +58,7 @@ def _all_altered(scene: Scene, responses: list[Any]) -> bool:
 
 
 ROWS = [
-    *ask(BrokerRegistration, _registration, as_node=ABSENT, items=nothing),
+    *ask(BrokerRegistration, registration, as_node=ABSENT, items=nothing),
     *ask(ListPartitionReassignments, _stuck_reassignments, check=_cancel),
     *ask(AllocateProducerIds, _allocations, as_node=1, items=lambda s: s.crowd),
     *ask(Envelope, _envelope, as_node=1, items=nothing, check=_all_altered),

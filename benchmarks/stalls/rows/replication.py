@@ -145,7 +145,7 @@ _GONE = _REPLICAS | {"spends": ("second", "replicas")}
 
 ROWS = [
     job("a new broker joins", _join, "catching up with the controller", without="second", **_SECOND),
-    *ask(AddRaftVoter, _voter, items=nothing, check=_was_voter, **_SECOND),
+    *ask(AddRaftVoter, _voter, items=nothing, check=_was_voter, jobs=("returning voters",), **_SECOND),
     *ask(RemoveRaftVoter, _remove_voter, items=nothing, **_SECOND),
     job("truncation", _truncate, "preparation of truncations", **_SECOND),
     *ask(
@@ -171,7 +171,7 @@ ROWS = [
     *ask(BrokerHeartbeat, _all_offline, "all replicas offline", as_node=2, items=nothing, done=_in_sync, **_REPLICAS),
     *ask(ElectLeaders, _prefer_second, done=_second_leads, only="kafka", **_MOVED),
     ordered("leader balance", "balance", before=_prefer_second, check=_second_leads, **_MOVED),
-    job("a follower returns", _follower_returns, **_REPLICAS),
+    job("a follower returns", _follower_returns, "rejoining", **_REPLICAS),
     job("a leader is killed", lambda s: _leader_ends(s, kill=True), "controller", **_GONE),
     job("a leader shuts down", lambda s: _leader_ends(s, kill=False), **_GONE),
     *ask(

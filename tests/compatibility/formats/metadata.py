@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any, Final, get_args, get_type_hints
 
-from raftkafka.metadata import command_codec, commands, image, snapshot
+from raftkafka.metadata import command_codec, commands, image, snapshot, upkeep
 from raftkafka.metadata.znodes import commands as znode_commands
 from raftkafka.metadata.znodes import tree
 from raftkafka.metadata.znodes.sorted_map import SortedMap
@@ -59,7 +59,7 @@ FORMATS: Final = (
         kinds=get_args(commands.Command),
         write=lambda command: command_codec.encode([command]),
         read=_read_command,
-        names=_MODEL | _classes(commands) | _classes(znode_commands),
+        names=_MODEL | _classes(commands, upkeep) | _classes(znode_commands),
     ),
     Format(
         name="metadata-snapshot",
@@ -68,6 +68,6 @@ FORMATS: Final = (
         more=_images,
         write=snapshot.encode,
         read=lambda content, _: snapshot.decode(content),
-        names=_MODEL | _classes(tree, image),
+        names=_MODEL | _classes(tree, image, upkeep),
     ),
 )

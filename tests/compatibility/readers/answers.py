@@ -61,6 +61,10 @@ config describe --json
 config delete retention.ms --topic logs --json
 cluster status --json
 cluster elect-leaders --topic logs --json
+cluster drain 1 --cancel --json
+cluster balance --cancel --json
+cluster remove 9 --json
+cluster remove 9 --if-exists --json
 reassign generate --topic logs --brokers 1,2 --json
 reassign execute MOVE --json
 reassign list --json
@@ -122,6 +126,8 @@ kafka-consumer-groups.sh --bootstrap-server BOOTSTRAP --list
 kafka-consumer-groups.sh --bootstrap-server BOOTSTRAP --describe --group missing
 kafka-consumer-groups.sh --bootstrap-server BOOTSTRAP --delete --group late
 kafka-topics.sh --bootstrap-server BOOTSTRAP --delete --topic made
+kafka-topics.sh --bootstrap-server BOOTSTRAP --create --topic skewed --replica-assignment 1,1,1,1,1,1,1,1
+rk cluster balance --bootstrap-server BOOTSTRAP --dry-run --json
 kafka-server-start.sh
 kafka-server-start.sh WRONG
 zookeeper-server-start.sh

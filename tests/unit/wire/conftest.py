@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import enum
 import types
 import typing
 from collections.abc import Iterator
@@ -11,9 +12,8 @@ import pytest
 from hypothesis import strategies as st
 
 from raftkafka.model import ids
-from raftkafka.model.api import broker_lifecycle, response_of, znodes
+from raftkafka.model.api import broker_lifecycle, response_of
 from raftkafka.model.api import requests as all_requests
-from raftkafka.model.errors import ErrorCode
 from raftkafka.model.fields import Range
 from raftkafka.model.shape import native_fields
 from tests import zookeeper_values
@@ -41,7 +41,6 @@ _NEWTYPES = {
 _RANGES = {
     "broker_id": _INT32,
     "voter_id": _INT32,
-    "step": st.sampled_from(znodes.SessionStep),
     "change": zookeeper_values.CHANGES,
     "producer_epoch": st.integers(-1, 2**15 - 1),
     "transaction_version": st.integers(0, 2),
@@ -87,8 +86,8 @@ def _of(hint: object, name: str, owner: type | None = None) -> st.SearchStrategy
         return st.text(max_size=8)
     if hint is bytes:
         return st.binary(max_size=20)
-    if hint is ErrorCode:
-        return st.sampled_from(ErrorCode)
+    if isinstance(hint, enum.EnumType):
+        return st.sampled_from(hint)
     if dataclasses.is_dataclass(hint):
         return values_of(hint)
     arguments = typing.get_args(hint)
