@@ -15,6 +15,9 @@ UNLIMITED: Final = (1 << 63) - 1
 BURST_S: Final = 1.0
 """The largest burst after a pause, in seconds of traffic."""
 
+PAUSE_MIN_S: Final = 0.001
+"""Timers cannot wait less, so a fetcher would spin. A smaller debt is added to the next pause."""
+
 
 def is_listed(text: str | None, partition: int, node_id: int) -> bool:
     """True when the list names this partition's replica on this broker."""
@@ -51,7 +54,8 @@ class Throttle:
     def pause_s(self, now: float) -> float:
         """Seconds until the next transfer is allowed."""
         self._refill(now)
-        return max(0.0, -self._tokens / self.rate)
+        owed_s = -self._tokens / self.rate
+        return owed_s if owed_s >= PAUSE_MIN_S else 0.0
 
     def _refill(self, now: float) -> None:
         if now > self._at:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from dataclasses import replace
 from random import Random
 
 from hypothesis import given
@@ -102,3 +103,17 @@ def test_fenced_brokers_fill_up_only_where_active_ones_lack():
     assert all(set(each) == {1, 2} for each in place(brokers, partitions=8, replication_factor=2, random=Random(2)))
     placed = place(brokers, partitions=8, replication_factor=3, random=Random(2))
     assert {each[2] for each in placed} == {3, 4}
+
+
+@given(
+    places=st.lists(st.tuples(st.sampled_from([None, "a", "b"]), st.sampled_from("wxyz")), min_size=1, max_size=9),
+    data=st.data(),
+    seed=st.integers(0, 1 << 32),
+)
+def test_no_machine_has_two_replicas_while_another_has_none(places, data, seed):
+    brokers = [replace(broker(at, rack), named_machine=machine) for at, (rack, machine) in enumerate(places)]
+    factor = data.draw(st.integers(1, len(brokers)))
+    machines = {machine for _, machine in places}
+    for replicas in place(brokers, partitions=20, replication_factor=factor, random=Random(seed)):
+        assert len(set(replicas)) == factor
+        assert len({brokers[each].machine for each in replicas}) == min(factor, len(machines))

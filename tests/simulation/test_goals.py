@@ -1,0 +1,137 @@
+"""Drains and removals step by step. The clock is simulated, so rates and waits are exact."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import replace
+from random import Random
+
+import pytest
+
+from raftkafka.client import Admin, ApiError, NewTopic, Producer
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.features import METADATA_VERSION, SUPPORTED, FeatureRange
+from tests.simulation.world import World
+
+
+def run(world: World, scenario) -> None:
+    async def as_operator() -> None:
+        async with Admin(world.bootstrap, random=Random(1)) as admin:
+            await scenario(admin)
+
+    async def everything() -> None:
+        for node_id in world.nodes:
+            world.boot(node_id)
+        assert await world.until(world.ready, timeout_s=30)
+        await world.as_client(as_operator())
+
+    assert world.run(everything()).unexpected == []
+
+
+async def shown(world: World, condition) -> None:
+    assert await world.until(lambda: condition(world.newest_image), timeout_s=60)
+
+
+def holders(image) -> set[int]:
+    return {node for _, each in image.partitions() for node in each.replicas}
+
+
+def test_a_drain_is_throttled_and_a_single_replica_takes_writes_meanwhile() -> None:
+    world = World(seed=1, nodes=2)
+    for node in world.nodes.values():
+        node.settings = replace(node.settings, replica=replace(node.settings.replica, fetch_max_bytes=16_000))
+
+    async def scenario(admin: Admin) -> None:
+        await admin.create_topics([NewTopic(name="t", assignments=((0, (2,)),))])
+        async with Producer(world.bootstrap, random=Random(2), clock=world.client_clock, busy_poll_us=0) as producer:
+            for _ in range(30):
+                await producer.send_and_wait("t", bytes(10_000))
+            plan = await admin.drain_brokers([2], throttled_rate=50_000)
+            began = world.loop.now
+            assert [(each.before, each.after) for each in plan.moves] == [((2,), (1,))]
+            assert 300_000 < plan.copy_bytes < 310_000
+            await shown(world, lambda image: holders(image) == {1, 2})
+            await producer.send_and_wait("t", b"while it moves")
+        progress = await admin.describe_upkeep()
+        assert (progress.moving, progress.draining[0].replicas, progress.throttled_rate) == (1, 1, 50_000)
+        await shown(world, lambda image: holders(image) == {1} and not image.upkeep.throttled_rate)
+        assert 4 < world.loop.now - began < 9
+        await admin.create_topic("later", num_partitions=4, replication_factor=1)
+        with pytest.raises(ApiError, match="being drained"):
+            await admin.create_topics([NewTopic(name="by-hand", assignments=((0, (2,)),))])
+        await shown(world, lambda image: "later" in image.topic_ids and holders(image) == {1})
+
+    run(world, scenario)
+
+
+def test_a_controller_that_removes_itself_stays_out_until_it_is_restarted() -> None:
+    world = World(seed=2, observers=1)
+
+    async def scenario(admin: Admin) -> None:
+        await admin.create_topic("t", num_partitions=4, replication_factor=3)
+        controller = (await admin.describe_cluster()).controller_id
+        await admin.remove_brokers([controller])
+        await shown(world, lambda image: controller not in image.brokers)
+        await asyncio.sleep(5)
+        assert controller not in world.newest_image.brokers
+        assert controller not in [each.node_id for each in (await admin.describe_quorum()).voters]
+        assert world.nodes[controller].node.rejoined()[1].startswith("this node was removed")
+        world.kill(controller)
+        world.boot(controller)
+        await shown(world, lambda image: image.is_active(controller))
+
+    run(world, scenario)
+
+
+def test_a_voter_that_was_unregistered_during_a_pause_registers_again() -> None:
+    world = World(seed=3)
+
+    async def scenario(admin: Admin) -> None:
+        paused = max(set(world.nodes) - {(await admin.describe_cluster()).controller_id})
+        world.pause(paused)
+        await shown(world, lambda image: not image.is_active(paused))
+        await admin.unregister_broker(paused)
+        await shown(world, lambda image: paused not in image.brokers)
+        world.resume(paused)
+        await shown(world, lambda image: image.is_active(paused))
+
+    run(world, scenario)
+
+
+def test_a_retired_broker_of_an_earlier_release_does_not_block_the_upgrade() -> None:
+    world = World(seed=4, nodes=1, observers=1)
+    for node in world.nodes.values():
+        node.features = FeatureRange(lowest=1, highest=4)
+
+    async def scenario(admin: Admin) -> None:
+        world.kill(2)
+        world.kill(1)
+        world.nodes[1].features = SUPPORTED
+        world.boot(1)
+        await shown(world, lambda image: image.brokers[1].features == SUPPORTED and image.active() == {1})
+        for refused, code in (
+            (admin.update_features({METADATA_VERSION: 5}), ErrorCode.FEATURE_UPDATE_FAILED),
+            (admin.balance_cluster(), ErrorCode.UNSUPPORTED_VERSION),
+        ):
+            with pytest.raises(ApiError) as error:
+                await refused
+            assert error.value.code is code
+        await admin.remove_brokers([2])
+        assert [each.node_id for each in (await admin.describe_cluster()).brokers] == [1]
+        assert await admin.update_features({METADATA_VERSION: 5}) == 5
+        await shown(world, lambda image: list(image.brokers) == [1])
+
+    run(world, scenario)
+
+
+def test_new_partitions_avoid_nodes_that_name_the_same_machine() -> None:
+    world = World(seed=5, observers=1)
+    for node_id, node in world.nodes.items():
+        node.settings = replace(node.settings, machine="small" if node_id == 4 else "large")
+
+    async def scenario(admin: Admin) -> None:
+        await admin.create_topic("t", num_partitions=6, replication_factor=2)
+        await shown(world, lambda image: "t" in image.topic_ids)
+        assert all(4 in each.replicas for _, each in world.newest_image.partitions())
+
+    run(world, scenario)

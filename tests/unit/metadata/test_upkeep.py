@@ -1,0 +1,117 @@
+"""The controller's goals: which requests are refused, and what removing a broker changes in the image."""
+
+from dataclasses import replace
+
+import pytest
+
+from raftkafka.metadata import command_codec, moves, snapshot
+from raftkafka.metadata.commands import AlterBrokerConfigs, ForgetBroker, NameMachine, SetFeatureLevel, SetUpkeep
+from raftkafka.metadata.decide import upkeep
+from raftkafka.metadata.upkeep import NO_UPKEEP, ReturningVoter, Upkeep
+from raftkafka.model.api.upkeep import AlterUpkeep, UpkeepAction
+from raftkafka.model.errors import ApiError, ErrorCode
+
+BALANCE, DRAIN, REMOVE, CANCEL = UpkeepAction
+
+
+@pytest.fixture
+def four(cluster):
+    cluster.apply(SetFeatureLevel(level=5, replaces=1))
+    cluster.start(4)
+    cluster.create("t", (1, 2, 3), (2, 3, 1))
+    return cluster
+
+
+def goals(cluster, action, *node_ids, voters=(1, 2, 3), **more):
+    request = AlterUpkeep(action=action, node_ids=node_ids, **more)
+    return upkeep.requested_goals(cluster.image, request, voters=set(voters), absent=set())
+
+
+def ask(cluster, action, *node_ids):
+    cluster.apply(*upkeep.set_goals(cluster.image, goals(cluster, action, *node_ids)))
+
+
+@pytest.mark.parametrize(
+    ("action", "node_ids", "more", "code"),
+    [
+        (BALANCE, (1,), {}, ErrorCode.INVALID_REQUEST),
+        (BALANCE, (), {"throttled_rate": -1}, ErrorCode.INVALID_REQUEST),
+        (DRAIN, (), {}, ErrorCode.INVALID_REQUEST),
+        (DRAIN, (9,), {}, ErrorCode.BROKER_ID_NOT_REGISTERED),
+        (CANCEL, (-1,), {}, ErrorCode.BROKER_ID_NOT_REGISTERED),
+        (DRAIN, (3, 4), {}, ErrorCode.INVALID_REPLICATION_FACTOR),
+        (DRAIN, (1, 2, 3, 4), {}, ErrorCode.INVALID_REQUEST),
+        (REMOVE, (1,), {"voters": [1]}, ErrorCode.INVALID_REQUEST),
+    ],
+)
+def test_a_goal_that_cannot_be_reached_is_refused(four, action, node_ids, more, code):
+    with pytest.raises(ApiError) as refused:
+        goals(four, action, *node_ids, **more)
+    assert refused.value.code is code
+
+
+def test_a_balance_is_refused_while_a_broker_is_down_unless_it_is_leaving(four):
+    four.fence(4)
+    with pytest.raises(ApiError, match="Broker 4 is down"):
+        goals(four, BALANCE)
+    ask(four, DRAIN, 4)
+    assert goals(four, BALANCE).balancing
+
+
+def test_a_cancelled_balance_does_not_start_again_by_itself(four):
+    ask(four, BALANCE)
+    ask(four, CANCEL)
+    aim = moves.Aim.of(four.image, set())
+    assert not upkeep.automatic_goals(four.image.upkeep, aim, is_settled=True).balancing
+    ask(four, DRAIN, 4)
+    ask(four, CANCEL, 4)
+    assert upkeep.automatic_goals(four.image.upkeep, aim, is_settled=True).balancing
+
+
+def test_goals_are_replaced_only_if_they_are_unchanged(four):
+    ask(four, DRAIN, 4)
+    four.apply(SetUpkeep(replaces=NO_UPKEEP, upkeep=Upkeep(balancing=True)), expect=ErrorCode.INVALID_UPDATE_VERSION)
+    assert four.image.upkeep == Upkeep(draining=(4,))
+
+
+def test_no_move_begins_for_a_partition_that_has_changed_or_has_no_leader(four):
+    four.create("alone", (3,))
+    ask(four, DRAIN, 3)
+    planned = moves.plan(four.image, moves.Aim.of(four.image, set()), {})
+    four.fence(3)
+    four.reassign("t", (3, 2, 4), index=1)
+    throttle, move = upkeep.decide_moves(four.image, planned, throttled_rate=7).commands
+    assert len(planned) == 3
+    assert (throttle.upkeep.throttled_rate, move.topic_id, move.partition) == (7, four.image.topic_ids["t"], 0)
+    assert (
+        moves.survey(four.image, moves.Aim.of(four.image, set()), {}).obstacle == "alone-0 has no leader to copy from"
+    )
+
+
+def test_a_broker_is_forgotten_with_its_configs_and_goals_but_never_with_a_replica(four, check_image):
+    four.apply(AlterBrokerConfigs(node_id=4, configs={"log.retention.ms": "5"}))
+    ask(four, REMOVE, 4)
+    four.apply(ForgetBroker(node_id=3, epoch=four.epoch(3)), expect=ErrorCode.INVALID_REQUEST)
+    four.apply(ForgetBroker(node_id=4, epoch=1), expect=ErrorCode.STALE_BROKER_EPOCH)
+    assert four.apply(ForgetBroker(node_id=4, epoch=four.epoch(4))).changes.brokers == {4}
+    assert (list(four.image.brokers), four.image.broker_configs, four.image.upkeep) == ([1, 2, 3], {}, NO_UPKEEP)
+    assert four.image.znodes.get("/config/brokers/4") is None
+    check_image(four.image)
+
+
+@pytest.mark.parametrize(("node_id", "words"), [(9, "not currently registered"), (1, "holds 2"), (4, "running voter")])
+def test_a_broker_that_is_needed_is_not_unregistered(four, node_id, words):
+    with pytest.raises(ApiError, match=words):
+        upkeep.decide_unregister(four.image, node_id, voters={4})
+
+
+def test_goals_and_machines_survive_the_log_and_a_snapshot(four):
+    every = Upkeep(draining=(1,), removing=(2,), balancing=True, sharing=(3, 4), throttled_rate=1 << 40)
+    commands = (
+        SetUpkeep(replaces=NO_UPKEEP, upkeep=replace(every, returning=(ReturningVoter(node_id=3, host="c", port=1),))),
+        NameMachine(node_id=4, epoch=four.epoch(4), machine="m"),
+    )
+    assert command_codec.decode(command_codec.encode(commands)) == commands
+    four.apply(*commands)
+    assert snapshot.decode(snapshot.encode(four.image)) == four.image
+    assert [each.machine for each in four.image.brokers.values()] == ["localhost"] * 3 + ["m"]
