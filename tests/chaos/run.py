@@ -129,7 +129,8 @@ async def _storm(
     assert await workload.prove_progress(timeout_s=HEAL_S), "no progress after the faults"
     await workload.stop()
     ends = world.ends = await _ends(cluster)
-    assert await workload.read_everything(ends, timeout_s=HEAL_S), f"the last reader did not get to the end of {ends}"
+    named = {(TOPIC, number): end for number, end in ends.items()}
+    assert await workload.read_everything(named, timeout_s=HEAL_S), f"the last reader did not get to the end of {ends}"
     world.history.healed = True
     await cluster.stop()
 

@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 from tests.simulation.many import SCENARIOS, Plan, replay_of, run_many, simulate_one
-from tests.simulation.run import FAULTS_S, report
+from tests.simulation.run import report
 
 
 def main() -> int:
@@ -16,10 +16,12 @@ def main() -> int:
     parser.add_argument("--seeds", type=int, default=20, help="how many to run")
     parser.add_argument("--first", type=int, default=1)
     parser.add_argument("--jobs", type=int, default=1, help="processes that run seeds")
-    parser.add_argument("--seconds", type=float, default=FAULTS_S, help="of faults, in simulated time")
+    parser.add_argument("--seconds", type=float, help="of faults, in simulated time; each scenario has a default")
     parser.add_argument("--faults", help="these only, separated by commas")
     parser.add_argument("--without", default="", help="not these faults, separated by commas")
-    parser.add_argument("--scenario", choices=SCENARIOS, default=SCENARIOS[0], help="what the clients do")
+    parser.add_argument(
+        "--scenario", choices=SCENARIOS, default=SCENARIOS[0], help="what the clients and the operator do"
+    )
     parser.add_argument("--story", type=Path, help="write the story of --seed to this file")
     parser.add_argument("--report", type=Path, help="write what many seeds gave to this file, as JSON")
     options = parser.parse_args()

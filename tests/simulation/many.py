@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.simulation.run import FAULTS_S, Outcome, replay_command, report, simulate
+from tests.simulation.upkeep import scenario as upkeep
 
 SEEDS_PER_PROCESS = 16
 """A process exits after this many seeds and never collects their garbage, which would cost more."""
@@ -30,7 +31,8 @@ REAL_S_MAX = 600
 TELL_EVERY = 50
 ORDINARY = "cluster"
 TRANSACTIONS = "transactions"
-SCENARIOS = (ORDINARY, TRANSACTIONS)
+UPKEEP = "upkeep"
+SCENARIOS = (ORDINARY, TRANSACTIONS, UPKEEP)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -39,7 +41,8 @@ class Plan:
 
     seeds: range
     jobs: int = 1
-    faults_s: float = FAULTS_S
+    faults_s: float | None = None
+    """None leaves the duration to the scenario."""
     faults: tuple[str, ...] | None = None
     without: tuple[str, ...] = ()
     scenario: str = ORDINARY
@@ -57,6 +60,7 @@ class Totals:
     read: int = 0
     stranded: int = 0
     faults: Counter[str] = field(default_factory=Counter)
+    actions: Counter[str] = field(default_factory=Counter)
     failures: list[Outcome] = field(default_factory=list)
 
     def add(self, outcome: Outcome) -> None:
@@ -68,6 +72,7 @@ class Totals:
         self.read += outcome.read
         self.stranded += outcome.stranded
         self.faults.update(outcome.faults)
+        self.actions.update(outcome.actions)
         if outcome.violations:
             self.failures.append(outcome)
 
@@ -102,7 +107,11 @@ def replay_of(plan: Plan, seed: int) -> str:
     return replay if plan.scenario == ORDINARY else f"{replay} SCENARIO={plan.scenario}"
 
 
-def simulate_one(scenario: str, seed: int, **chosen: Any) -> Outcome:
+def simulate_one(scenario: str, seed: int, *, faults_s: float | None = None, **chosen: Any) -> Outcome:
+    if faults_s is not None:
+        chosen["faults_s"] = faults_s
+    if scenario == UPKEEP:
+        return upkeep.simulate(seed, **chosen)
     if scenario == TRANSACTIONS:
         from tests.simulation.transactions.scenario import simulate as simulate_transactions
 
@@ -161,8 +170,16 @@ def _tell(totals: Totals, real_s: float) -> None:
     print(
         f"{totals.acknowledged} records acknowledged, {totals.read} read; faults: {dict(sorted(totals.faults.items()))}"
     )
+    if totals.actions:
+        print(f"actions: {dict(sorted(totals.actions.items()))}")
     print(f"{totals.stranded} runs ended with a partition stranded on a damaged disk")
     sys.stdout.flush()
+
+
+def _faults_s(plan: Plan) -> float:
+    if plan.faults_s is not None:
+        return plan.faults_s
+    return upkeep.FAULTS_S if plan.scenario == UPKEEP else FAULTS_S
 
 
 def as_report(plan: Plan, totals: Totals, real_s: float) -> dict[str, object]:
@@ -173,7 +190,7 @@ def as_report(plan: Plan, totals: Totals, real_s: float) -> dict[str, object]:
         "first_seed": plan.seeds.start,
         "seeds": totals.seeds,
         "jobs": plan.jobs,
-        "seconds_of_faults": plan.faults_s,
+        "seconds_of_faults": _faults_s(plan),
         "only_faults": plan.faults,
         "without_faults": [name for name in plan.without if name],
         "virtual_seconds": round(totals.virtual_s),
@@ -184,6 +201,7 @@ def as_report(plan: Plan, totals: Totals, real_s: float) -> dict[str, object]:
         "records_read": totals.read,
         "stranded_runs": totals.stranded,
         "faults_injected": dict(sorted(totals.faults.items())),
+        "actions": dict(sorted(totals.actions.items())),
         "failures": [
             {"seed": each.seed, "violations": each.violations, "replay": replay_of(plan, each.seed)}
             for each in sorted(totals.failures, key=lambda each: each.seed)

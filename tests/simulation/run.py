@@ -5,7 +5,8 @@ from __future__ import annotations
 import asyncio
 import sys
 import time
-from dataclasses import dataclass
+from collections.abc import Iterable
+from dataclasses import dataclass, field
 from random import Random
 
 from raftkafka.model.errors import CorruptionError
@@ -23,9 +24,10 @@ from tests.simulation import observers, starvation
 from tests.simulation.checkers.catalogue import violations
 from tests.simulation.faults import UNSYNCED_WRITES_VANISH, Faults
 from tests.simulation.groups import Group
+from tests.simulation.history import ClientPartition
 from tests.simulation.moves import Moves
 from tests.simulation.workload import CHURNED, PARTITIONS, TOPIC, Workload
-from tests.simulation.world import World
+from tests.simulation.world import SimNode, World
 
 FAULTS_S = 30.0
 FORM_S = 20.0
@@ -48,6 +50,8 @@ class Outcome:
     stranded: bool
     virtual_s: float
     real_s: float
+    actions: dict[str, int] = field(default_factory=dict)
+    """How often the cluster did each thing that the scenario is about."""
 
 
 def make_world(seed: int, *, readable: bool = False) -> World:
@@ -143,6 +147,12 @@ async def scenario(
     if history.stranded:
         world.tell("a partition is stranded on a damaged disk")
         return
+    await read_replicas(world)
+
+
+async def read_replicas(world: World) -> None:
+    """Add the final contents of all replicas to the history."""
+    history = world.history
     for node in world.nodes.values():
         for partition in node.partitions():
             if partition.offline is not None:
@@ -184,15 +194,10 @@ async def _heal(world: World, workload: Workload, group: Group) -> None:
     if not await world.until(lambda: not unsettled(world), timeout_s=10):
         history.not_healed = f"replicas do not come to rest: {unsettled(world)}"
         return
-    if not await world.until(lambda: not _left_over(world), timeout_s=10):
-        history.not_healed = f"logs are left where no replica is any more: {_left_over(world)}"
+    if not await world.until(lambda: not left_over(world.nodes.values()), timeout_s=10):
+        history.not_healed = f"logs are left where no replica is any more: {left_over(world.nodes.values())}"
         return
-    ends = {
-        int(partition.topic_partition.partition): int(partition.high_watermark)
-        for node in world.nodes.values()
-        for partition in node.partitions()
-        if partition.topic == TOPIC and partition.is_leader
-    }
+    ends = {partition: end for partition, end in high_watermarks(world).items() if partition[0] == TOPIC}
     if len(ends) != PARTITIONS or not await world.as_client(workload.read_everything(ends, timeout_s=15)):
         history.not_healed = f"the last reader did not get to the end of {ends}"
         return
@@ -200,6 +205,16 @@ async def _heal(world: World, workload: Workload, group: Group) -> None:
     await asyncio.sleep(2)
     observers.look_at_loads(world, idle=True)
     history.healed = True
+
+
+def high_watermarks(world: World) -> dict[ClientPartition, int]:
+    """The high watermark of every leader, by the name of its partition."""
+    return {
+        (partition.topic, int(partition.topic_partition.partition)): int(partition.high_watermark)
+        for node in world.nodes.values()
+        for partition in node.partitions()
+        if partition.is_leader
+    }
 
 
 def _is_stranded(world: World) -> bool:
@@ -272,10 +287,10 @@ def unsettled(world: World) -> list[str]:
     return found
 
 
-def _left_over(world: World) -> list[str]:
+def left_over(nodes: Iterable[SimNode]) -> list[str]:
     """Logs, open or just on disk, of partitions that the image does not assign to their node."""
     found = []
-    for node in world.nodes.values():
+    for node in nodes:
         if not node.is_up or node.node is None or node.node._parts is None:
             return [f"{node.host} is down"]
         image = node.node.image
@@ -327,12 +342,12 @@ def simulate(
 def replay_command(
     seed: int,
     *,
-    faults_s: float = FAULTS_S,
+    faults_s: float | None = None,
     faults: tuple[str, ...] | None = None,
     without: tuple[str, ...] = (),
 ) -> str:
     words = ["make", "sim", f"SEED={seed}"]
-    if faults_s != FAULTS_S:
+    if faults_s is not None:
         words.append(f"SECONDS_OF_FAULTS={faults_s:g}")
     if faults is not None:
         words.append(f"FAULTS={','.join(faults)}")

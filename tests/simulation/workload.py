@@ -10,7 +10,7 @@ from raftkafka.client import Admin, ApiError, BufferFullError, Consumer, Produce
 from raftkafka.client.connection.pool import Connect
 from raftkafka.model.errors import ErrorCode, RaftKafkaError
 from tests.simulation import kafka_protocol
-from tests.simulation.history import Acknowledged, Keyed, Read, Unacknowledged, Watermark
+from tests.simulation.history import Acknowledged, ClientPartition, Keyed, Read, Unacknowledged, Watermark
 
 if TYPE_CHECKING:
     from tests.simulation.world import World
@@ -419,20 +419,20 @@ class Workload:
             await asyncio.sleep(0.5)
         await producer.stop()
 
-    async def read_everything(self, ends: dict[int, int], *, timeout_s: float) -> bool:
+    async def read_everything(self, ends: dict[ClientPartition, int], *, timeout_s: float) -> bool:
         """Read every partition to its end with a new consumer."""
         world = self.world
         consumer = Consumer(
             world.bootstrap, client_id="last", auto_offset_reset="none", busy_poll_us=0, random=self._random()
         )
         await consumer.start()
-        partitions = [TopicPartition(TOPIC, number) for number in ends]
+        partitions = [TopicPartition(*each) for each in ends]
         consumer.assign(partitions)
         for partition in partitions:
             consumer.seek(partition, 0)
         deadline = world.loop.now + timeout_s
         positions = dict.fromkeys(ends, 0)
-        while not all(positions[number] >= end for number, end in ends.items()) and world.loop.now < deadline:
+        while not all(positions[each] >= end for each, end in ends.items()) and world.loop.now < deadline:
             try:
                 polled = await consumer.poll(timeout_ms=500)
             except ApiError as error:
@@ -440,9 +440,9 @@ class Workload:
                 await asyncio.sleep(0.1)
                 continue
             for partition, records in polled.items():
+                where = (partition.topic, partition.partition)
                 for record in records:
-                    where = (TOPIC, partition.partition)
                     world.history.reads.append(Read(world.loop.now, "last", where, record.offset, record.value or b""))
-                positions[partition.partition] = records[-1].offset + 1
+                positions[where] = records[-1].offset + 1
         await consumer.stop()
-        return all(positions[number] >= end for number, end in ends.items())
+        return all(positions[each] >= end for each, end in ends.items())

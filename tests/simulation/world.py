@@ -42,7 +42,6 @@ from tests.simulation.loop import OWNER, Incarnation, SimLoop
 from tests.simulation.network import SimNetwork
 
 EPOCH_MS = 1_700_000_000_000
-LOOK_INTERVAL_S = 0.1
 LOOKS_PER_LOAD = 7
 CLIENTS = "clients"
 SECRET = b"a secret of the simulated cluster"
@@ -97,6 +96,8 @@ class SimNode:
 
 class World:
     """`readable` keeps a text trace of the run besides its hash. `observers` are brokers without a Raft vote."""
+
+    look_interval_s = 0.1
 
     def __init__(
         self,
@@ -303,7 +304,7 @@ class World:
             if looks % LOOKS_PER_LOAD == 0:
                 observers.look_at_loads(self)
             looks += 1
-            await asyncio.sleep(LOOK_INTERVAL_S)
+            await asyncio.sleep(self.look_interval_s)
 
     def run(self, scenario: Coroutine[Any, Any, None]) -> History:
         """Run the scenario to its end and return what happened."""

@@ -1,0 +1,1 @@
+"""Automatic balancing, repair and voter replacement under faults: `make sim SCENARIO=upkeep`."""

@@ -1,0 +1,44 @@
+"""Reads the synced bytes of simulated disks directly, so that no checker depends on what a node believes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from raftkafka.adapters.raft import journal_records
+from raftkafka.adapters.raft.directory import FILE_NAME
+from raftkafka.adapters.raft.library import Entry
+from tests.simulation.disk import Directory, Inode, SimDisk
+from tests.simulation.history import ClientPartition
+
+DATA = "/data"
+METADATA = "/metadata"
+
+
+def raft_directory(disk: SimDisk) -> Directory | None:
+    found = disk.find(METADATA)
+    return found if isinstance(found, Directory) and FILE_NAME in found.entries else None
+
+
+def directory_id(disk: SimDisk) -> bytes:
+    """The id of the Raft directory; empty if there is none."""
+    found = disk.find(f"{METADATA}/{FILE_NAME}")
+    return bytes.fromhex(found.content.decode()) if isinstance(found, Inode) else b""
+
+
+def has_entry(directory: Directory | None, entry: Entry) -> bool:
+    payload = journal_records.entry(entry)
+    return any(payload in each for each in _synced(directory, ".seg"))
+
+
+def has_records(disk: SimDisk, partition: ClientPartition, values: Iterable[bytes]) -> bool:
+    """Whether the partition's segments contain all these values, which are unique and not compressed."""
+    segments = b"".join(_synced(disk.find(f"{DATA}/{partition[0]}-{partition[1]}"), ".log"))
+    return all(value in segments for value in values)
+
+
+def _synced(directory: Directory | Inode | None, suffix: str) -> list[bytearray]:
+    if not isinstance(directory, Directory):
+        return []
+    return [
+        each.durable for name, each in directory.entries.items() if name.endswith(suffix) and isinstance(each, Inode)
+    ]
