@@ -29,6 +29,7 @@ class _Offers:
     def __init__(self, layout: Layout, positions: Iterable[int]) -> None:
         self._layout = layout
         self._held: defaultdict[NodeId, list[tuple[int, int]]] = defaultdict(list)
+        self._for_rack: dict[tuple[NodeId, str | None], list[tuple[int, int]]] = {}
         self._offered: dict[tuple[NodeId, NodeId], list[tuple[int, int]]] = {}
         for row in sliced(sliced_sort([(layout.placed[at].size_bytes, at) for at in sliced(positions)])):
             for node in layout.replicas[row[1]]:
@@ -38,7 +39,7 @@ class _Offers:
         """The partition whose size is nearest to `size_bytes`, among those that may move from `source` to `taker`."""
         rows = self._offered.get((source, taker))
         if rows is None:
-            rows = self._offered[source, taker] = self._held[source].copy()
+            rows = self._offered[source, taker] = self._may_enter(source, self._layout.rack(taker)).copy()
         while rows:
             pause()
             place = bisect_left(rows, (size_bytes, -1))
@@ -48,6 +49,13 @@ class _Offers:
                 return rows[place][1]
             del rows[place]
         return None
+
+    def _may_enter(self, source: NodeId, rack: str | None) -> list[tuple[int, int]]:
+        """Racks rule out most moves. Finding those once for each rack is much faster than for each of its brokers."""
+        if (source, rack) not in self._for_rack:
+            rows = sliced(self._held[source])
+            self._for_rack[source, rack] = [row for row in rows if self._layout.may_enter(row[1], source, rack)]
+        return self._for_rack[source, rack]
 
 
 def even_out_replicas(layout: Layout) -> None:

@@ -67,6 +67,15 @@ class Layout:
                     racks += other.rack == seat.rack
         return machines, racks
 
+    def rack(self, node: NodeId) -> str | None:
+        return self._seats[node].rack
+
+    def may_enter(self, at: int, source: NodeId, rack: str | None) -> bool:
+        """False if `may_move` is false for every broker of this rack."""
+        others = [each for each in self.replicas[at] if each != source and each in self._seats]
+        machines, racks = self.crowding(source, others)
+        return machines > 0 or sum(self.rack(each) == rack for each in others) <= racks
+
     def may_move(self, at: int, source: NodeId, taker: NodeId) -> bool:
         """Whether the replica can move without bringing the replicas of its partition closer together."""
         replicas = self.replicas[at]
