@@ -23,7 +23,8 @@ RK = Path(sys.executable).with_name("rk")
 PATIENCE_S = 600
 TOPICS = {"clicks": 500, "metrics": 300, "orders": 100, "audit": 40, "images": 10}
 """With the 50 partitions of `__consumer_offsets`, these make 1,000."""
-RECORD_BYTES = 10_000
+RECORD_BYTES = 40_000
+"""Large enough that 5 % of a broker's bytes is more than the planner ignores."""
 
 
 @contextlib.asynccontextmanager
@@ -100,7 +101,7 @@ def unevenness(loads):
 
 
 async def fill(cluster):
-    """Partitions of 10 kB to 2 MB, beside empty ones. Returns the values of each partition."""
+    """Partitions of 40 kB to 8 MB, beside empty ones. Returns the values of each partition."""
     counts = {("images", at): 200 // (at + 1) for at in range(10)}
     counts |= {("audit", at): 1 + 60 // (at + 1) for at in range(40)}
     counts |= {("orders", at): 1 + at % 7 for at in range(100)}
@@ -108,7 +109,7 @@ async def fill(cluster):
         key: [f"{key} {number}".encode().ljust(RECORD_BYTES) for number in range(count)]
         for key, count in counts.items()
     }
-    async with Producer(cluster.bootstrap, acks="all") as producer:
+    async with Producer(cluster.bootstrap, acks="all", buffer_memory=1 << 27) as producer:
         sent = [producer.send(topic, each, partition=at) for (topic, at), values in written.items() for each in values]
         for each in sent:
             await each
@@ -156,11 +157,11 @@ async def test_a_fourth_node_gets_its_share_and_a_node_is_removed_across_a_failo
         # The command knows only the node that it removes. The low rate keeps the removal going until the failover.
         async with (
             cluster.load("clicks", 2) as load,
-            started("cluster remove 4 --throttle 100000 --timeout-ms 60000", cluster.place(4).address) as removal,
+            started("cluster remove 4 --throttle 200000 --timeout-ms 60000", cluster.place(4).address) as removal,
         ):
 
             async def is_midway():
-                return any(0 < each.replicas < 700 for each in (await admin.describe_upkeep()).removing)
+                return any(0 < each.replicas < 740 for each in (await admin.describe_upkeep()).removing)
 
             await eventually(is_midway, "broker 4 has lost some of its replicas", timeout_s=PATIENCE_S)
             controller = await cluster.controller()
