@@ -15,7 +15,7 @@ from raftkafka.metadata.balancing.layout import TOLERANCE, Layout
 from raftkafka.model.ids import NodeId
 from raftkafka.model.slices import pause, sliced, sliced_sort
 
-BYTES_IGNORED: Final = 1 << 20
+BYTES_IGNORED: Final = 64 << 10
 """A smaller difference between two brokers is not worth a move."""
 COPIED_PER_GAIN_MAX: Final = 10
 """An exchange must bring two brokers closer by a tenth of what it copies."""
