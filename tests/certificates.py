@@ -49,6 +49,7 @@ def certify(
     *,
     authority: bool = False,
     host: str = "localhost",
+    address: str = "127.0.0.1",
     days: int = 1,
     with_rsa: bool = False,
 ) -> Certified:
@@ -56,7 +57,7 @@ def certify(
     key = rsa.generate_private_key(65537, 2048) if with_rsa else ec.generate_private_key(ec.SECP256R1())
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
     now = datetime.datetime.now(datetime.UTC)
-    names = [x509.DNSName(host), x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]
+    names = [x509.DNSName(host), x509.IPAddress(ipaddress.ip_address(address))]
     builder = (
         x509.CertificateBuilder()
         .subject_name(subject)

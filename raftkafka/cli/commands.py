@@ -28,6 +28,7 @@ COMMANDS: Final = (
     "reassign",
     "cluster",
     "restore",
+    "pod",
     "capture",
     "bench",
     "demo",

@@ -90,6 +90,10 @@ EXAMPLES: Final[Mapping[str, Sequence[str]]] = {
     "rk restore follow": ("rk restore follow server.properties",),
     "rk restore join": ("rk restore join server-2.properties --cluster-id 6a4f0c1be0d14f5c9f3a6a0a5b1f7d2e",),
     "rk restore show": ("rk restore show server-1.properties server-2.properties server-3.properties",),
+    "rk pod start": ("rk pod start /etc/raftkafka/chart",),
+    "rk pod join": ("rk pod join /etc/raftkafka/chart",),
+    "rk pod leave": ("rk pod leave /etc/raftkafka/chart",),
+    "rk pod shrink": ("rk pod shrink /etc/raftkafka/chart --replicas 3",),
     "rk capture": (
         "rk capture --topic orders --last 1000 --group billing incident.rkcap",
         "rk capture --topic orders:3 --from 4700 --to 4800 --mask none incident.rkcap",

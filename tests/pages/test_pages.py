@@ -18,6 +18,7 @@ from tests.pages.terminal import Machine, Terminal
 from tests.runbooks.pages import _commands, not_printed
 
 ELSEWHERE: Final = {
+    "docs/kubernetes.md": "tests/chart/manual.py",
     "docs/systemd.md": "tests/systemd/story.py",
     "docs/testing.md": "tests/integration/test_testing_plugin.py",
     "docs/tutorial.md": "tests/pages/test_tutorial.py",

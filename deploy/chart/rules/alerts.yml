@@ -1,0 +1,167 @@
+# `critical`: reads or writes are failing, or will fail after one more fault. Respond immediately.
+# `warning`: the cluster is degraded or slow. Respond during working hours.
+# `runbook_url` is a path in this repository. Prefix it with the URL of your copy.
+
+groups:
+  - name: raftkafka-alerts
+    rules:
+      - alert: RaftKafkaNodeDown
+        expr: up{job="raftkafka"} == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+          description: "Prometheus could not read the metrics of {{ $labels.instance }} for a minute. The node is down, stuck or unreachable."
+          runbook_url: ops/runbooks/node-down.md
+
+      - alert: RaftKafkaNoQuorum
+        expr: max by (cluster) (raftkafka_raft_has_quorum) == 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "cluster {{ $labels.cluster }} has no controller"
+          description: "The voters cannot form a majority. Topics cannot change and failed leaders are not replaced. Writes with acks=all stop after the session timeout."
+          runbook_url: ops/runbooks/no-quorum.md
+
+      - alert: RaftKafkaVoterWithoutVote
+        expr: min by (cluster, voter) (raftkafka_raft_voter_has_vote) == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "voter {{ $labels.voter }} of cluster {{ $labels.cluster }} has no vote"
+          description: "Node {{ $labels.voter }} is not connected to the controller or has lost its Raft files. The cluster tolerates one failure fewer."
+          runbook_url: ops/runbooks/voter-without-vote.md
+
+      - alert: RaftKafkaPartitionsWithoutLeader
+        expr: max by (cluster) (raftkafka_cluster_partitions_without_leader) > 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} partitions of cluster {{ $labels.cluster }} have no leader"
+          description: "{{ $value }} partitions cannot be read or written. Every replica with all committed records is down or has lost its log."
+          runbook_url: ops/runbooks/partitions-without-leader.md
+
+      - alert: RaftKafkaUnderMinIsr
+        expr: sum by (cluster) (raftkafka_under_min_isr_partitions) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} partitions of cluster {{ $labels.cluster }} refuse acks=all"
+          description: "{{ $value }} partitions have fewer in-sync replicas than min.insync.replicas. Producers with acks=all get NOT_ENOUGH_REPLICAS."
+          runbook_url: ops/runbooks/under-min-isr.md
+
+      - alert: RaftKafkaUnderReplicated
+        expr: sum by (cluster) (raftkafka_under_replicated_partitions) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} partitions of cluster {{ $labels.cluster }} are missing replicas"
+          description: "{{ $value }} partitions have had out-of-sync replicas for five minutes. One more failure may stop writes."
+          runbook_url: ops/runbooks/under-replicated.md
+
+      - alert: RaftKafkaLogDirectoryOffline
+        expr: raftkafka_log_directory_online == 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "log directory {{ $labels.directory }} of {{ $labels.instance }} is offline"
+          description: "A write or a sync in {{ $labels.directory }} failed, or the directory is missing. Its replicas stay offline until the node restarts with a working disk."
+          runbook_url: ops/runbooks/log-directory-offline.md
+
+      - alert: RaftKafkaDiskFilling
+        expr: |
+          predict_linear(raftkafka_log_directory_free_bytes[1h], 4 * 3600) < 0
+            and raftkafka_log_directory_free_bytes / raftkafka_log_directory_capacity_bytes < 0.5
+          or raftkafka_log_directory_free_bytes / raftkafka_log_directory_capacity_bytes < 0.05
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "the disk of {{ $labels.directory }} on {{ $labels.instance }} is filling up"
+          description: "{{ $labels.directory }} has less than 5% free, or will be full within four hours at the current rate. A full disk accepts no records."
+          runbook_url: ops/runbooks/disk-filling.md
+
+      - alert: RaftKafkaConsumerLagGrowing
+        expr: |
+          raftkafka:group_topic_lag:records > 1000
+            and deriv(raftkafka:group_topic_lag:records[10m]) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "group {{ $labels.group }} is falling behind on {{ $labels.topic }}"
+          description: "Group {{ $labels.group }} is {{ $value }} records behind on topic {{ $labels.topic }}. The lag has grown for 15 minutes."
+          runbook_url: ops/runbooks/consumer-lag-growing.md
+
+      - alert: RaftKafkaHangingTransaction
+        expr: sum by (cluster) (raftkafka_partitions_with_hanging_transaction) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} partitions of cluster {{ $labels.cluster }} have a hanging transaction"
+          description: "{{ $value }} partitions have a transaction that has been open for longer than transaction.max.timeout.ms. Consumers with isolation.level=read_committed cannot read past it."
+          runbook_url: ops/runbooks/hanging-transaction.md
+
+      - alert: RaftKafkaElectionStorm
+        expr: max by (cluster) (increase(raftkafka_raft_leader_changes_total[10m])) > 3
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "the controller of cluster {{ $labels.cluster }} keeps changing"
+          description: "{{ $value | printf \"%.0f\" }} Raft leaders were elected within ten minutes. Each election delays metadata changes by up to a second."
+          runbook_url: ops/runbooks/election-storm.md
+
+      - alert: RaftKafkaEventLoopStalls
+        expr: raftkafka:event_loop_stalls:increase5m > 5
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} stalls"
+          description: "The event loop of {{ $labels.instance }} had {{ $value | printf \"%.0f\" }} stalls of over 250 ms in five minutes. Stalls delay clients and can trigger a controller election."
+          runbook_url: ops/runbooks/event-loop-stalls.md
+
+      - alert: RaftKafkaSlowSync
+        expr: |
+          raftkafka:log_sync_seconds:p99_5m > 0.25
+          or raftkafka:raft_sync_seconds:p99_5m > 0.25
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "the disk of {{ $labels.instance }} is slow at syncing"
+          description: "The p99 sync time of {{ $labels.instance }} is {{ $value | humanizeDuration }}. This delays metadata changes and writes with acks=all."
+          runbook_url: ops/runbooks/slow-sync.md
+
+      - alert: RaftKafkaClockSkew
+        expr: |
+          abs(
+            raftkafka:clock_offset:seconds
+              - on (cluster) group_left () quantile by (cluster) (0.5, raftkafka:clock_offset:seconds)
+          ) > 0.5
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "the clock of {{ $labels.instance }} is off"
+          description: "The clock of {{ $labels.instance }} differs by {{ $value | humanizeDuration }} from that of the other nodes. This affects retention and record timestamps."
+          runbook_url: ops/runbooks/clock-skew.md
+
+      - alert: RaftKafkaCertificateExpiring
+        expr: raftkafka_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "a certificate of {{ $labels.instance }} expires soon"
+          description: "The certificate of listener {{ $labels.listener }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}. After that, new connections from clients and nodes fail."
+          runbook_url: ops/runbooks/certificate-expiring.md

@@ -1,0 +1,47 @@
+# Expressions shared by dashboards and alerts.
+
+groups:
+  - name: raftkafka-recording
+    rules:
+      # A coordinator exports the lag if it has a replica of the partition. Otherwise, subtract the committed offset from
+      # the largest high watermark that any node reports. See docs/adr/0025-consumer-lag-as-metrics.md.
+      - record: raftkafka:group_lag:records
+        expr: |
+          max by (cluster, group, topic, partition) (raftkafka_group_lag_records)
+          or
+          clamp_min(
+            max by (cluster, topic, partition) (raftkafka_partition_high_watermark)
+              - on (cluster, topic, partition) group_right ()
+                max by (cluster, group, topic, partition) (raftkafka_group_committed_offset),
+            0
+          )
+      - record: raftkafka:group_topic_lag:records
+        expr: sum by (cluster, group, topic) (raftkafka:group_lag:records)
+
+      # The offset of each node's clock from Prometheus's clock, accurate to the duration of a scrape.
+      - record: raftkafka:clock_offset:seconds
+        expr: raftkafka_clock_seconds - timestamp(raftkafka_clock_seconds)
+
+      - record: raftkafka:log_sync_seconds:p99_5m
+        expr: histogram_quantile(0.99, sum by (cluster, instance, le) (rate(raftkafka_log_sync_seconds_bucket[5m])))
+      - record: raftkafka:raft_sync_seconds:p99_5m
+        expr: histogram_quantile(0.99, sum by (cluster, instance, le) (rate(raftkafka_raft_sync_seconds_bucket[5m])))
+      - record: raftkafka:raft_commit_seconds:p99_5m
+        expr: histogram_quantile(0.99, sum by (cluster, le) (rate(raftkafka_raft_commit_seconds_bucket[5m])))
+      - record: raftkafka:event_loop_delay_seconds:p99_5m
+        expr: histogram_quantile(0.99, sum by (cluster, instance, le) (rate(raftkafka_event_loop_delay_seconds_bucket[5m])))
+      - record: raftkafka:request_duration_seconds:p99_5m
+        expr: histogram_quantile(0.99, sum by (cluster, api, le) (rate(raftkafka_request_duration_seconds_bucket[5m])))
+
+      # Event loop stalls of more than 250 ms.
+      - record: raftkafka:event_loop_stalls:increase5m
+        expr: |
+          increase(raftkafka_event_loop_delay_seconds_count[5m])
+            - ignoring (le) increase(raftkafka_event_loop_delay_seconds_bucket{le="0.25"}[5m])
+
+      - record: raftkafka:topic_bytes_in:rate5m
+        expr: sum by (cluster, topic) (rate(raftkafka_partition_bytes_in_total[5m]))
+      - record: raftkafka:topic_records_in:rate5m
+        expr: sum by (cluster, topic) (rate(raftkafka_partition_records_in_total[5m]))
+      - record: raftkafka:topic_bytes_out:rate5m
+        expr: sum by (cluster, topic) (rate(raftkafka_partition_bytes_out_total[5m]))

@@ -1,0 +1,118 @@
+{{- $scheme := include "raftkafka.httpScheme" . -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  {{- include "raftkafka.metadata" (list . "") | nindent 2 }}
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ include "raftkafka.name" . }}-pods
+  # No pod is ready before a majority of the voters runs. Updates still replace one pod at a time.
+  podManagementPolicy: Parallel
+  updateStrategy:
+    type: RollingUpdate
+  selector:
+    matchLabels:
+      {{- include "raftkafka.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- merge (include "raftkafka.selector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
+      annotations:
+        checksum/config: {{ print (include "raftkafka.settings" .) (include "raftkafka.release" .) | sha256sum | quote }}
+        {{- with .Values.podAnnotations }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+    spec:
+      {{- include "raftkafka.pod" . | nindent 6 }}
+      serviceAccountName: {{ include "raftkafka.name" . }}
+      terminationGracePeriodSeconds: {{ int64 .Values.terminationGracePeriodSeconds }}
+      affinity:
+        {{- include "raftkafka.affinity" . | nindent 8 }}
+      {{- if .Values.topologySpreadConstraints }}
+      topologySpreadConstraints:
+        {{- toYaml .Values.topologySpreadConstraints | nindent 8 }}
+      {{- else if .Values.racks.enabled }}
+      topologySpreadConstraints:
+        - topologyKey: {{ .Values.racks.label | quote }}
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
+          labelSelector:
+            matchLabels:
+              {{- include "raftkafka.selector" . | nindent 14 }}
+      {{- end }}
+      containers:
+        - name: raftkafka
+          {{- include "raftkafka.container" . | nindent 10 }}
+          command: [rk, pod, start, /etc/raftkafka/chart]
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: NODE_NAME
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            {{- if .Values.external.enabled }}
+            - name: HOST_IP
+              valueFrom: {fieldRef: {fieldPath: status.hostIP}}
+            {{- end }}
+            {{- if .Values.racks.enabled }}
+            - name: POD_RACK
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['{{ .Values.racks.label }}']"}}
+            {{- end }}
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          ports:
+            - {name: kafka, containerPort: 9092}
+            - {name: raft, containerPort: 9093}
+            {{- if .Values.external.enabled }}
+            - {name: external, containerPort: 9094}
+            {{- end }}
+            - {name: http, containerPort: 9644}
+          startupProbe:
+            httpGet: {path: /health/live, port: http, scheme: {{ $scheme }}}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 900
+            terminationGracePeriodSeconds: 30
+          livenessProbe:
+            httpGet: {path: /health/live, port: http, scheme: {{ $scheme }}}
+            periodSeconds: 10
+            timeoutSeconds: 10
+            failureThreshold: 6
+            terminationGracePeriodSeconds: 30
+          readinessProbe:
+            httpGet: {path: /health/ready, port: http, scheme: {{ $scheme }}}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 3
+          lifecycle:
+            preStop:
+              exec:
+                command: [rk, pod, leave, /etc/raftkafka/chart]
+          resources:
+            {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/kafka/data}
+            {{- if .Values.users.existingSecret }}
+            - {name: users, mountPath: /etc/raftkafka/users, readOnly: true}
+            {{- end }}
+            {{- include "raftkafka.mounts" . | nindent 12 }}
+      volumes:
+        {{- with .Values.users.existingSecret }}
+        - name: users
+          secret: {secretName: {{ quote . }}, defaultMode: 288}
+        {{- end }}
+        {{- include "raftkafka.volumes" (list . false) | nindent 8 }}
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.persistence.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.persistence.size }}

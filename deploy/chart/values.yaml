@@ -1,0 +1,125 @@
+# docs/kubernetes.md explains these values.
+
+# The number of nodes. Changing it grows or shrinks the cluster.
+replicas: 3
+# The first pods elect the controller, up to this many: 1, 3, 5 or 7.
+voters: 3
+
+image:
+  # Build the image from deploy/Containerfile and push it to your registry.
+  repository: raftkafka
+  # Default: the chart's appVersion.
+  tag: ""
+  # Takes precedence over the tag.
+  digest: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# Settings of server.properties, such as `log.retention.hours: 72`. A change restarts the pods one by one.
+config: {}
+
+persistence:
+  size: 20Gi
+  # Default: the cluster's default class.
+  storageClass: ""
+
+# A node sizes its buffers by the memory limit. The rest of the limit serves as page cache.
+resources:
+  requests:
+    cpu: 500m
+    memory: 1Gi
+  limits:
+    memory: 2Gi
+
+clusterSecret:
+  # A Secret with at least 16 bytes, with which the nodes authenticate each other. Default: a generated one.
+  # Set it if the manifests come from `helm template`, as with Argo CD.
+  existingSecret: ""
+  key: cluster-secret
+
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt. It turns on TLS for all ports.
+  existingSecret: ""
+
+users:
+  # A Secret whose keys are user names and whose values are passwords. Clients must then log in.
+  existingSecret: ""
+  # If any are listed, all other users need ACLs.
+  superUsers: []
+
+racks:
+  # Spread pods and replicas over the values of a label of the Kubernetes nodes.
+  enabled: false
+  label: topology.kubernetes.io/zone
+  # Create a ClusterRole that lets the pods read nodes. Kubernetes 1.35 does not need it for zones and regions.
+  readNodes: true
+
+# Access from outside of Kubernetes, through one Service for each pod and one for bootstrapping.
+external:
+  enabled: false
+  # NodePort or LoadBalancer.
+  type: NodePort
+  # The name under which clients reach a pod; {id} stands for its ordinal. Default for NodePort: its machine's address.
+  host: ""
+  # NodePort: the bootstrap port. Pod N has this port + 1 + N.
+  nodePort: 30090
+  # LoadBalancer: the port of every Service.
+  port: 9094
+  sourceRanges: []
+  # For each Service. {id} stands for the ordinal, or for "bootstrap".
+  annotations: {}
+
+metrics:
+  # The label `cluster` of all series. Default: NAMESPACE/NAME.
+  cluster: ""
+  # With ACLs, Prometheus logs in as this user of users.existingSecret.
+  user: ""
+  serviceMonitor:
+    enabled: false
+    interval: 15s
+    labels: {}
+  prometheusRule:
+    enabled: false
+    labels: {}
+    # The URL of your copy of the repository, for the links to the runbooks.
+    runbookPrefix: ""
+
+podDisruptionBudget:
+  enabled: true
+
+# Whether pods must run on different machines: preferred, required or none. `affinity` replaces this.
+antiAffinity: preferred
+affinity: {}
+# Replaces the spread over racks.
+topologySpreadConstraints: []
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+
+# A restart takes seconds. After `kubectl scale`, a pod has this long to hand over its replicas.
+terminationGracePeriodSeconds: 1800
+
+podAnnotations: {}
+podLabels: {}
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# Set the three ids to null where the platform assigns them, as OpenShift does.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+
+clusterDomain: cluster.local
+# Default: RELEASE-raftkafka, or RELEASE if that contains "raftkafka".
+fullnameOverride: ""

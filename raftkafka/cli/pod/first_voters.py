@@ -1,0 +1,43 @@
+"""Chooses `controller.quorum.voters` for a pod with an empty volume.
+
+Layer 5. Empty nodes that list themselves as a majority form a new cluster. That is right at the installation, and wrong
+when one pod grows to three. A pod therefore takes the voters of the pods that already run. Invariant: in a release with
+several replicas, no pod lists only itself.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable
+from typing import Final
+
+from raftkafka.cli.output import say
+from raftkafka.cli.pod.peers import Peers
+from raftkafka.cli.pod.release import Release
+from raftkafka.model.api.cluster import DescribeQuorum, DescribeQuorumResponse
+
+FIRST_POD_WAIT_S: Final = 20.0
+"""Then the other pods of a new release form the cluster without pod 0."""
+_RETRY_S: Final = 0.5
+
+
+async def first_voters(release: Release, node_id: int, peers: Peers) -> list[int]:
+    founders = release.founders
+    others = [each for each in founders if each != node_id]
+    now = asyncio.get_running_loop().time
+    deadline, said = now() + FIRST_POD_WAIT_S, ""
+    while True:
+        answers = await peers.ask(others, DescribeQuorum(), DescribeQuorumResponse)
+        if known := _newest(answers.values(), node_id):
+            return known
+        if node_id == 0 or node_id not in founders or (now() > deadline and not release.was_alone):
+            return founders
+        if (reason := peers.reasons.get(0, "it knows no voters")) != said:
+            say(f"waiting for pod {release.name}-0: {reason}")
+            said = reason
+        await asyncio.sleep(_RETRY_S)
+
+
+def _newest(answers: Iterable[DescribeQuorumResponse], node_id: int) -> list[int]:
+    views = [(each.commit_index, sorted([int(voter.node_id) for voter in each.voters])) for each in answers]
+    return max([view for view in views if view[1] not in ([], [node_id])], default=(0, []))[1]

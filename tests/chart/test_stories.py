@@ -1,0 +1,24 @@
+"""The chart against a real API server and its controllers, with pods that run from the image."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import sys
+
+import pytest
+
+from tests.chart.charts import REPOSITORY
+from tests.chart.control_plane import TOOLS
+from tests.containers.image import missing
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]
+
+
+@pytest.mark.parametrize("story", ["validation", "lifecycle", "without-hooks", "secure", "manual"])
+def test_story(story):
+    if reason := missing() or next((f"{each} is not installed" for each in TOOLS if not shutil.which(each)), None):
+        pytest.skip(reason)
+    if subprocess.run(["unshare", "--net", "--pid", "--fork", "true"], check=False).returncode:
+        pytest.skip("no network namespaces can be made here")
+    assert subprocess.run([sys.executable, "-m", "tests.chart", story], cwd=REPOSITORY, check=False).returncode == 0
