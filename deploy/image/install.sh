@@ -31,7 +31,7 @@ for directory in /etc/kafka/docker /etc/confluent/docker; do
 done
 install $image/nothing /opt/bitnami/scripts/kafka/setup.sh
 for path in /opt/bitnami/scripts/kafka/run.sh /opt/bitnami/scripts/kafka/entrypoint.sh /run.sh /entrypoint.sh /__cacert_entrypoint.sh; do
-  ln -s $own/rk-container $path
+  install $image/launch $path
 done
 
 for path in /opt/kafka/config /opt/kafka/config/kraft /opt/bitnami/kafka/config /etc/kafka /etc/kafka/kraft; do

@@ -95,6 +95,14 @@ def test_a_security_variable_that_cannot_be_applied_ends_it_with_one_line(engine
     assert "KAFKA_AUTHORIZER_CLASS_NAME" in line
 
 
+def test_a_volume_of_another_user_ends_it_with_one_line(engine, tmp_path):
+    (tmp_path / "foreign").mkdir(mode=0o755)
+    node = engine.run(mounts={"/var/lib/kafka/data": tmp_path / "foreign"})
+    assert node.wait() != 0
+    assert "/var/lib/kafka/data" in node.log.splitlines()[-1]
+    assert "Permission denied" in node.log.splitlines()[-1]
+
+
 def test_a_missing_command_has_the_exit_code_of_a_shell(engine):
     assert engine.run(command=["no-such-command"]).wait() == 127
 

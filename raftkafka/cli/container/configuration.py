@@ -65,7 +65,9 @@ def read(environment: Mapping[str, str], path: str | None, overrides: Mapping[st
     if JAAS_FILE not in system_properties(variables) and (jaas := bitnami.jaas_file(surroundings)):
         variables["KAFKA_OPTS"] = f"{variables.get('KAFKA_OPTS', '')} -D{JAAS_FILE}={shlex.quote(jaas)}"
     of_file = _of_file(path, surroundings)
-    translation = translate(surroundings, listeners=defaults.protocols_of(of_file, with_controllers=True))
+    translation = translate(
+        surroundings, listeners=defaults.protocols_of(of_file, with_controllers=True), has_escapes=True
+    )
     extras, given = translation.extras, of_file
     for layer in (translation.settings, {key: Value(text=text, origin=OVERRIDE) for key, text in overrides.items()}):
         given = _overridden(given, layer)

@@ -6,6 +6,7 @@ It runs one node from the container's variables, or replaces itself with the com
 from __future__ import annotations
 
 import errno
+import gc
 import os
 import signal
 import sys
@@ -43,8 +44,12 @@ def main(arguments: list[str]) -> int:
     if overrides is None:
         complain(_USAGE)
         return _WRONG_USAGE
+    # The imports create almost no garbage, and collections would take a tenth of their time.
+    gc.disable()
     from raftkafka.cli.container.start import run_node
 
+    gc.freeze()
+    gc.enable()
     return run_node(arguments[1] if has_file else None, overrides)
 
 

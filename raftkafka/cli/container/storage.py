@@ -23,11 +23,11 @@ _CREDENTIAL: Final = re.compile(r"SCRAM-SHA-(?:256|512)=\[(.*)\]")
 
 def stored_users(environment: Mapping[str, str]) -> dict[str, str]:
     """The password of each user that `format` was given."""
-    try:
-        with open(os.path.join(environment.get("HOME", "/"), _USERS), encoding="utf-8") as file:
-            return dict(json.loads(line) for line in file)
-    except FileNotFoundError:
+    path = os.path.join(environment.get("HOME", "/"), _USERS)
+    if not os.path.exists(path):
         return {}
+    with open(path, encoding="utf-8") as file:
+        return dict(json.loads(line) for line in file)
 
 
 def main(arguments: list[str]) -> int:

@@ -3,7 +3,7 @@ services:
   kafka:
     image: raftkafka
     ports: ["9095:9095"]
-    command: /opt/bitnami/scripts/kafka/run.sh
+    command: bash /opt/bitnami/scripts/kafka/run.sh
     volumes:
       - ./files/node.pem:/opt/bitnami/kafka/config/certs/kafka.keystore.pem:ro
       - ./files/node.key:/opt/bitnami/kafka/config/certs/kafka.keystore.key:ro

@@ -11,6 +11,7 @@ from typing import Final
 
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings.parsers import split_list
+from raftkafka.model.settings.values import NetworkSettings
 from raftkafka.model.settings.variables.translation import NODE_IDS, PROTOCOLS, Value
 
 DATA_DIRECTORY: Final = "/var/lib/kafka/data"
@@ -45,7 +46,8 @@ def completed(
         _default(settings, "log.dirs", next(found, DATA_DIRECTORY))
     _default(settings, "http.listener", "none")
     _default(settings, "allow.insecure.listeners", "true")
-    _check_cluster(settings)
+    _accept_as_kafka_does(settings)
+    _check_cluster(settings, secret=extras.get("cluster.secret") or settings.get("cluster.secret.file"))
     return settings
 
 
@@ -105,16 +107,31 @@ def _taken(settings: dict[str, Value], key: str, default: str) -> str:
     return settings.pop(key).text if key in settings else default
 
 
-def _check_cluster(settings: Mapping[str, Value]) -> None:
+def _accept_as_kafka_does(settings: dict[str, Value]) -> None:
+    """Kafka takes any text as a cluster id, and any `message.max.bytes`."""
+    if cluster_id := settings.get("initial.cluster.id"):
+        text = re.sub(r"[^A-Za-z0-9_-]", "_", cluster_id.text.strip("\"'="))[:64]
+        settings["initial.cluster.id"] = Value(text=text, origin=cluster_id.origin)
+    if (message_bytes := _number(settings, "message.max.bytes")) > NetworkSettings().request_max_bytes:
+        _default(settings, "socket.request.max.bytes", str(message_bytes))
+
+
+def _number(settings: Mapping[str, Value], key: str) -> int:
+    """0 if the setting is missing or malformed."""
+    text = text_of(settings, key)
+    return int(text) if re.fullmatch(r"[0-9]{1,10}", text) else 0
+
+
+def _check_cluster(settings: Mapping[str, Value], *, secret: Value | None) -> None:
     if text_of(settings, "process.roles") == "controller" and not protocols_of(settings, with_controllers=False):
         raise ConfigurationError(
             f"{settings['process.roles'].origin}: there are no dedicated controllers; remove this container, and make "
             "the brokers the voters, with the roles broker,controller and a controller listener"
         )
     if "zookeeper.connect" in settings and VOTERS not in settings:
-        for key in ("default.replication.factor", "offsets.topic.replication.factor"):
-            if text_of(settings, key).isdecimal() and int(settings[key].text) > 1:
-                raise ConfigurationError(
-                    f"{settings[key].origin} needs several nodes, and nodes do not find each other through ZooKeeper; "
-                    "list them in KAFKA_CONTROLLER_QUORUM_VOTERS, such as 1@kafka-1:9093,2@kafka-2:9093,3@kafka-3:9093"
-                )
+        factors = ("default.replication.factor", "offsets.topic.replication.factor")
+        if hint := next((settings[key] for key in factors if _number(settings, key) > 1), secret):
+            raise ConfigurationError(
+                f"{hint.origin} is for several nodes, and nodes do not find each other through ZooKeeper; "
+                "list them in KAFKA_CONTROLLER_QUORUM_VOTERS, such as 1@kafka-1:9093,2@kafka-2:9093,3@kafka-3:9093"
+            )

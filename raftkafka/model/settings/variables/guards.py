@@ -15,14 +15,15 @@ from raftkafka.model.settings.kafka_keys import UNENFORCED
 from raftkafka.model.settings.key_forms import is_about_security
 from raftkafka.model.settings.recognition import similar
 from raftkafka.model.settings.variables.defaults import protocols_of
-from raftkafka.model.settings.variables.translation import Value
+from raftkafka.model.settings.variables.translation import PROTOCOLS, Value
 
 _PROTECTIONS: Final = re.compile(r"(tls|ldap|kerberos|acls?|jaas|confluent\.(authorizer|metadata\.server))\.")
 _HARMLESS: Final = re.compile(
-    r"security\.protocol$|(confluent|jmx|log4j|tools|heap|jvm|gc|rest|client|enable|metric)\.|opts$"
+    r"(confluent|jmx|log4j|tools|heap|jvm|gc|rest|metric)\.|(opts|enable\.kraft|client\.listener\.name)$"
 )
 """Variables for the JVM, for Confluent's additions and for the tools of an image."""
 _TLS_RESTRICTIONS: Final = ("jdk.tls.", "jdk.certpath.", "com.sun.net.ssl.", "java.security.properties")
+_SECURED: Final = re.compile(r"(?i)SSL|SASL")
 _LIKENESS: Final = 0.85
 
 
@@ -35,7 +36,8 @@ def check(settings: Mapping[str, Value], unused: Mapping[str, Value], environmen
     """Raises ConfigurationError."""
     for key, value in unused.items():
         meant = None if is_harmless(key) else similar(key, cutoff=_LIKENESS)
-        if meant is not None and is_about_security(meant):
+        is_about_protocols = meant == PROTOCOLS and _SECURED.search(value.text)
+        if is_about_protocols or (meant is not None and is_about_security(meant) and not is_about_security(key)):
             raise ConfigurationError(f"{value.origin}: unknown key '{key}'; did you mean '{meant}'?")
         if _PROTECTIONS.match(key):
             raise ConfigurationError(f"{value.origin}: this security variable is not supported; correct or remove it")

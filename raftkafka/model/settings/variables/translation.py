@@ -12,6 +12,7 @@ from typing import Final
 
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.frozen import frozen
+from raftkafka.model.settings import properties
 from raftkafka.model.settings.key_forms import PREFIX, is_about_security
 from raftkafka.model.settings.recognition import is_known
 from raftkafka.model.settings.surroundings import Surroundings
@@ -28,6 +29,8 @@ _EXTRAS: Final = re.compile(
     r"|(client|broker|inter\.broker|controller)\.(user|password)s?|tls\.(type|truststore\.file|(.+\.)?client\.auth)"
 )
 """Keys that only the start script of an image reads."""
+_NO_SETTING: Final = re.compile(r"security\.protocol|listener\.name\.[^.]+")
+"""These look like security settings. One is for the tools of an image, and the other only names a listener."""
 _SERVICE_LINK: Final = re.compile(r"\w+_(SERVICE_HOST|SERVICE_PORT\w*|PORT_\d+_(TCP|UDP|SCTP)\w*)=.*|\w+_PORT=\w+://.*")
 """Kubernetes sets such variables for each service, and a service is often named `kafka`."""
 
@@ -56,8 +59,11 @@ class Translation:
     unused: Mapping[str, Value]
 
 
-def translate(surroundings: Surroundings, *, listeners: Iterable[str] = ()) -> Translation:
-    """`listeners` are the names of listeners that the variables may not list. Raises ConfigurationError."""
+def translate(surroundings: Surroundings, *, listeners: Iterable[str] = (), has_escapes: bool = False) -> Translation:
+    """`listeners` are the names of listeners that the variables may not list. Raises ConfigurationError.
+
+    Kafka's images write the values to a properties file. With `has_escapes`, a backslash means what it would mean there.
+    """
     given = dict(_by_key(surroundings.environment))
     listed = ",".join(given[key].text for key in ("listeners", "advertised.listeners", PROTOCOLS) if key in given)
     names = sorted({*listeners, *re.findall(r"(?:^|,)\s*([\w.-]+)\s*:", listed)}, key=len, reverse=True)
@@ -77,8 +83,8 @@ def translate(surroundings: Surroundings, *, listeners: Iterable[str] = ()) -> T
             derived["initial.cluster.id"] = value
         elif _EXTRAS.fullmatch(key):
             extras[key] = value
-        elif is_known(key) or (is_about_security(key) and key != "security.protocol"):
-            settings[key] = value
+        elif is_known(key) or (is_about_security(key) and not _NO_SETTING.fullmatch(key)):
+            settings[key] = _unescaped(value) if has_escapes and value is found else value
         else:
             unused[key] = value
     return Translation(settings=settings | derived, extras=extras, unused=unused)
@@ -123,6 +129,14 @@ def _by_key(environment: Mapping[str, str]) -> Iterator[tuple[str, Value]]:
         is_set = text or (is_about_security(key) and key not in _STORE_NAMES | _PASSWORD_FILES)
         if key and is_set and not _SERVICE_LINK.fullmatch(f"{name}={text}"):
             yield key, Value(text=text, origin=name)
+
+
+def _unescaped(value: Value) -> Value:
+    """Unlike in a file, a line break without a backslash stays in the value."""
+    if "\\" not in value.text:
+        return value
+    lines = re.sub(r"\\.|\r?\n", lambda found: found[0] if found[0][0] == "\\" else r"\n", value.text, flags=re.DOTALL)
+    return Value(text=properties.parse(f"key={lines}", source=value.origin)[0].value, origin=value.origin)
 
 
 def _is_read(key: str) -> bool:
