@@ -40,7 +40,12 @@ def forget(draft: Draft, node_id: NodeId) -> ErrorCode:
 
 
 def forget_retired(draft: Draft) -> None:
-    """Remove the registrations that stand for unregistered brokers, if the feature level allows it."""
+    """Remove the registrations that stand for unregistered brokers, if the feature level allows it.
+
+    A controller of an earlier release may have given such a broker replicas. It is then listed again, as a broker that is
+    down, because nothing could move the replicas of a hidden one.
+    """
     if draft.feature_level >= UPKEEP:
         for broker in [each for each in draft.brokers.values() if each.retired]:
-            forget(draft, broker.node_id)
+            if forget(draft, broker.node_id) is not ErrorCode.NONE:
+                draft.set_broker(replace(broker, incarnation_id=bytes(len(broker.incarnation_id))))

@@ -99,7 +99,7 @@ class Survey:
     replaceable: int = 0
     """Partitions whose replica on a leaving broker can start to move now."""
     obstacle: str | None = None
-    """One reason why a replica cannot leave, or a move cannot finish."""
+    """One thing that a replica needs to leave, or a move to finish. It completes the words "waiting for"."""
 
 
 def survey(image: Image, aim: Aim, sizes: Sizes) -> Survey:
@@ -123,14 +123,14 @@ def survey(image: Image, aim: Aim, sizes: Sizes) -> Survey:
                     found.delayed += 1
             obstacle = None
             if partition.leader == NO_NODE:
-                obstacle = "has no leader to copy from"
+                obstacle = "a leader of {} to copy from"
             elif aim.leaving.isdisjoint(target):
                 missing = [each for each in target if each not in active]
-                obstacle = f"needs broker {missing[0]}, which is down" if missing else None
+                obstacle = f"broker {missing[0]}, which is down, to finish the move of {{}}" if missing else None
             elif aim.takers <= set(target):
-                obstacle = "needs another running broker"
+                obstacle = "another running broker to take a replica of {}"
             else:
                 found.replaceable += 1
             if obstacle is not None and found.obstacle is None:
-                found.obstacle = f"{topic.name}-{partition.index} {obstacle}"
+                found.obstacle = obstacle.format(f"{topic.name}-{partition.index}")
     return found

@@ -178,7 +178,7 @@ def assemble(
         is_voter=lambda: any(each.node_id == settings.node_id for each in raft.consensus.voters()),
     )
     raft.consensus.on_leader_change(lambda leader, term: registration.report_soon())
-    groups = build_groups(given, channel=raft.channel, has_lease=registration.has_lease)
+    groups = build_groups(given, raft=raft, has_lease=registration.has_lease)
     producer_ids = ProducerIds(
         node_id=settings.node_id,
         broker_epoch=lambda: registration.broker_epoch,

@@ -83,6 +83,25 @@ def test_a_controller_that_removes_itself_stays_out_until_it_is_restarted() -> N
     run(world, scenario)
 
 
+@pytest.mark.parametrize("is_removed", [False, True])
+def test_groups_and_transactions_can_begin_after_one_of_three_voters_has_left(is_removed: bool) -> None:
+    world = World(seed=6)
+
+    async def scenario(admin: Admin) -> None:
+        await (admin.remove_brokers if is_removed else admin.drain_brokers)([3])
+        await shown(world, lambda image: 3 not in image.brokers if is_removed else image.upkeep.draining)
+        world.kill(3)
+        assert not await admin.list_consumer_group_offsets("g")
+        async with Producer(
+            world.bootstrap, transactional_id="t", random=Random(2), clock=world.client_clock, busy_poll_us=0
+        ) as producer:
+            await producer.init_transactions()
+            await shown(world, lambda image: len(image.topics) == 2)
+        assert {len(each.replicas) for _, each in world.newest_image.partitions()} == {2}
+
+    run(world, scenario)
+
+
 def test_a_voter_that_was_unregistered_during_a_pause_registers_again() -> None:
     world = World(seed=3)
 

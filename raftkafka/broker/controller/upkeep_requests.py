@@ -67,7 +67,7 @@ class UpkeepRequests:
             raise ApiError(
                 ErrorCode.UNSUPPORTED_VERSION,
                 f"This needs feature level {UPKEEP}, and the cluster has {image.feature_level}. "
-                "Run `rk cluster upgrade` first.",
+                f"Upgrade all nodes, then run `rk cluster upgrade {UPKEEP}`.",
             )
         wanted = replace(image, upkeep=await in_slices(goals_at, image))
         answer = AlterUpkeepResponse()
@@ -105,7 +105,8 @@ class UpkeepRequests:
         def listed(nodes: Iterable[NodeId]) -> tuple[LeavingBroker, ...]:
             return tuple([LeavingBroker(node_id=each, replicas=found.held[each]) for each in sorted(nodes)])
 
-        down = f"broker {min(aim.down)} is down" if goals.balancing and aim.down else None
+        down = f"broker {min(aim.down)}, which is down" if goals.balancing and aim.down else None
+        failed = mover.failure and f"another attempt: {mover.failure}"
         return DescribeUpkeepResponse(
             automatic=self._settings.auto_balance_enable and image.feature_level >= UPKEEP,
             balancing=goals.balancing,
@@ -116,7 +117,7 @@ class UpkeepRequests:
             queued=max(len(queued), found.replaceable),
             bytes_left=found.copying_bytes + _bytes_of(queued, sizes),
             throttled_rate=goals.throttled_rate,
-            waiting_for=mover.failure or down or found.obstacle,
+            waiting_for=failed or down or found.obstacle,
             machines=tuple([BrokerMachine(node_id=at, machine=each.machine) for at, each in image.members().items()]),
         )
 

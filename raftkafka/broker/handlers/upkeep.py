@@ -18,7 +18,7 @@ from raftkafka.model.api.upkeep import (
     UnregisterBrokerResponse,
 )
 from raftkafka.model.context import RequestContext
-from raftkafka.model.errors import ErrorCode
+from raftkafka.model.errors import ApiError, ErrorCode
 
 APPLY_WAIT_S: Final = 2.0
 FORWARD_PURPOSE: Final = "forward-upkeep"
@@ -51,9 +51,16 @@ class UpkeepHandler:
             request,
             kind,
             timeout_ms=int(FORWARD_TIMEOUT_MAX_S * 1000),
-            refused=lambda error: kind(error_code=error.code, error_message=error.message),
+            refused=lambda error: kind(error_code=error.code, error_message=_explained(error)),
             purpose=FORWARD_PURPOSE,
         )
+
+
+def _explained(error: ApiError) -> str:
+    """A controller of an earlier release names only the number of the API that it lacks."""
+    if error.code is ErrorCode.UNSUPPORTED_VERSION and error.message.startswith("version "):
+        return "The controller runs a release that cannot balance, drain or remove brokers. Upgrade it first."
+    return error.message
 
 
 def routes(services: Services) -> Routes:

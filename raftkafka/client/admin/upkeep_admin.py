@@ -23,6 +23,7 @@ _Response = TypeVar("_Response")
 _Answer = TypeVar("_Answer", "AlterUpkeepResponse", "DescribeUpkeepResponse", "UnregisterBrokerResponse")
 
 _CONTROLLER_UNREACHED: Final = (ErrorCode.NOT_CONTROLLER, ErrorCode.REQUEST_TIMED_OUT)
+_TOO_OLD: Final = "This broker runs a release that cannot balance, drain or remove brokers. Upgrade it first."
 
 
 class UpkeepAdministration(ABC):
@@ -132,7 +133,12 @@ class UpkeepAdministration(ABC):
     async def _ask_controller(self, request: Request, kind: type[_Answer]) -> _Answer:
         # The bootstrap server may be the broker that leaves, so keep the list of the other brokers current.
         self._router.request_update()
-        response = await self._read(request, kind, _retried)
+        try:
+            response = await self._read(request, kind, _retried)
+        except ApiError as error:
+            if error.code is not ErrorCode.UNSUPPORTED_VERSION:
+                raise
+            raise ApiError(error.code, _TOO_OLD) from error
         if response.error_code is not ErrorCode.NONE:
             raise ApiError(response.error_code, response.error_message or "")
         return response

@@ -27,8 +27,10 @@ def brokers_for(image: Image, replication_factor: int) -> list[Broker]:
     """
     brokers = available_brokers(image)
     if replication_factor > len(brokers):
+        leaving = ", ".join(map(str, sorted(image.upkeep.leaving)))
         raise ApiError(
             ErrorCode.INVALID_REPLICATION_FACTOR,
-            f"Replication factor: {replication_factor} larger than available brokers: {len(brokers)}.",
+            f"Replication factor: {replication_factor} larger than available brokers: {len(brokers)}."
+            + (f" Brokers that are drained or being removed do not count: {leaving}." if leaving else ""),
         )
     return brokers

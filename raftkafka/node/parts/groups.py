@@ -8,16 +8,16 @@ from uuid import UUID
 from raftkafka.broker.coordinators.internal_topic import InternalTopic
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.groups.offsets_topic import offsets_topic
-from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.node.parts.given import Given
+from raftkafka.node.parts.raft import Raft, voters_left
 
 
-def build_groups(given: Given, *, channel: ControllerChannel, has_lease: Callable[[], bool]) -> GroupCoordinator:
+def build_groups(given: Given, *, raft: Raft, has_lease: Callable[[], bool]) -> GroupCoordinator:
     settings = given.settings.groups
     topic = InternalTopic(
         store=given.store,
-        channel=channel,
-        topic=offsets_topic(settings, replication_factor=settings.replication_factor(len(given.settings.voters))),
+        channel=raft.channel,
+        topic=lambda: offsets_topic(settings, replication_factor=settings.replication_factor(voters_left(given, raft))),
         timeout_s=given.timeout_s,
     )
     return GroupCoordinator(

@@ -28,6 +28,16 @@ class Raft:
     channel: ControllerChannel
 
 
+def voters_left(given: Given, raft: Raft) -> int:
+    """The number of voters in the settings, capped at the number of nodes that are not drained or removed.
+
+    Without the cap, an internal topic that is first needed after a drain or a removal could not be created.
+    """
+    image = given.store.image
+    nodes = image.members().keys() | {each.node_id for each in raft.consensus.voters()}
+    return min(len(given.settings.voters), len(nodes - image.upkeep.leaving))
+
+
 def build_raft(
     given: Given, *, directory: str, cluster_id: Callable[[], str], tracing: Tracing | None, security: Security
 ) -> Raft:

@@ -15,7 +15,7 @@ from raftkafka.model.ids import ProducerId
 from raftkafka.model.settings.values import TransactionSettings
 from raftkafka.model.topics import TRANSACTIONS_TOPIC
 from raftkafka.node.parts.given import Given
-from raftkafka.node.parts.raft import Raft
+from raftkafka.node.parts.raft import Raft, voters_left
 
 
 def build_transactions(
@@ -36,7 +36,7 @@ def build_transactions(
         topic=InternalTopic(
             store=store,
             channel=raft.channel,
-            topic=_topic(settings, voters=len(given.settings.voters)),
+            topic=lambda: _topic(settings, voters=voters_left(given, raft)),
             timeout_s=given.timeout_s,
         ),
         settings=settings,

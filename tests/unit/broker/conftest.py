@@ -306,7 +306,7 @@ class World:
             topic=InternalTopic(
                 store=self.store,
                 channel=self.channel,
-                topic=offsets_topic(
+                topic=lambda: offsets_topic(
                     settings.groups, replication_factor=settings.groups.replication_factor(len(settings.voters))
                 ),
                 timeout_s=2.0,
@@ -351,7 +351,7 @@ class World:
         writer = MarkerWriter(replicas=self.replicas, clock=clock, on_marked=self.groups.transaction_ended)
         topic = NewTopic(name=TRANSACTIONS_TOPIC, num_partitions=1, replication_factor=1)
         return TransactionCoordinator(
-            topic=InternalTopic(store=self.store, channel=self.channel, topic=topic, timeout_s=2.0),
+            topic=InternalTopic(store=self.store, channel=self.channel, topic=lambda: topic, timeout_s=2.0),
             settings=self.settings.transactions,
             clock=clock,
             has_lease=lambda: self.lease,

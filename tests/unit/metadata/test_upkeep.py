@@ -7,6 +7,7 @@ import pytest
 from raftkafka.metadata import command_codec, moves, snapshot
 from raftkafka.metadata.commands import AlterBrokerConfigs, ForgetBroker, NameMachine, SetFeatureLevel, SetUpkeep
 from raftkafka.metadata.decide import upkeep
+from raftkafka.metadata.decide.available_brokers import brokers_for
 from raftkafka.metadata.upkeep import NO_UPKEEP, ReturningVoter, Upkeep
 from raftkafka.model.api.upkeep import AlterUpkeep, UpkeepAction
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -83,9 +84,13 @@ def test_no_move_begins_for_a_partition_that_has_changed_or_has_no_leader(four):
     throttle, move = upkeep.decide_moves(four.image, planned, throttled_rate=7).commands
     assert len(planned) == 3
     assert (throttle.upkeep.throttled_rate, move.topic_id, move.partition) == (7, four.image.topic_ids["t"], 0)
-    assert (
-        moves.survey(four.image, moves.Aim.of(four.image, set()), {}).obstacle == "alone-0 has no leader to copy from"
-    )
+    assert moves.survey(four.image, moves.Aim.of(four.image, set()), {}).obstacle == "a leader of alone-0 to copy from"
+
+
+def test_a_topic_that_is_refused_because_of_a_drain_says_so(four):
+    ask(four, DRAIN, 4)
+    with pytest.raises(ApiError, match=r"available brokers: 3\. Brokers that are drained .* do not count: 4\."):
+        brokers_for(four.image, 4)
 
 
 def test_a_broker_is_forgotten_with_its_configs_and_goals_but_never_with_a_replica(four, check_image):
@@ -103,6 +108,16 @@ def test_a_broker_is_forgotten_with_its_configs_and_goals_but_never_with_a_repli
 def test_a_broker_that_is_needed_is_not_unregistered(four, node_id, words):
     with pytest.raises(ApiError, match=words):
         upkeep.decide_unregister(four.image, node_id, voters={4})
+
+
+def test_a_retired_broker_that_an_earlier_release_gave_replicas_can_be_removed_after_the_upgrade(cluster):
+    cluster.start(4)
+    cluster.fence(4)
+    cluster.apply(*upkeep.decide_unregister(cluster.image, 4, voters={1}).commands)
+    cluster.create("t", (1, 2, 4))
+    cluster.apply(SetFeatureLevel(level=5, replaces=1))
+    ask(cluster, REMOVE, 4)
+    assert [each.after for each in moves.plan(cluster.image, moves.Aim.of(cluster.image, set()), {})] == [(1, 2, 3)]
 
 
 def test_goals_and_machines_survive_the_log_and_a_snapshot(four):
