@@ -89,6 +89,15 @@ def lifecycle(it: Installation) -> None:
     it.wait_for_members(3, 3)
     assert it.uids() == before
     it.done("3 to 2 nodes refused")
+
+    it.kubectl("scale", "statefulset", RELEASE, "--replicas=1")
+    until(lambda: len(it.pods()) == 1, "the end of two pods")
+    assert sorted(it.kubelet.faults) == [f"the preStop hook of {RELEASE}-{each} has failed" for each in (1, 2)]
+    it.kubelet.faults.clear()
+    it.kubectl("scale", "statefulset", RELEASE, "--replicas=3")
+    it.wait(3)
+    it.wait_for_members(3, 3)
+    it.done("3 to 1 nodes forced by kubectl scale, and undone")
     it.finish()
 
 
@@ -133,6 +142,20 @@ def without_hooks(it: Installation) -> None:
         it.wait(replicas)
         it.wait_for_members(replicas, replicas)
         it.done(step)
+    it.finish()
+
+
+def voters(it: Installation) -> None:
+    """Observers become voters and observers again, with the generated cluster secret."""
+    for verb, count in (("install", 1), ("upgrade", 3), ("upgrade", 1)):
+        before = it.uids()
+        it.helm(verb, {"voters": count})
+        it.wait(3, without=before)
+        it.wait_for_members(3, count)
+        it.done(f"{count} of 3 nodes vote")
+    manifest = the("Secret", rendered({}, "--namespace", it.namespace))
+    with pytest.raises(AssertionError, match="immutable"):
+        it.kubectl("apply", "--filename=-", text=json.dumps(manifest))
     it.finish()
 
 
@@ -225,5 +248,5 @@ def _scrape(it: Installation) -> str:
 
 
 STORIES: Final[dict[str, Callable[[Installation], None]]] = {
-    each.__name__.replace("_", "-"): each for each in (validation, lifecycle, without_hooks, secure, manual)
+    each.__name__.replace("_", "-"): each for each in (validation, lifecycle, without_hooks, voters, secure, manual)
 }
