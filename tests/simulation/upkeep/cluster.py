@@ -64,6 +64,8 @@ class Cluster(World):
         """The nodes that the operator has asked to remove or unregister."""
         self.unregistered: set[tuple[int, int]] = set()
         """The id and life of each process whose registration was removed."""
+        self.removed: set[int] = set()
+        """The nodes whose removal the controller has finished."""
         self.wishes: set[tuple[ClientPartition, tuple[int, ...] | None]] = set()
         """The reassignments that the operator has asked for; None cancels one."""
         self.overruled_at = 0.0

@@ -47,6 +47,7 @@ class Observer:
             def set_state(core: RaftCore, state: int) -> None:
                 original(core, state)
                 if core.is_leader:
+                    self._note_majorities()  # the majority may be gone again before the next look
                     self.history.elected.append(Elected(self.cluster.loop.now, core.own_id(), core.term))
 
             return set_state
@@ -92,16 +93,19 @@ class Observer:
             yield
 
     async def watch_majorities(self) -> None:
-        """Note when each node can reach a majority. A node that does not run cannot notice that it has lost one."""
-        cluster = self.cluster
         while True:
-            running = {node.node_id for node in cluster.nodes.values() if node.is_up and not node.is_paused}
-            able = [(cluster.can_vote(voters) & running, len(voters)) for _, voters in cluster.voter_sets]
-            for node in cluster.nodes.values():
-                heard = {each for each in running if (cluster.nodes[each].host, node.host) not in cluster.network.cut}
-                if node.node_id not in running or any(2 * len(heard & votes) > count for votes, count in able):
-                    self._had_majority_at[node.node_id] = cluster.loop.now
-            await asyncio.sleep(cluster.look_interval_s)
+            self._note_majorities()
+            await asyncio.sleep(self.cluster.look_interval_s)
+
+    def _note_majorities(self) -> None:
+        """Note which nodes can reach a majority. A node that does not run cannot notice that it has lost one."""
+        cluster = self.cluster
+        running = {node.node_id for node in cluster.nodes.values() if node.is_up and not node.is_paused}
+        able = [(cluster.can_vote(voters) & running, len(voters)) for _, voters in cluster.voter_sets]
+        for node in cluster.nodes.values():
+            heard = {each for each in running if (cluster.nodes[each].host, node.host) not in cluster.network.cut}
+            if node.node_id not in running or any(2 * len(heard & votes) > count for votes, count in able):
+                self._had_majority_at[node.node_id] = cluster.loop.now
 
     def _count(self, action: str, detail: object) -> None:
         self.history.actions[action] += 1
@@ -113,6 +117,7 @@ class Observer:
     def _proposed(self, node_id: int, what: str) -> None:
         now, node = self.cluster.loop.now, self.cluster.nodes[node_id].node
         assert node is not None
+        self._note_majorities()
         cut_off_s = now - self._had_majority_at.get(node_id, now)
         self.history.proposed.append(Proposed(now, node_id, what, cut_off_s, node.parts.consensus.slack_s()))
 
@@ -209,6 +214,8 @@ class Observer:
             cluster.joined_at[node_id] = now
         for node_id in before.brokers.keys() - after.brokers.keys():
             cluster.unregistered.add((node_id, cluster.nodes[node_id].life))
+            if node_id in before.upkeep.removing:
+                cluster.removed.add(node_id)
             self._count("broker removed" if node_id in before.upkeep.removing else "broker unregistered", node_id)
 
     def _compare_goals(self, before: Image, after: Image) -> None:

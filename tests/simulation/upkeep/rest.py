@@ -60,7 +60,9 @@ def work_left(cluster: Cluster) -> Iterator[str]:
         if node.node_id in image.brokers and node.node and node.node._parts and not node.node.ready()[0]:
             yield f"{node.host} is not ready: {node.node.ready()[1]}"
     for node_id in cluster.voter_sets[0][1].keys() - image.brokers.keys():
-        yield f"node{node_id} is a voter and no broker"
+        # As in Kafka, unregistering a stopped voter leaves its vote. A removal must take it.
+        if node_id in cluster.removed or node_id not in cluster.away:
+            yield f"node{node_id} is a voter and no broker"
     yield from _machines_shared(cluster)
     yield from _shares_missing(cluster)
 
