@@ -181,7 +181,7 @@ _BROKERS: Final = Row(
                 "{{instance}}": 'raftkafka_leader_partitions{cluster="$cluster"}',
             },
             description="If leaders stay uneven, run `rk cluster elect-leaders`. If that does not help, use `rk "
-            "reassign generate`.",
+            "cluster balance`.",
             runbook="under-replicated",
         ),
         Panel(

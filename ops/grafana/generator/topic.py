@@ -143,7 +143,7 @@ _KEPT: Final = Row(
             queries={
                 "{{instance}}": 'sum by (instance) (raftkafka_partition_size_bytes{cluster="$cluster", topic="$topic"})',
             },
-            description="If the sizes are uneven, spread the replicas with `rk reassign generate --topic`.",
+            description="If the sizes are uneven, spread the replicas with `rk cluster balance`.",
             runbook="disk-filling",
             stacked=True,
         ),

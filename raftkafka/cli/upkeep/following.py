@@ -28,7 +28,7 @@ _PASSING: Final = (ErrorCode.NOT_CONTROLLER, ErrorCode.REQUEST_TIMED_OUT, ErrorC
 async def follow(admin: Admin, goal: Goal) -> State:
     """Return DONE or ABANDONED. Raises ApiError for an error that waiting does not mend, such as a withdrawn right."""
     now, live = asyncio.get_running_loop().time, LiveLine()
-    obstacle, printed, printed_s = None, "", now() - LINE_EVERY_S
+    obstacle, printed, printed_s = None, "", now()
     try:
         while True:
             try:
@@ -44,7 +44,9 @@ async def follow(admin: Admin, goal: Goal) -> State:
                 found = upkeep.waiting_for and f"waiting for {printable(upkeep.waiting_for)}"
                 text = progress_text(upkeep)
                 live.show(text)
-                if not live.visible and text != printed and now() - printed_s >= LINE_EVERY_S:
+                # The controller knows the sizes only once it has begun to move.
+                is_due = now() - printed_s >= LINE_EVERY_S or (upkeep.moving and not printed)
+                if not live.visible and text != printed and is_due:
                     live.say(text)
                     printed, printed_s = text, now()
             if found and found != obstacle:

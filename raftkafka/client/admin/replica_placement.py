@@ -5,14 +5,15 @@ The controller's planner does the work. Here it sees only the given partitions, 
 
 from __future__ import annotations
 
+import asyncio
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from types import MappingProxyType
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.cluster import DescribedBroker, TopicMetadata
-from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
+from raftkafka.model.errors import ApiError, RaftKafkaError
 from raftkafka.model.ids import NodeId
 from raftkafka.model.slices import sliced
 
@@ -21,19 +22,20 @@ if TYPE_CHECKING:
 
 Replicas = Sequence[int]
 
+_MACHINES_WAIT_S: Final = 5.0
+
 
 class SpreadError(RaftKafkaError):
     """The partitions cannot be placed on these brokers; the message says why."""
 
 
 async def machines_of(admin: Admin) -> dict[int, str]:
-    """The machine of each broker. Empty if the cluster is of an earlier release, or the caller may not describe it."""
+    """The machine of each broker. Empty if the controller is of an earlier release, refuses or does not respond."""
     try:
-        return {each.node_id: each.machine for each in (await admin.describe_upkeep()).machines}
-    except ApiError as error:
-        if error.code in (ErrorCode.UNSUPPORTED_VERSION, ErrorCode.CLUSTER_AUTHORIZATION_FAILED):
-            return {}
-        raise
+        async with asyncio.timeout(_MACHINES_WAIT_S):
+            return {each.node_id: each.machine for each in (await admin.describe_upkeep()).machines}
+    except (ApiError, TimeoutError):
+        return {}
 
 
 def spread(
