@@ -238,6 +238,16 @@ async def cleaned(cluster: Cluster) -> None:
     await cluster.eventually(settled, "the compacted topic is cleaned")
 
 
+async def trimmed(cluster: Cluster) -> None:
+    """Wait until each replica has stored its log start. Followers do that only periodically, as in Kafka."""
+
+    async def stored() -> bool:
+        files = cluster.directory.glob("node-*/log-start-offset-checkpoint")
+        return sum("trimmed 0 57\n" in each.read_text() for each in files) == len(cluster.node_ids)
+
+    await cluster.eventually(stored, "the log start is stored", timeout_s=180)
+
+
 # Load
 
 
@@ -350,6 +360,7 @@ async def main(name: str, directory: Path) -> None:
         await commit(cluster)
         await asyncio.to_thread(make_znodes, port)
         await change_leaders(cluster)
+        await trimmed(cluster)
         client = await asyncio.to_thread(open_session, port)
         await cleaned(cluster)
         end = stop_in_order if name == "stopped" else kill_under_load
