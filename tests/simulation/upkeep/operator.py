@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable
 from random import Random
 
 from raftkafka.client import Admin, TopicPartition
-from raftkafka.model.errors import RaftKafkaError
+from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from tests.simulation.upkeep.cluster import Cluster
 
 HABIT_CHANCE = 0.4
@@ -39,11 +39,15 @@ class Operator:
                     self.cluster.upkeep.actions["request refused or timed out"] += 1
                     self.cluster.tell(f"the operator is told: {error}")
 
-    async def keep(self, node_ids: list[int]) -> None:
-        """Cancel the drain or removal of these brokers."""
-        self.cluster.tell(f"the operator keeps {node_ids}")
+    async def keep(self, node_id: int) -> None:
+        """Cancel the drain or removal of a broker, unless it has been removed meanwhile."""
+        self.cluster.tell(f"the operator keeps node{node_id}")
         async with self._admin(timeout_ms=15_000) as admin:
-            await admin.cancel_drain(node_ids)
+            try:
+                await admin.cancel_drain([node_id])
+            except ApiError as error:
+                if error.code is not ErrorCode.BROKER_ID_NOT_REGISTERED:
+                    raise
 
     def _admin(self, *, timeout_ms: int) -> Admin:
         return Admin(

@@ -18,10 +18,12 @@ def has_majority(cluster: Cluster) -> bool:
     return all(2 * len(cluster.can_vote(each) - cluster.away) > len(each) for _, each in cluster.voter_sets)
 
 
-def misplaced(cluster: Cluster) -> bool:
-    """Whether a replica is on a node that is away, drained or being removed."""
+def needs_absent_nodes(cluster: Cluster) -> bool:
+    """Whether a majority is missing, a vote waits to be returned, or a replica could not leave its node."""
     able = takers(cluster)
-    return any(not able.issuperset(each.replicas) for each in cluster.partitions().values())
+    is_misplaced = any(not able.issuperset(each.replicas) for each in cluster.partitions().values())
+    is_vote_kept = any(each.node_id in cluster.away for each in cluster.newest_image.upkeep.returning)
+    return is_misplaced or is_vote_kept or not has_majority(cluster)
 
 
 def repairs_left(cluster: Cluster) -> Iterator[str]:

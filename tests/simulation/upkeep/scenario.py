@@ -68,7 +68,7 @@ async def _comes_to_rest(cluster: Cluster, storm: UpkeepFaults, operator: Operat
         left = lambda: rest.repairs_left(cluster) if rest.has_majority(cluster) else ()  # noqa: E731
         if not await _done(cluster, left, "with a node away"):
             return False
-    if cluster.away and (rest.misplaced(cluster) or not rest.has_majority(cluster)):
+    if cluster.away and rest.needs_absent_nodes(cluster):
         for node_id in sorted(cluster.away):
             cluster.upkeep.actions["gone node needed again"] += 1
             storm.bring_back(node_id)
@@ -76,9 +76,9 @@ async def _comes_to_rest(cluster: Cluster, storm: UpkeepFaults, operator: Operat
         cluster.upkeep.actions["gone node not needed"] += 1
     if not await _done(cluster, lambda: rest.repairs_left(cluster), "after the faults"):
         return False
-    leaving = sorted(cluster.newest_image.upkeep.leaving)
-    if leaving and len(rest.takers(cluster)) < 3:
-        await cluster.as_client(operator.keep(leaving))
+    if len(rest.takers(cluster)) < 3:
+        for node_id in sorted(cluster.newest_image.upkeep.leaving):
+            await cluster.as_client(operator.keep(node_id))
     return await _stays_at_rest(cluster)
 
 
