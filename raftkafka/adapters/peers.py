@@ -14,6 +14,7 @@ from typing import Final
 
 from raftkafka.adapters.patient_timeout import EXTENSION_MAX_S, PatientTimeout
 from raftkafka.adapters.peer_connection import PeerConnection
+from raftkafka.adapters.sliced_connection import SlicedConnection
 from raftkafka.client.connection.connection import (
     Connection,
     ConnectionClosedError,
@@ -25,7 +26,7 @@ from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import ApiVersions
 from raftkafka.model.errors import ApiError
 from raftkafka.model.ids import NodeId
-from raftkafka.ports.peer import PeerUnavailableError
+from raftkafka.ports.peer import LISTS_PARTITIONS, PeerUnavailableError
 from raftkafka.ports.tls import Tls
 from raftkafka.wire.busy_poll import BusyPoll
 
@@ -156,7 +157,8 @@ class NodePeers:
         if connection is not None and not connection.closed and peer.address == address:
             return connection
         if peer.opening is None:
-            peer.opening = asyncio.create_task(self._open(peer, node_id, address))
+            kind = SlicedConnection if name in LISTS_PARTITIONS else PeerConnection
+            peer.opening = asyncio.create_task(self._open(peer, kind, node_id, address))
             # Retrieve the exception here too: every caller may time out before the attempt fails.
             peer.opening.add_done_callback(lambda task: task.cancelled() or task.exception())
         # Shield the attempt: one caller's timeout must not cancel it for the others.
@@ -169,14 +171,16 @@ class NodePeers:
                 raise ConnectionClosedError("this node is stopping") from None
             raise
 
-    async def _open(self, peer: _PeerConnection, node_id: NodeId, address: tuple[str, int]) -> Connection:
+    async def _open(
+        self, peer: _PeerConnection, kind: type[Connection], node_id: NodeId, address: tuple[str, int]
+    ) -> Connection:
         loop = asyncio.get_running_loop()
         try:
             await sleep(max(0.0, peer.not_before - loop.time()))
             if peer.connection is not None:
                 peer.connection.abort()
                 peer.connection = None
-            connection = await self._log_in(node_id, *address)
+            connection = await self._log_in(kind, node_id, *address)
         except ConnectionFailedError:
             peer.not_before = loop.time() + min(BACKOFF_MAX_S, BACKOFF_MIN_S * 2 ** min(peer.failures, 10))
             peer.failures += 1
@@ -188,10 +192,10 @@ class NodePeers:
         finally:
             peer.opening = None
 
-    async def _log_in(self, node_id: NodeId, host: str, port: int) -> Connection:
+    async def _log_in(self, kind: type[Connection], node_id: NodeId, host: str, port: int) -> Connection:
         try:
             async with self._timeout(node_id, self._connect_timeout_s):
-                return await PeerConnection.open(
+                return await kind.open(
                     host,
                     port,
                     client_id=self._client_id,

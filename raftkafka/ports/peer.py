@@ -5,11 +5,16 @@ Layer 1.
 
 from __future__ import annotations
 
-from typing import Protocol
+from typing import Final, Protocol
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.ids import NodeId
+
+SIZES: Final = "sizes"
+PLANS: Final = "plans"
+LISTS_PARTITIONS: Final = frozenset({SIZES, PLANS})
+"""The purposes whose responses may list every partition. They are decoded in slices (ADR 37)."""
 
 
 class PeerUnavailableError(RaftKafkaError):

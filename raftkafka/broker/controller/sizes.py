@@ -14,7 +14,7 @@ from raftkafka.model.api.log_dirs import DescribeLogDirs, DescribeLogDirsRespons
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId, TopicIdPartition
 from raftkafka.model.slices import sliced
-from raftkafka.ports.peer import Peers, PeerUnavailableError
+from raftkafka.ports.peer import SIZES, Peers, PeerUnavailableError
 
 _log = logging.getLogger("raftkafka.controller")
 
@@ -30,7 +30,7 @@ async def partition_sizes(peers: Peers, image: Image, *, needs_all: bool) -> Siz
 
     async def ask(node_id: NodeId) -> DescribeLogDirsResponse | None:
         try:
-            answer = await peers.request(node_id, DescribeLogDirs(), timeout_s=TIMEOUT_S, purpose="sizes")
+            answer = await peers.request(node_id, DescribeLogDirs(), timeout_s=TIMEOUT_S, purpose=SIZES)
         except (PeerUnavailableError, ApiError) as error:
             _log.info("broker %d has not told the sizes of its partitions: %s", node_id, error)
             return None

@@ -19,10 +19,9 @@ from raftkafka.model.api.upkeep import (
 )
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.ports.peer import PLANS
 
 APPLY_WAIT_S: Final = 2.0
-FORWARD_PURPOSE: Final = "forward-upkeep"
-"""A separate connection: a plan for many partitions takes seconds, which must not delay topic creation."""
 
 _Answer = TypeVar("_Answer", AlterUpkeepResponse, DescribeUpkeepResponse, UnregisterBrokerResponse)
 
@@ -52,7 +51,8 @@ class UpkeepHandler:
             kind,
             timeout_ms=int(FORWARD_TIMEOUT_MAX_S * 1000),
             refused=lambda error: kind(error_code=error.code, error_message=_explained(error)),
-            purpose=FORWARD_PURPOSE,
+            # A separate connection: a plan can take seconds, which must not delay topic creation.
+            purpose=PLANS,
         )
 
 
