@@ -27,12 +27,16 @@ _RESTART_DELAY_S: Final = 3.0
 
 
 class Kubelet:
-    """`pods` has every pod that has ever been seen, by uid. `faults` lists what a healthy release never causes."""
+    """`pods` has every pod that has ever been seen, by uid. `faults` lists what a healthy release never causes.
+
+    Pods whose names are in `unscheduled` stay pending.
+    """
 
     def __init__(self, api: Api, network: Network, image: Image, directory: Path) -> None:
         self.api, self.network, self.image, self.directory = api, network, image, directory
         self.pods: dict[str, Pod] = {}
         self.faults: list[str] = []
+        self.unscheduled: set[str] = set()
         self._services: list[dict[str, Any]] = []
         for number in range(6):
             labels = {"topology.kubernetes.io/zone": f"zone-{number % 3}"}
@@ -104,7 +108,7 @@ class Pod:
         self.is_ready = False
 
     def live(self) -> None:
-        while not self._has_volumes():
+        while not self._has_volumes() or self.name in self._kubelet.unscheduled:
             if self.deleted.wait(_POLL_S):
                 return
         machine = f"machine-{self.manifest['metadata']['labels'].get('apps.kubernetes.io/pod-index', 0)}"

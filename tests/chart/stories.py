@@ -145,6 +145,41 @@ def without_hooks(it: Installation) -> None:
     it.finish()
 
 
+def without_pod_0(it: Installation) -> None:
+    """A new cluster forms without pod 0, and one that grows waits for it."""
+    first, unscheduled = f"{RELEASE}-0", it.kubelet.unscheduled
+
+    def apply(replicas: int) -> None:
+        values = {"replicas": replicas, "clusterSecret": {"existingSecret": "ours"}}
+        it.kubectl("apply", "--filename=-", text=it.helm("template", values))
+
+    def has_said(text: str) -> bool:
+        return sum(each.log.exists() and text in each.log.read_text() for each in it.pods()) == 2
+
+    it.set_secret("ours", {"cluster-secret": b"sixteen or more bytes"})
+    unscheduled.add(first)
+    apply(3)
+    until(lambda: sum(each.is_ready for each in it.pods()) == 2, "two ready pods")
+    it.done("installed without pod 0")
+    it.finish()
+    it.kubectl("delete", "pvc", "--all")
+
+    unscheduled.clear()
+    apply(1)
+    it.wait(1)
+    cluster_id = it.status()["cluster_id"]
+    unscheduled.add(first)
+    it.kubectl("delete", "pod", first)
+    apply(3)
+    until(lambda: has_said("may have a cluster already"), "the decision to wait")
+    unscheduled.clear()
+    it.wait(3)
+    it.wait_for_members(3, 3)
+    assert it.status()["cluster_id"] == cluster_id
+    it.done("1 to 3 nodes while pod 0 is away")
+    it.finish()
+
+
 def voters(it: Installation) -> None:
     """Observers become voters and observers again, with the generated cluster secret."""
     for verb, count in (("install", 1), ("upgrade", 3), ("upgrade", 1)):
@@ -248,5 +283,6 @@ def _scrape(it: Installation) -> str:
 
 
 STORIES: Final[dict[str, Callable[[Installation], None]]] = {
-    each.__name__.replace("_", "-"): each for each in (validation, lifecycle, without_hooks, voters, secure, manual)
+    each.__name__.replace("_", "-"): each
+    for each in (validation, lifecycle, without_hooks, without_pod_0, voters, secure, manual)
 }

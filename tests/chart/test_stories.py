@@ -15,7 +15,9 @@ from tests.containers.image import missing
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]
 
 
-@pytest.mark.parametrize("story", ["validation", "lifecycle", "without-hooks", "voters", "secure", "manual"])
+@pytest.mark.parametrize(
+    "story", ["validation", "lifecycle", "without-hooks", "without-pod-0", "voters", "secure", "manual"]
+)
 def test_story(story):
     if reason := missing() or next((f"{each} is not installed" for each in TOOLS if not shutil.which(each)), None):
         pytest.skip(reason)

@@ -1,6 +1,3 @@
-{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "raftkafka.name" .) -}}
-{{- $size := dig "data" "size.json" "{}" $installed | fromJson -}}
-{{- $wasAlone := or (eq (int .Values.replicas) 1) (dig "was_alone" false $size) -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -11,4 +8,4 @@ data:
   release.json: |
     {{- include "raftkafka.release" . | nindent 4 }}
   size.json: |
-    {{- dict "replicas" (int .Values.replicas) "was_alone" $wasAlone | toJson | nindent 4 }}
+    {{- dict "replicas" (int .Values.replicas) | toJson | nindent 4 }}

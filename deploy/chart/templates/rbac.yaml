@@ -4,13 +4,15 @@ kind: ServiceAccount
 metadata:
   {{- include "raftkafka.metadata" (list . "") | nindent 2 }}
 ---
-# A stopping pod reads its StatefulSet to tell a scale-down from a restart.
+# A stopping pod reads its StatefulSet to tell a scale-down from a restart. A new pod reads that and the claim of
+# pod 0 to tell an installation from a growing cluster.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   {{- include "raftkafka.metadata" (list . "") | nindent 2 }}
 rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}], verbs: [get]}
+  - {apiGroups: [""], resources: [persistentvolumeclaims], resourceNames: [data-{{ $name }}-0], verbs: [get]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -32,8 +32,6 @@ class Release:
     voters: int
     """The pods with lower ordinals vote, as far as they exist."""
     replicas: int
-    was_alone: bool
-    """The release has had one replica, so later pods must never form a cluster without pod 0."""
     volume: str
     scratch: str
     tls: str = ""

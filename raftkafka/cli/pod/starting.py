@@ -25,7 +25,7 @@ def run_pod(release: Release, environment: Mapping[str, str]) -> int:
     release.renew_keystore()
     rack = rack_of(release, environment)
     try:
-        voters = _voters(release, node_id)
+        voters = _voters(release, node_id, environment)
     except KeyboardInterrupt:
         return 0
     settings = release.settings(
@@ -68,7 +68,7 @@ def rack_of(release: Release, environment: Mapping[str, str]) -> str:
     return rack
 
 
-def _voters(release: Release, node_id: int) -> list[int]:
+def _voters(release: Release, node_id: int, environment: Mapping[str, str]) -> list[int]:
     """The list of the first start. It stays with the Raft files, which rely on it until they hold a voter set."""
     remembered = Path(release.volume, "first-voters")
     if remembered.exists() and any(release.log_directory.glob("*")):
@@ -77,7 +77,7 @@ def _voters(release: Release, node_id: int) -> list[int]:
     from raftkafka.cli.pod.peers import Peers
     from raftkafka.cli.session import run
 
-    voters = run(first_voters(release, node_id, Peers(release, node_id)))
+    voters = run(first_voters(release, node_id, Peers(release, node_id), environment))
     # `run` has configured the log for a command, and the node needs its own format.
     logging.getLogger().handlers.clear()
     write_whole(remembered, " ".join(map(str, voters)).encode())

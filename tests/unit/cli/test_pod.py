@@ -24,7 +24,7 @@ def release(tmp_path):
     (tmp_path / "release.json").write_text(
         json.dumps({"name": "k", "namespace": "n", "domain": "d", "voters": 3, **places})
     )
-    (tmp_path / "size.json").write_text(json.dumps({"replicas": 5, "was_alone": False}))
+    (tmp_path / "size.json").write_text(json.dumps({"replicas": 5}))
     return Release.read(tmp_path)
 
 
@@ -43,21 +43,33 @@ class Peers:
         }
 
 
+EARLIER, INSTALLED = "2030-01-01T09:59:59Z", "2030-01-01T10:00:00Z"
+LATE = [{}, {}, {0: [0]}]
+
+
 @pytest.mark.parametrize(
-    ("node_id", "was_alone", "rounds", "voters"),
+    ("node_id", "generation", "claimed", "rounds", "voters"),
     [
-        pytest.param(0, False, [{}], [0, 1, 2], id="pod 0 of a new release"),
-        pytest.param(1, False, [{}], [0, 1, 2], id="a new release without pod 0"),
-        pytest.param(1, False, [{0: [0]}], [0], id="one grows to three"),
-        pytest.param(2, True, [{}, {}, {0: [0]}], [0], id="one grows to three while pod 0 is down"),
-        pytest.param(0, True, [{1: [0]}], [0, 1, 2], id="an emptied pod 0 does not go on alone"),
-        pytest.param(4, True, [{}], [0, 1, 2], id="an observer cannot form a cluster"),
+        pytest.param(0, 1, INSTALLED, [{}], [0, 1, 2], id="pod 0 of a new release"),
+        pytest.param(1, 1, INSTALLED, [{}], [0, 1, 2], id="a new release without pod 0"),
+        pytest.param(1, 2, INSTALLED, [{0: [0]}], [0], id="one grows to three"),
+        pytest.param(2, 2, INSTALLED, LATE, [0], id="one grows to three while pod 0 is down"),
+        pytest.param(2, 1, EARLIER, LATE, [0], id="three are installed on the volume of one"),
+        pytest.param(2, 1, None, LATE, [0], id="the Kubernetes API does not answer"),
+        pytest.param(0, 2, INSTALLED, [{1: [0]}], [0, 1, 2], id="an emptied pod 0 does not go on alone"),
+        pytest.param(4, 2, INSTALLED, [{}], [0, 1, 2], id="an observer cannot form a cluster"),
     ],
 )
-async def test_the_voters_of_an_empty_volume(release, monkeypatch, node_id, was_alone, rounds, voters):
+async def test_the_voters_of_an_empty_volume(release, monkeypatch, node_id, generation, claimed, rounds, voters):
+    def read_object(path, _):
+        if claimed is None:
+            raise KubernetesError(path, "timed out")
+        return {"metadata": {"generation": generation, "creationTimestamp": claimed if "claims" in path else INSTALLED}}
+
+    monkeypatch.setattr(choosing, "read_object", read_object)
     monkeypatch.setattr(choosing, "FIRST_POD_WAIT_S", -1)
     monkeypatch.setattr(choosing, "_RETRY_S", 0)
-    assert await choosing.first_voters(replace(release, was_alone=was_alone), node_id, Peers(*rounds)) == voters
+    assert await choosing.first_voters(release, node_id, Peers(*rounds), {}) == voters
 
 
 def test_a_pod_never_runs_without_the_rack_that_was_asked_for(release, monkeypatch):
