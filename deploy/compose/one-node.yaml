@@ -19,7 +19,6 @@ services:
       test: [CMD, cub, kafka-ready, -b, "localhost:19092", "1", "5"]
       interval: 10s
       start_period: 30s
-      start_interval: 1s
 
 volumes:
   data:

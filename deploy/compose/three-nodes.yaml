@@ -16,7 +16,6 @@ x-node: &node
     test: [CMD, cub, kafka-ready, -b, "localhost:19092", "2", "5"]
     interval: 10s
     start_period: 30s
-    start_interval: 1s
 
 x-settings: &settings
   KAFKA_CLUSTER_SECRET: ${KAFKA_CLUSTER_SECRET:?set it to at least 16 random characters}
