@@ -23,7 +23,7 @@ from raftkafka.metadata.topic_index import NO_TOPICS, TopicIndex
 from raftkafka.metadata.upkeep import NO_UPKEEP, Upkeep
 from raftkafka.metadata.znodes.tree import INITIAL, Znodes
 from raftkafka.model.acl_table import AclTable
-from raftkafka.model.api.broker_lifecycle import ListenerEndpoint
+from raftkafka.model.api.broker_lifecycle import CONTROLLER_ONLY, ListenerEndpoint
 from raftkafka.model.features import SUPPORTED, FeatureRange
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import (
@@ -123,6 +123,16 @@ class Broker:
     def retired(self) -> bool:
         """True if the broker was unregistered, and only earlier releases still list it."""
         return self.incarnation_id == RETIRED
+
+    @property
+    def is_controller_only(self) -> bool:
+        """A dedicated controller registers so that other nodes find it. It gets no replicas, and clients do not see it."""
+        return bool(self.listeners) and self.listeners[0].name == CONTROLLER_ONLY
+
+    @property
+    def is_listed(self) -> bool:
+        """True if clients may be sent to it."""
+        return not self.fenced and not self.is_controller_only
 
     @property
     def active(self) -> bool:
@@ -274,10 +284,16 @@ class Image(_Derived):
         """The brokers that are not retired, by ascending id."""
         return {node_id: broker for node_id, broker in sorted(self.brokers.items()) if not broker.retired}
 
+    def controllers_only(self) -> frozenset[NodeId]:
+        """The dedicated controllers that have registered."""
+        return frozenset([each.node_id for each in self.brokers.values() if each.is_controller_only])
+
     def takes_replicas(self, node_id: NodeId) -> bool:
         """True for a registered broker, fenced or not, unless it is being drained or removed."""
         broker, goals = self.brokers.get(node_id), self.upkeep
-        return not (broker is None or broker.retired or node_id in goals.draining or node_id in goals.removing)
+        if broker is None or broker.retired or broker.is_controller_only:
+            return False
+        return node_id not in goals.draining and node_id not in goals.removing
 
     def is_active(self, node_id: NodeId) -> bool:
         """True for a broker that is registered, unfenced and not shutting down."""

@@ -37,9 +37,10 @@ class Aim:
     @staticmethod
     def of(image: Image, absent: AbstractSet[NodeId]) -> Aim:
         """`absent` brokers have stayed away too long. They count as leaving until they are active again."""
-        active = image.active()
-        leaving = image.upkeep.leaving | (absent - active)
-        down = frozenset(image.members()) - active - leaving
+        controllers = image.controllers_only()
+        active = image.active() - controllers
+        leaving = image.upkeep.leaving | (absent - active - controllers)
+        down = frozenset(image.members()) - active - leaving - controllers
         return Aim(takers=active - leaving, leaving=leaving, down=down, balance=image.upkeep.balancing and not down)
 
 
@@ -58,6 +59,7 @@ def plan(image: Image, aim: Aim, sizes: Sizes) -> list[Move]:
     seats = [
         balancing.Seat(node_id, broker.rack, broker.machine, available=node_id in aim.takers)
         for node_id, broker in image.members().items()
+        if not broker.is_controller_only
     ]
     active = image.active()
     keys, placed = [], []

@@ -167,6 +167,8 @@ class Container:
             (self._bundle / each).mkdir(parents=True)
         volumes = {each: engine.volume(self._bundle.name, each) for each in image.volumes}
         binds = {"/etc/hosts": engine.hosts, **volumes, **mounts}
+        options = {"env": env, "mounts": binds, "entrypoint": entrypoint, "user": user, "read_only": read_only}
+        self._run_again = lambda: engine.run(name, command, **options)
         uid, gid = user or image.user
         spec = {
             "ociVersion": "1.0.2",
@@ -235,6 +237,11 @@ class Container:
     def stop(self) -> int:
         subprocess.run([*self._runc, "kill", self._id, "TERM"], check=True)
         return self.wait()
+
+    def restarted(self) -> Container:
+        """Stop it, and run it again with the same volumes."""
+        assert self.stop() == 0, self.log
+        return self._run_again()
 
     def wait(self) -> int:
         return self._process.wait(PATIENCE_S)

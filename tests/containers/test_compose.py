@@ -1,5 +1,6 @@
 """Our Compose files, and files in the styles of the three Kafka images, start the image and serve a client."""
 
+import re
 import shutil
 from pathlib import Path
 
@@ -72,6 +73,23 @@ def test_apache(engine):
     assert len(found.topics["orders"].partitions) == 3
     assert consume(engine, 9092, 1) == {b"a"}
     assert (engine.directory / "volume-logs" / "meta.properties").exists()
+
+
+def test_apache_with_dedicated_controllers(engine):
+    nodes = up(engine, STYLES / "apache-isolated.yaml")
+    found = produce(engine, 29092, b"a")
+    assert sorted(found.brokers) == [4, 5]
+    assert consume(engine, 39092, 1) == {b"a"}
+    engine.publish(9000, "controller-1", int(re.search(r"listens on \*:(\d+)", nodes["controller-1"].log)[1]))
+    assert refusal(engine, 9000, login("SCRAM-SHA-512", "shop", "heron")).code() == KafkaError._AUTHENTICATION
+    assert refusal(engine, 9000, {"message.timeout.ms": "1000"})
+    # Each controller comes back at another port.
+    for name in ("controller-1", "controller-2", "controller-3"):
+        nodes[name] = nodes[name].restarted().wait_for_log()
+    balance = nodes["broker-1"].execute("rk", "cluster", "balance", "--bootstrap-server", "localhost:19092")
+    assert balance.returncode == 0, balance
+    topics = produce(engine, 39092, b"b").topics.values()
+    assert {tuple(sorted(each.replicas)) for topic in topics for each in topic.partitions.values()} == {(4, 5)}
 
 
 def test_confluent_with_zookeeper(engine):

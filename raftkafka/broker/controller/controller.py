@@ -521,7 +521,10 @@ class Controller:
         registration ends. After startup, do not wait for missing brokers.
         """
         left_s = min(self._in_office_since + BROKERS_START_S - self._now(), timeout_ms / 2000)
-        expected = min(wanted, max(len(self._store.image.members()), len(self._consensus.voters())))
+        image = self._store.image
+        known = max(len(image.members()), len(self._consensus.voters()))
+        # The voters say nothing about the number of brokers if some of them are dedicated controllers.
+        expected = wanted if image.controllers_only() else min(wanted, known)
         if left_s > 0:
             await self._store.wait_for(lambda image: len(available_brokers(image)) >= expected, timeout_s=left_s)
 

@@ -205,7 +205,7 @@ class ConfigsHandler:
         if not set(wanted) <= set(_LISTED):
             return ListConfigResourcesResponse(error_code=ErrorCode.UNSUPPORTED_VERSION)
         image = self._store.image
-        brokers = [str(node_id) for node_id, broker in sorted(image.brokers.items()) if not broker.fenced]
+        brokers = [str(node_id) for node_id, broker in sorted(image.brokers.items()) if broker.is_listed]
         found = {_TOPICS: sorted(image.topic_ids), _BROKERS: brokers, _BROKER_LOGGERS: brokers}
         return ListConfigResourcesResponse(
             resources=tuple(

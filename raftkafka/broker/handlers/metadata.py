@@ -152,11 +152,12 @@ class MetadataHandler:
     async def describe_cluster(self, context: RequestContext, request: DescribeCluster) -> DescribeClusterResponse:
         self._check_joined()
         image = self._store.image
+        brokers = [each for each in image.members().values() if not each.is_controller_only]
         return DescribeClusterResponse(
             cluster_id=image.cluster_id,
             controller_id=self._controller_id(),
             feature_level=image.feature_level,
-            brokers=tuple([_described(broker, context.listener) for broker in image.members().values()]),
+            brokers=tuple([_described(broker, context.listener) for broker in brokers]),
         )
 
     def describe_history(
@@ -251,7 +252,7 @@ def _described(broker: Broker, listener: str) -> DescribedBroker:
 
 
 def _endpoints(image: Image, listener: str) -> list[BrokerEndpoint]:
-    return [_endpoint(broker, listener) for _, broker in sorted(image.brokers.items()) if not broker.fenced]
+    return [_endpoint(broker, listener) for _, broker in sorted(image.brokers.items()) if broker.is_listed]
 
 
 def _endpoint(broker: Broker, listener: str) -> BrokerEndpoint:

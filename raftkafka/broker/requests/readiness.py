@@ -232,4 +232,4 @@ class Readiness:
 
 
 def _has_brokers(image: Image) -> bool:
-    return any(not each.fenced for each in image.brokers.values())
+    return any(each.is_listed for each in image.brokers.values())

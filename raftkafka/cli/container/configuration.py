@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import logging
 import os
+import re
 import shlex
+import socket
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
@@ -46,6 +48,7 @@ _COMMANDS: Final = {
     },
 }
 """Variables with a shell command, and the variable that gets its output."""
+_BOOTSTRAP: Final = "controller.quorum.bootstrap.servers"
 _INIT_SCRIPTS: Final = "/docker-entrypoint-initdb.d"
 
 
@@ -73,6 +76,7 @@ def read(environment: Mapping[str, str], path: str | None, overrides: Mapping[st
         given = _overridden(given, layer)
     is_bitnami = any(name.startswith(("KAFKA_CFG_", "ALLOW_PLAINTEXT_")) for name in variables)
     values = defaults.completed(given, extras, mounts=_mounts(), is_bitnami=is_bitnami)
+    values |= _own_bootstrap_server(values)
     guards.check(values, translation.unused, variables)
 
     protocols = defaults.protocols_of(values, with_controllers=False)
@@ -92,6 +96,19 @@ def _overridden(lower: Mapping[str, Value], upper: Mapping[str, Value]) -> dict[
     """A key also replaces its synonym, which would otherwise take precedence."""
     replaced = [key for key, synonym in (("node.id", "broker.id"), ("log.dirs", "log.dir")) if synonym in upper]
     return {key: value for key, value in lower.items() if key not in replaced} | dict(upper)
+
+
+def _own_bootstrap_server(values: Mapping[str, Value]) -> dict[str, Value]:
+    """A single node often names itself by its service. Only a lookup tells that from the name of another node."""
+    found = re.fullmatch(r"([\w.-]+):(\d+)", defaults.text_of(values, _BOOTSTRAP))
+    if found is None or defaults.VOTERS in values or f"//{found[0]}" in values["listeners"].text:
+        return {}
+    try:
+        with socket.socket() as trial:
+            trial.bind((found[1], 0))
+    except (OSError, TypeError):
+        return {}
+    return {_BOOTSTRAP: replace(values[_BOOTSTRAP], text=f"localhost:{found[2]}")}
 
 
 def _with_commands_run(environment: Mapping[str, str]) -> dict[str, str]:

@@ -77,7 +77,7 @@ async def _create(node: Node, topic: NewTopic) -> None:
         if result.error_code in (ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS):
             return
         # The other nodes of a new cluster may not have registered yet.
-        is_early = result.error_code is ErrorCode.INVALID_REPLICATION_FACTOR and len(node.settings.voters) > 1
+        is_early = result.error_code is ErrorCode.INVALID_REPLICATION_FACTOR and bool(node.settings.cluster_secret)
         if not is_early and result.error_code not in _TRANSIENT:
             raise ConfigurationError(f"KAFKA_CREATE_TOPICS: {topic.name}: {result.error_message}")
         _log.info("the topic %s cannot be created yet: %s", topic.name, result.error_message or result.error_code.name)

@@ -25,6 +25,7 @@ from raftkafka.metadata.image import Broker, Defaults, Image, PartitionState
 from raftkafka.metadata.znodes.formats import parsed_controller
 from raftkafka.metadata.znodes.kafka_znodes import CONTROLLER
 from raftkafka.model.api.broker_lifecycle import (
+    CONTROLLER_ONLY,
     BrokerHeartbeatResponse,
     BrokerRegistration,
     BrokerRegistrationResponse,
@@ -211,6 +212,13 @@ def _why_not_register(
                 + ("some of its log directories are missing" if missing else "it had lost some"),
                 image,
             )
+    gives_up_role = known is not None and not known.is_controller_only and request.listeners[0].name == CONTROLLER_ONLY
+    if gives_up_role and any(request.broker_id in each.replicas for _, each in sliced(image.partitions())):
+        return _refused(
+            ErrorCode.INVALID_REQUEST,
+            f"node {request.broker_id} holds replicas; drain it before it becomes a dedicated controller",
+            image,
+        )
     if known is None and len(image.brokers) >= BROKERS_MAX:
         return _refused(ErrorCode.POLICY_VIOLATION, f"the cluster takes at most {BROKERS_MAX} brokers", image)
     if known is not None and known.incarnation_id != request.incarnation_id and alive:

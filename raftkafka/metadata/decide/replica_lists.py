@@ -23,7 +23,7 @@ def check_replicas(image: Image, replicas: tuple[NodeId, ...], *, held: tuple[No
     for replica in replicas:
         if replica in seen:
             raise _invalid(f"The manual partition assignment includes the broker {replica} more than once.")
-        if replica not in image.brokers or image.brokers[replica].retired:
+        if replica not in image.brokers or image.brokers[replica].retired or image.brokers[replica].is_controller_only:
             raise _invalid(
                 f"The manual partition assignment includes broker {replica}, but no such broker is registered."
             )

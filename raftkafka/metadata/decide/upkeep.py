@@ -81,7 +81,7 @@ def requested_goals(
 
 
 def _check_room(image: Image, leaving: AbstractSet[NodeId]) -> None:
-    staying = len(image.members().keys() - leaving)
+    staying = len(image.members().keys() - leaving - image.controllers_only())
     if not staying:
         raise ApiError(ErrorCode.INVALID_REQUEST, "No broker would remain.")
     for topic in sliced(image.topics.values()):

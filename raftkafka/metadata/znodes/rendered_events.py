@@ -77,8 +77,8 @@ def _of_partitions(before: Image, after: Image, changes: Changes) -> Iterator[Wa
 def _of_brokers(before: Image, after: Image, changes: Changes) -> Iterator[WatchEvent]:
     for node_id in sorted(changes.brokers):
         old, new = before.brokers.get(node_id), after.brokers.get(node_id)
-        was = None if old is None or old.fenced else old.unfenced
-        now = None if new is None or new.fenced else new.unfenced
+        was = None if old is None or not old.is_listed else old.unfenced
+        now = None if new is None or not new.is_listed else new.unfenced
         if was != now:
             if was is not None:
                 yield from _gone(f"{IDS}/{node_id}")

@@ -138,7 +138,7 @@ def _names(image: Image, path: str) -> Iterator[str]:
 
 
 def _visible(image: Image) -> Iterator[Broker]:
-    return (each for each in image.brokers.values() if not each.fenced)
+    return (each for each in image.brokers.values() if each.is_listed)
 
 
 def _count(image: Image, path: str) -> int:
@@ -171,7 +171,7 @@ def _broker(image: Image, name: str) -> Broker | None:
     if not (name.isascii() and name.isdigit() and len(name) <= 10) or (name[0] == "0" and name != "0"):
         return None
     broker = image.brokers.get(NodeId(int(name)))
-    return None if broker is None or broker.fenced else broker
+    return None if broker is None or not broker.is_listed else broker
 
 
 def _rendered_broker(broker: Broker) -> Found:

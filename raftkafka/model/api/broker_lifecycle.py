@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import ClassVar
+from typing import ClassVar, Final
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import ErrorCode
@@ -22,6 +22,9 @@ from raftkafka.model.ids import (
     RaftIndex,
     TopicId,
 )
+
+CONTROLLER_ONLY: Final = "CONTROLLER_ONLY"
+"""A node whose first listener has this name is a dedicated controller. Only other nodes connect to that listener."""
 
 
 @frozen

@@ -42,7 +42,8 @@ As in Kafka, `listeners=PLAINTEXT://:9092` binds every interface. Client listene
 `cluster.secret.file`, which must have at least 16 bytes.
 
 `controller.listener.names` selects the controller listener from `listeners`. Clients never receive its address. `process.roles` is `broker,controller` for a
-voter and `broker` for any other node. Every node is a broker and needs a client listener.
+voter and `broker` for any other node. Every node is a broker and needs a client listener, except a
+[dedicated controller](containers.md#dedicated-controllers).
 
 """
 

@@ -1,7 +1,8 @@
 """Interprets Kafka's listener and role keys: the purpose of each listener, and the node's quorum.
 
 Layer 0. As in Kafka, `controller.listener.names` takes listeners out of those for clients, `inter.broker.listener.name`
-chooses the one that brokers use, and controller addresses are not advertised. Unlike in Kafka, every node is a broker.
+chooses the one that brokers use, and controller addresses are not advertised. Unlike in Kafka, every node is a broker,
+unless its only other listener is CONTROLLER_ONLY.
 """
 
 from __future__ import annotations
@@ -9,9 +10,11 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final, TypeVar
 
+from raftkafka.model.api.broker_lifecycle import CONTROLLER_ONLY
 from raftkafka.model.settings import parsers
 from raftkafka.model.settings.lookup import Keys
 from raftkafka.model.settings.protocols import ListenerSecurity
+from raftkafka.model.settings.sasl import SaslSettings
 from raftkafka.model.settings.tls import SecurityProtocol
 from raftkafka.model.settings.validate import controller_listener, is_every_interface, is_loopback
 from raftkafka.model.settings.values import Listener, Settings
@@ -22,6 +25,7 @@ CONTROLLER: Final = "CONTROLLER"
 _BOTH: Final = frozenset({"broker", "controller"})
 _INTER_BROKER: Final = "security.inter.broker.protocol"
 _NAMES: Final = "controller.listener.names"
+_PROTOCOLS: Final = "listener.security.protocol.map"
 _VOTERS: Final = "controller.quorum.voters"
 _BOOTSTRAP: Final = "controller.quorum.bootstrap.servers"
 
@@ -31,7 +35,10 @@ def with_roles(settings: Settings, keys: Keys) -> Settings:
     controllers = {name.upper() for name in keys.parsed("controller.listener.names", parsers.names) or ()}
     settings, protocols = _with_security(settings, keys, controllers)
     settings = _without_controllers(settings, keys, controllers)
-    settings = _with_inter_broker_listener_first(settings, keys, protocols)
+    if any(each.name == CONTROLLER_ONLY for each in settings.listeners):
+        settings = _as_dedicated_controller(settings, keys)
+    else:
+        settings = _with_inter_broker_listener_first(settings, keys, protocols)
     _check_quorum(settings, keys)
     _check_roles(settings, keys)
     return settings
@@ -43,7 +50,8 @@ def _with_security(
     """Set the security protocol of every listener. The controller listener is renamed to CONTROLLER."""
     security = ListenerSecurity(keys, controllers | {CONTROLLER})
     for listener in settings.listeners:
-        security.add(listener.name)
+        if listener.name != CONTROLLER_ONLY:
+            security.add(listener.name)
     _add_controller(security, settings, keys, controllers)
     if settings.http_listener is not None:
         default = "SSL" if settings.http_listener.name == "HTTPS" else "PLAINTEXT"
@@ -51,6 +59,9 @@ def _with_security(
     if settings.zookeeper.listener is not None:
         security.add(settings.zookeeper.listener.name, key="zookeeper.listener", default="PLAINTEXT")
     security.finish()
+    if security.encrypts(CONTROLLER_ONLY) and not security.tls.keys() & {CONTROLLER, *controllers}:
+        text = f"{CONTROLLER_ONLY} has the protocol of the controller listener, which does not encrypt"
+        keys.error(_PROTOCOLS, f"{_PROTOCOLS}: {text}")
 
     def renamed(found: dict[str, _T]) -> tuple[tuple[str, _T], ...]:
         return tuple([(CONTROLLER if name in controllers else name, each) for name, each in found.items()])
@@ -102,6 +113,17 @@ def _without_controllers(settings: Settings, keys: Keys, controllers: set[str]) 
         advertised_listeners=told,
         controller_listener=replace(own[0], name=CONTROLLER),
     )
+
+
+def _as_dedicated_controller(settings: Settings, keys: Keys) -> Settings:
+    """CONTROLLER_ONLY encrypts as the controller listener does. It has no login mechanism but the cluster secret."""
+    roles = set(keys.parsed("process.roles", parsers.roles) or ())
+    if len(settings.listeners) > 1 or roles != {"controller"}:
+        text = f"{CONTROLLER_ONLY} is for a node with process.roles=controller and no listener for clients"
+        keys.error("listeners", f"listeners: {text}", "process.roles")
+    tls = [(CONTROLLER_ONLY, each) for name, each in settings.tls if name == CONTROLLER]
+    sasl = (CONTROLLER_ONLY, SaslSettings(mechanisms=()))
+    return replace(settings, tls=(*settings.tls, *tls), sasl=(*settings.sasl, sasl))
 
 
 def _with_inter_broker_listener_first(
@@ -159,9 +181,9 @@ def _check_roles(settings: Settings, keys: Keys) -> None:
     roles = set(keys.parsed("process.roles", parsers.roles) or ())
     votes = not settings.voters or any(voter.node_id == settings.node_id for voter in settings.voters)
     if roles == {"controller"} and votes:
-        keys.note(
-            "process.roles", "process.roles: a controller is a broker as well: it keeps partitions and serves clients"
-        )
+        if settings.listeners[0].name != CONTROLLER_ONLY:
+            text = "a controller is a broker as well: it keeps partitions and serves clients"
+            keys.note("process.roles", f"process.roles: {text}")
     elif roles and roles != (_BOTH if votes else {"broker"}):
         wanted = "broker,controller" if votes else "broker"
         text = f"process.roles: must be {wanted} for a node that is {'one' if votes else 'none'} of controller.quorum.voters"

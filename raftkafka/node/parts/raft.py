@@ -18,6 +18,7 @@ from raftkafka.node.parts.security import CONTROLLER, Security
 from raftkafka.wire.native import envelope
 
 CONNECT_TIMEOUT_S: Final = 1.0
+_KAFKAS_INTERNAL_REPLICAS: Final = 3
 
 
 @frozen
@@ -32,8 +33,11 @@ def voters_left(given: Given, raft: Raft) -> int:
     """The number of voters in the settings, capped at the number of nodes that are not drained or removed.
 
     Without the cap, an internal topic that is first needed after a drain or a removal could not be created.
+    Dedicated controllers say nothing about the number of brokers, so Kafka's default applies with them.
     """
     image = given.store.image
+    if image.controllers_only():
+        return _KAFKAS_INTERNAL_REPLICAS
     nodes = image.members().keys() | {each.node_id for each in raft.consensus.voters()}
     return min(len(given.settings.voters), len(nodes - image.upkeep.leaving))
 

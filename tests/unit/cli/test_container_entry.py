@@ -13,6 +13,9 @@ from tests.secure_cluster import stranger
 
 SECRET = {"KAFKA_CLUSTER_SECRET": "sixteen-characters-or-more"}
 VOTERS = {"KAFKA_NODE_ID": "2", "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@a:9093,2@b:9093,3@c:9093"}
+CONTROLLER = SECRET | VOTERS | {"KAFKA_PROCESS_ROLES": "controller", "KAFKA_LISTENERS": "CONTROLLER://:9093"}
+COMBINED = {"KAFKA_LISTENERS": "PLAINTEXT://:9092,CONTROLLER://:9093"}
+BOOTSTRAP = "KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS"
 SASL = {"KAFKA_LISTENERS": "SASL_PLAINTEXT://:9092"}
 PLAIN = SASL | {"KAFKA_SASL_ENABLED_MECHANISMS": "PLAIN"}
 JAAS = "KAFKA_LISTENER_NAME_SASL_PLAINTEXT_PLAIN_SASL_JAAS_CONFIG"
@@ -68,6 +71,7 @@ def test_a_node_on_a_host_ignores_the_variables(monkeypatch, tmp_path):
         ({"KAFKA_PORT": "tcp://10.0.0.1:9092", "KAFKA_SSL_SERVICE_HOST": "10.0.0.2"}, "listeners", "PLAINTEXT://:9092"),
         ({"KAFKA_LISTENER_NAME_INSIDE": "INSIDE"}, "listener.name.inside", None),
         ({"KAFKA_MESSAGE_MAX_BYTES": "200000000"}, "socket.request.max.bytes", "200000000"),
+        (COMBINED | {BOOTSTRAP: "127.1:9093"}, "controller.quorum.bootstrap.servers", "localhost:9093"),
         ({"KAFKA_LOG_DIR": "/logs"}, "log.dirs", None),
         ({"KAFKA_SUPER_USERS": r"User:a\\b"}, "super.users", r"User:a\b"),
     ],
@@ -104,6 +108,31 @@ def test_brokers_use_the_listener_named_plaintext_as_in_kafka():
     found = settings_of(variables | VOTERS | SECRET | {"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "HOST:PLAINTEXT"})
     assert (found.listeners[0].name, found.cluster_secret) == ("PLAINTEXT", b"sixteen-characters-or-more")
     assert "sixteen" not in str(found.given)
+
+
+@pytest.mark.parametrize(
+    ("variables", "bound", "advertised"),
+    [
+        ({}, ":0", "b:0"),
+        ({"KAFKA_LISTENERS": "CONTROLLER://b:9093", "KAFKA_ADVERTISED_LISTENERS": "CONTROLLER://b:9093"}, "b:0", "b:0"),
+        ({"KAFKA_INTER_BROKER_LISTENER_NAME": "INSIDE", "KAFKA_SECURITY_INTER_BROKER_PROTOCOL": ""}, ":0", "b:0"),
+        ({"KAFKA_LISTENERS": "CONTROLLER://:9093,CONTROLLER_ONLY://:9094"}, ":9094", "b:0"),
+    ],
+)
+def test_a_dedicated_controller_gets_a_listener_at_which_only_nodes_log_in(variables, bound, advertised):
+    found = settings_of(CONTROLLER | variables)
+    assert addresses(found.listeners) == f"CONTROLLER_ONLY://{bound}"
+    assert addresses(found.advertised_listeners) == f"CONTROLLER_ONLY://{advertised}"
+    assert dict(found.sasl)["CONTROLLER_ONLY"].mechanisms == ()
+
+
+def test_a_dedicated_controller_encrypts_both_of_its_ports(tmp_path):
+    variables = {
+        "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "CONTROLLER:SSL",
+        "KAFKA_LISTENER_NAME_CONTROLLER_SSL_KEYSTORE_LOCATION": str(stranger(tmp_path, "node")),
+    }
+    tls = dict(settings_of(CONTROLLER | variables).tls)
+    assert tls["CONTROLLER_ONLY"] == tls["CONTROLLER"]
 
 
 def test_secrets_and_passwords_may_be_in_files(tmp_path):
@@ -153,7 +182,10 @@ def test_the_users_of_format_are_created_by_the_next_start(monkeypatch, tmp_path
         (SECRET | {"KAFKA_CLUSTER_SECRET_FILE": "/secret"}, "remove one of them"),
         (SECRET | VOTERS | {"KAFKA_NODE_ID": ""}, "needs its own KAFKA_NODE_ID"),
         ({"KAFKA_NODE_ID_COMMAND": "false"}, "^KAFKA_NODE_ID_COMMAND: "),
-        ({"KAFKA_PROCESS_ROLES": "controller", "KAFKA_LISTENERS": "CONTROLLER://:1"}, "no dedicated controllers"),
+        (CONTROLLER | {"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "CONTROLLER_ONLY:SSL"}, "does not encrypt"),
+        (COMBINED | {BOOTSTRAP: "192.0.2.1:9093"}, "found by their ids"),
+        (COMBINED | {BOOTSTRAP: "127.1:9094"}, "found by their ids"),
+        ({"KAFKA_LISTENERS": "CONTROLLER_ONLY://:1"}, "is for a node with process.roles=controller"),
         ({"KAFKA_ZOOKEEPER_CONNECT": "z", "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR": "3"}, "through ZooKeeper"),
         (SECRET | {"KAFKA_ZOOKEEPER_CONNECT": "z"}, "through ZooKeeper"),
         ({"KAFKA_CREATE_TOPICS": "a:b"}, "is not NAME:PARTITIONS"),

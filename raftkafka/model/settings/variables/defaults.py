@@ -9,6 +9,7 @@ import re
 from collections.abc import Collection, Mapping
 from typing import Final
 
+from raftkafka.model.api.broker_lifecycle import CONTROLLER_ONLY
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings.parsers import split_list
 from raftkafka.model.settings.values import NetworkSettings
@@ -41,6 +42,8 @@ def completed(
         settings.setdefault(VOTERS, Value(text=re.sub(r"(:\d+):[\w-]+", r"\1", listed.text), origin=listed.origin))
     _complete_id(settings)
     _complete_listeners(settings, is_bitnami=is_bitnami)
+    if text_of(settings, "process.roles") == "controller" and not protocols_of(settings, with_controllers=False):
+        _complete_controller(settings)
     if "log.dir" not in settings:
         found = (path for mount, path in _OTHER_DATA_DIRECTORIES.items() if mount in mounts)
         _default(settings, "log.dirs", next(found, DATA_DIRECTORY))
@@ -54,7 +57,7 @@ def completed(
 def protocols_of(settings: Mapping[str, Value], *, with_controllers: bool) -> dict[str, str]:
     """The security protocol of each of the node's listeners."""
     mapped = dict(re.findall(r"([\w.-]+)\s*:\s*(\w+)", text_of(settings, PROTOCOLS).upper()))
-    left_out = [] if with_controllers else split_list(text_of(settings, _CONTROLLERS).upper())
+    left_out = [] if with_controllers else [CONTROLLER_ONLY, *split_list(text_of(settings, _CONTROLLERS).upper())]
     return {name: mapped.get(name, name) for name in _names(settings) if name not in left_out}
 
 
@@ -103,6 +106,19 @@ def _complete_listeners(settings: dict[str, Value], *, is_bitnami: bool) -> None
         _default(settings, "inter.broker.listener.name", "PLAINTEXT")
 
 
+def _complete_controller(settings: dict[str, Value]) -> None:
+    """Other nodes reach a dedicated controller at its host among the voters. The port is a free one, unless it is given."""
+    listeners = settings["listeners"]
+    if CONTROLLER_ONLY not in _names(settings):
+        # The listener binds the interface that the controller listener binds.
+        address = split_list(listeners.text)[0].partition("://")[2].rpartition(":")[0]
+        settings["listeners"] = Value(text=f"{listeners.text},{CONTROLLER_ONLY}://{address}:0", origin=listeners.origin)
+    if CONTROLLER_ONLY not in text_of(settings, "advertised.listeners").upper():
+        voters = dict(each.partition("@")[::2] for each in split_list(text_of(settings, VOTERS)))
+        host = voters.get(text_of(settings, "node.id"), "").rpartition(":")[0]
+        settings["advertised.listeners"] = Value(text=f"{CONTROLLER_ONLY}://{host}:0", origin=_ORIGIN)
+
+
 def _taken(settings: dict[str, Value], key: str, default: str) -> str:
     return settings.pop(key).text if key in settings else default
 
@@ -123,11 +139,6 @@ def _number(settings: Mapping[str, Value], key: str) -> int:
 
 
 def _check_cluster(settings: Mapping[str, Value], *, secret: Value | None) -> None:
-    if text_of(settings, "process.roles") == "controller" and not protocols_of(settings, with_controllers=False):
-        raise ConfigurationError(
-            f"{settings['process.roles'].origin}: there are no dedicated controllers; remove this container, and make "
-            "the brokers the voters, with the roles broker,controller and a controller listener"
-        )
     if "zookeeper.connect" in settings and VOTERS not in settings:
         factors = ("default.replication.factor", "offsets.topic.replication.factor")
         if hint := next((settings[key] for key in factors if _number(settings, key) > 1), secret):
