@@ -102,6 +102,22 @@ def test_groups_and_transactions_can_begin_after_one_of_three_voters_has_left(is
     run(world, scenario)
 
 
+def test_the_controller_tells_a_completed_balance_from_a_cancelled_one() -> None:
+    world = World(seed=6, nodes=2)
+
+    async def scenario(admin: Admin) -> None:
+        await admin.create_topics([NewTopic(name="t", assignments=((0, (1,)), (1, (1,))))])
+        await admin.balance_cluster()
+        await shown(world, lambda image: holders(image) == {1, 2} and not image.upkeep.balancing)
+        assert (await admin.describe_upkeep()).balanced
+        await admin.create_topics([NewTopic(name="u", assignments=((0, (1,)), (1, (1,))))])
+        await admin.balance_cluster()
+        await admin.cancel_balance()
+        assert not (await admin.describe_upkeep()).balanced
+
+    run(world, scenario)
+
+
 def test_a_voter_that_was_unregistered_during_a_pause_registers_again() -> None:
     world = World(seed=3)
 

@@ -76,6 +76,8 @@ class Mover:
         self.absent: frozenset[NodeId] = frozenset()
         self.queued: list[Move] = []
         self.sizes: Sizes = {}
+        self.has_balanced = False
+        """True from the end of a balance until the next one begins."""
         self.failure: str | None = None
         """Why the last step failed."""
 
@@ -122,6 +124,7 @@ class Mover:
         image = self._store.image
         aim = self._aim_at(image)
         goals = image.upkeep
+        self.has_balanced &= not goals.balancing
         if not (aim.leaving or goals.balancing or goals.throttled_rate):
             self.sizes, self._idle_at = {}, None
             return
@@ -195,6 +198,7 @@ class Mover:
 
     async def _end_balance(self, aim: Aim) -> None:
         await self._elect_preferred()
+        self.has_balanced = True
         await self._change_goals(lambda goals: upkeep.balanced(goals, aim), aim)
         if not self._store.image.upkeep.balancing:
             _log.info("the brokers %s are balanced", sorted(aim.takers))

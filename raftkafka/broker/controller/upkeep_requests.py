@@ -78,6 +78,7 @@ class UpkeepRequests:
             answer = replace(await in_slices(_planned, wanted, aim, sizes, mover.voters()), throttled_rate=rate)
         if request.validate_only:
             return answer
+        mover.has_balanced &= request.action is not UpkeepAction.BALANCE
         if image.feature_level >= UPKEEP:
             await submit(decide)
         else:
@@ -110,6 +111,7 @@ class UpkeepRequests:
         return DescribeUpkeepResponse(
             automatic=self._settings.auto_balance_enable and image.feature_level >= UPKEEP,
             balancing=goals.balancing,
+            balanced=mover.has_balanced and not goals.balancing,
             draining=listed(goals.draining),
             removing=listed(goals.removing),
             absent=listed(aim.leaving - goals.leaving),

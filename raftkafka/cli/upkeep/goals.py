@@ -83,6 +83,9 @@ class Balance(Goal):
     async def state(self, admin: Admin, upkeep: DescribeUpkeepResponse) -> State:
         if upkeep.balancing:
             return State.STARTED
+        if upkeep.balanced:
+            return State.DONE
+        # The balance was cancelled, or an earlier controller has completed it.
         try:
             if (await admin.balance_cluster(validate_only=True)).move_count:
                 return State.ABANDONED
@@ -207,7 +210,7 @@ class Removal(_Departure):
         if not self.node_ids:
             return "Nothing was changed."
         if state is State.DONE:
-            return f"Removed {named(self.node_ids)}. A removed node that is started again joins as a new, empty broker."
+            return f"Removed {named(self.node_ids)}. Stop each removed node. If it is started again, it joins as a new broker."
         if state is State.ABANDONED:
             return f"the cluster still has {named(self.node_ids)}: the removal was cancelled, or a node was restarted"
         return super()._ending(state)

@@ -43,6 +43,7 @@ def show_plan(plan: AlterUpkeepResponse, lost_voters: Sequence[int]) -> None:
             f"The Raft quorum loses {named(lost_voters, 'voter')}. With {_count(left, 'voter')}, it tolerates "
             f"{_count(tolerated, 'failure') if tolerated else 'no failure'}."
         )
+        line("Afterwards, take removed voters out of controller.quorum.voters, or they could start a second cluster.")
 
 
 def progress_text(upkeep: DescribeUpkeepResponse) -> str:

@@ -137,7 +137,8 @@ class DescribeUpkeepResponse(Response):
     `moving` partitions are being reassigned and `queued` ones wait for their turn; together they have `bytes_left` to
     copy, counting begun copies in full. `waiting_for` says what prevents progress, if anything does.
 
-    `machines` lets a client that places replicas itself keep them apart.
+    `machines` lets a client that places replicas itself keep them apart. `balanced` is true if this controller has
+    completed the latest balance, and false after a cancellation or a failover.
     """
 
     error_code: ErrorCode = ErrorCode.NONE
@@ -153,6 +154,7 @@ class DescribeUpkeepResponse(Response):
     throttled_rate: Size = 0
     waiting_for: str | None = None
     machines: tuple[BrokerMachine, ...] = ()
+    balanced: bool = False
 
 
 @frozen

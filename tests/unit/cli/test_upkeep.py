@@ -94,6 +94,7 @@ def test_a_removal_shows_its_plan_and_progress_and_outlasts_a_failover(controlle
         "",
         "The plan changes 2 partitions and copies 2 replicas with 3.0 MiB, at up to 1.0 KiB/s per broker.",
         "The Raft quorum loses voter 3. With 2 voters, it tolerates no failure.",
+        "Afterwards, take removed voters out of controller.quorum.voters, or they could start a second cluster.",
     ]
     assert out.splitlines()[-1].startswith("Removed broker 3.")
     assert err.startswith("rk: 2 partitions moving, 0 queued, 0 B to copy\nrk: still waiting: NOT_CONTROLLER\n")
