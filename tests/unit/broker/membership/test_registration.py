@@ -8,6 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from raftkafka.broker.membership.registration import Registration
+from raftkafka.metadata.image import Image
 from raftkafka.model.api.broker_lifecycle import (
     BrokerHeartbeat,
     BrokerHeartbeatResponse,
@@ -61,7 +62,7 @@ def told() -> SimpleNamespace:
 @pytest.fixture
 def store() -> SimpleNamespace:
     listeners = []
-    return SimpleNamespace(applied_index=7, image=None, listeners=listeners, subscribe=listeners.append)
+    return SimpleNamespace(applied_index=7, image=Image.empty(), listeners=listeners, subscribe=listeners.append)
 
 
 @pytest.fixture
