@@ -8,11 +8,11 @@ from tests.simulation.mutation_table import detect
 from tests.simulation.mutations import MUTATIONS
 
 QUICK = {
-    "skip_the_fsync": 7,
+    "skip_the_fsync": 8,
     "truncate_to_the_watermark": 3,
     "lead_for_ever": 1,
     "acknowledge_before_the_isr": 1,
-    "accept_duplicates": 2,
+    "accept_duplicates": 4,
 }
 """Each bug with the first seed to try, which is one that has detected it."""
 SEEDS_MAX = 60
