@@ -118,6 +118,25 @@ def test_the_controller_tells_a_completed_balance_from_a_cancelled_one() -> None
     run(world, scenario)
 
 
+def test_a_removal_that_would_cost_the_majority_waits_and_names_the_dead_voter() -> None:
+    world = World(seed=7, observers=1)
+
+    async def scenario(admin: Admin) -> None:
+        await admin.create_topics([NewTopic(name="t", assignments=((0, (2,)),))])
+        world.kill(3)
+        await shown(world, lambda image: not image.is_active(3))
+        await admin.remove_brokers([2, 4])
+        await shown(world, lambda image: sorted(image.brokers) == [1, 2, 3] and not image.upkeep.throttled_rate)
+        await asyncio.sleep(3)
+        progress = await admin.describe_upkeep()
+        assert (holders(world.newest_image), progress.throttled_rate) == ({1}, 0)
+        assert progress.waiting_for.endswith("bring voter 3 back, or remove it too")
+        await admin.remove_brokers([3])
+        await shown(world, lambda image: list(image.brokers) == [1])
+
+    run(world, scenario)
+
+
 def test_a_voter_that_was_unregistered_during_a_pause_registers_again() -> None:
     world = World(seed=3)
 

@@ -110,9 +110,17 @@ class Mover:
 
     async def take_vote(self, node_id: NodeId) -> None:
         """Remove the node from the voters if it is one. Raises ApiError."""
+        if node_id not in self.voters():
+            return
+        staying = [each for each in self._consensus.voters() if each.node_id != node_id]
+        mute = [each.node_id for each in staying if not each.has_vote]
+        if mute and 2 * len(mute) >= len(staying):
+            raise ApiError(
+                ErrorCode.INVALID_REQUEST,
+                f"without voter {node_id} there would be no majority; bring voter {mute[0]} back, or remove it too",
+            )
         try:
-            if node_id in self.voters():
-                await self._remove_voter(node_id, timeout_s=self._settings.request_timeout_ms / 1000)
+            await self._remove_voter(node_id, timeout_s=self._settings.request_timeout_ms / 1000)
         except NotLeaderError as error:
             raise ApiError(ErrorCode.NOT_CONTROLLER, str(error)) from error
         except OutcomeUnknownError as error:
@@ -138,13 +146,13 @@ class Mover:
                 await self._end_balance(aim)
         if self.queued:
             await self._begin_moves(aim, found)
-        # Dead brokers first: the voters that remain must have a majority.
-        for node_id in sorted(goals.removing, key=image.is_active):
-            if not found.held[node_id]:
-                await self._remove(node_id)
         is_over = not (goals.balancing or wants_plan or self.queued or found.flowing or found.delayed)
         if is_over and not any(found.held[each] for each in goals.leaving):
             await self._change_goals(lambda now: replace(now, throttled_rate=0) if now == goals else now)
+        # Running voters last: their removal waits until the voters that remain have a majority.
+        for node_id in sorted(goals.removing, key=lambda each: each in self.voters() and image.is_active(each)):
+            if not found.held[node_id]:
+                await self._remove(node_id)
         if not wants_plan and not self.queued and not goals.removing:
             self._idle_at = (image, aim)
 

@@ -18,12 +18,19 @@ def has_majority(cluster: Cluster) -> bool:
     return all(2 * len(cluster.can_vote(each) - cluster.away) > len(each) for _, each in cluster.voter_sets)
 
 
+def _is_removal_unsafe(cluster: Cluster) -> bool:
+    """Whether the voters that are being removed would leave no majority behind."""
+    voters = cluster.voter_sets[0][1]
+    staying = voters.keys() - set(cluster.newest_image.upkeep.removing)
+    return 2 * len(staying & cluster.can_vote(voters) - cluster.away) <= len(staying)
+
+
 def needs_absent_nodes(cluster: Cluster) -> bool:
-    """Whether a majority is missing, a vote waits to be returned, or a replica could not leave its node."""
+    """Whether a majority is or would be missing, a vote waits to be returned, or a replica could not leave its node."""
     able = takers(cluster)
     is_misplaced = any(not able.issuperset(each.replicas) for each in cluster.partitions().values())
     is_vote_kept = any(each.node_id in cluster.away for each in cluster.newest_image.upkeep.returning)
-    return is_misplaced or is_vote_kept or not has_majority(cluster)
+    return is_misplaced or is_vote_kept or _is_removal_unsafe(cluster) or not has_majority(cluster)
 
 
 def repairs_left(cluster: Cluster) -> Iterator[str]:
