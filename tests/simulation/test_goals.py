@@ -137,6 +137,19 @@ def test_a_removal_that_would_cost_the_majority_waits_and_names_the_dead_voter()
     run(world, scenario)
 
 
+def test_a_plan_does_not_wait_for_a_broker_that_has_been_fenced() -> None:
+    world = World(seed=8, nodes=1, observers=2)
+
+    async def scenario(admin: Admin) -> None:
+        await admin.drain_brokers([2], validate_only=True)
+        world.cut_power(3, "all")
+        began = world.loop.now
+        await admin.drain_brokers([2], validate_only=True)
+        assert world.loop.now - began < 4.5
+
+    run(world, scenario)
+
+
 def test_a_voter_that_was_unregistered_during_a_pause_registers_again() -> None:
     world = World(seed=3)
 

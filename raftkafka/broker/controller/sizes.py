@@ -7,6 +7,7 @@ import logging
 from collections.abc import Iterable
 from typing import Final
 
+from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.moves import Sizes
@@ -21,7 +22,7 @@ _log = logging.getLogger("raftkafka.controller")
 TIMEOUT_S: Final = 10.0
 
 
-async def partition_sizes(peers: Peers, image: Image, *, needs_all: bool) -> Sizes:
+async def partition_sizes(peers: Peers, store: MetadataStore, *, needs_all: bool) -> Sizes:
     """The size of each partition's largest replica on an active broker.
 
     Raises:
@@ -37,8 +38,20 @@ async def partition_sizes(peers: Peers, image: Image, *, needs_all: bool) -> Siz
         assert isinstance(answer, DescribeLogDirsResponse)
         return answer
 
+    async def ask_while_active(node_id: NodeId) -> DescribeLogDirsResponse | None:
+        """A machine that has lost its power closes no connection, but it is fenced long before the request times out."""
+        asking = asyncio.ensure_future(ask(node_id))
+        fenced = asyncio.ensure_future(store.wait_for(lambda now: not now.is_active(node_id), timeout_s=TIMEOUT_S))
+        try:
+            await asyncio.wait([asking, fenced], return_when=asyncio.FIRST_COMPLETED)
+            return asking.result() if asking.done() else None
+        finally:
+            asking.cancel()
+            fenced.cancel()
+
+    image = store.image
     nodes = sorted(image.active())
-    answers = await asyncio.gather(*map(ask, nodes))
+    answers = await asyncio.gather(*map(ask_while_active, nodes))
     silent = [node_id for node_id, answer in zip(nodes, answers, strict=True) if answer is None]
     if silent and needs_all:
         raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, f"Broker {silent[0]} does not answer the controller.")

@@ -192,7 +192,7 @@ class Mover:
 
     async def _plan(self, image: Image, aim: Aim) -> None:
         # A broker that does not answer must not delay a repair, but it would distort a balance.
-        self.sizes = await partition_sizes(self._peers, image, needs_all=aim.balance and not aim.leaving)
+        self.sizes = await partition_sizes(self._peers, self._store, needs_all=aim.balance and not aim.leaving)
         self.queued = await in_slices(moves.plan, image, aim, self.sizes)
         self._plan_again_at = self._now() + PLAN_AGAIN_S
         if self.queued:

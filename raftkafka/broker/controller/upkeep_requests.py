@@ -73,7 +73,7 @@ class UpkeepRequests:
         answer = AlterUpkeepResponse()
         if request.action is not UpkeepAction.CANCEL:
             aim = Aim.of(wanted, mover.absent)
-            sizes = await partition_sizes(self._peers, image, needs_all=aim.balance and not aim.leaving)
+            sizes = await partition_sizes(self._peers, self._store, needs_all=aim.balance and not aim.leaving)
             rate = wanted.upkeep.throttled_rate or self._settings.balance_throttled_rate
             answer = replace(await in_slices(_planned, wanted, aim, sizes, mover.voters()), throttled_rate=rate)
         if request.validate_only:

@@ -148,6 +148,9 @@ def decide_unregister(image: Image, node_id: NodeId, *, voters: AbstractSet[Node
             ErrorCode.INVALID_REQUEST,
             f"Broker {node_id} still holds {held} replica(s). `rk cluster remove {node_id}` moves them first.",
         )
+    if node_id in image.upkeep.removing and node_id in voters:
+        # Forgetting the broker ends its removal, which would leave the vote behind.
+        raise ApiError(ErrorCode.INVALID_REQUEST, f"Broker {node_id} is being removed, and still has its vote.")
     if broker.active and node_id in voters:
         raise ApiError(
             ErrorCode.INVALID_REQUEST,

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from random import Random
 
+from raftkafka.broker.controller import sizes
 from raftkafka.client import Admin, TopicPartition
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from tests.simulation.upkeep.cluster import Cluster
@@ -20,6 +21,8 @@ class Operator:
         self.cluster = cluster
         self.random = random
         self.working = True
+        self.unsure_until = 0.0
+        """A removal that has timed out may take effect until then."""
         habits = (self._balance, self._drain, self._remove, self._cancel, self._unregister, self._reassign)
         self._habits: list[Callable[[Admin], Awaitable[None]]] = [
             each for each in habits if random.random() < HABIT_CHANCE
@@ -79,7 +82,12 @@ class Operator:
         node_id = self._broker()
         if self._may_dismiss(node_id):
             self.cluster.tell(f"the operator removes node{node_id}")
-            await admin.remove_brokers([node_id])
+            try:
+                await admin.remove_brokers([node_id])
+            except ApiError as error:
+                if error.code in (ErrorCode.BROKER_NOT_AVAILABLE, ErrorCode.REQUEST_TIMED_OUT):
+                    self.unsure_until = self.cluster.loop.now + sizes.TIMEOUT_S + 1
+                raise
 
     async def _unregister(self, admin: Admin) -> None:
         node_id = self._broker()

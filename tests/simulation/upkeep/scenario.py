@@ -49,6 +49,7 @@ async def scenario(
     storm.heal()
     applications.producing = operator.working = False
     await asyncio.gather(*clients)
+    await asyncio.sleep(max(0.0, operator.unsure_until - cluster.loop.now))
     if await _comes_to_rest(cluster, storm, operator):
         await _read_everything(cluster, applications)
     else:

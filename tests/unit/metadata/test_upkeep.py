@@ -120,6 +120,14 @@ def test_a_retired_broker_that_an_earlier_release_gave_replicas_can_be_removed_a
     assert [each.after for each in moves.plan(cluster.image, moves.Aim.of(cluster.image, set()), {})] == [(1, 2, 3)]
 
 
+def test_unregistering_does_not_end_a_removal_before_the_vote_is_taken(four):
+    four.fence(4)
+    ask(four, REMOVE, 4)
+    with pytest.raises(ApiError, match="being removed"):
+        upkeep.decide_unregister(four.image, 4, voters={1, 4})
+    assert upkeep.decide_unregister(four.image, 4, voters={1}).commands
+
+
 def test_goals_and_machines_survive_the_log_and_a_snapshot(four):
     every = Upkeep(draining=(1,), removing=(2,), balancing=True, sharing=(3, 4), throttled_rate=1 << 40)
     commands = (
