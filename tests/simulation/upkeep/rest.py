@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator
+from math import inf
 
 from tests.simulation.upkeep.cluster import Cluster
 
@@ -84,7 +85,9 @@ def _votes_missing(cluster: Cluster) -> Iterator[str]:
 
 
 def _machines_shared(cluster: Cluster) -> Iterator[str]:
-    available = _count(cluster.machine_of, takers(cluster))
+    # A cancelled balance does not start again, so the machine of a node that it was meant for stays unused.
+    passed_over = {each for each in cluster.newcomers if cluster.overruled_at > cluster.joined_at.get(each, inf)}
+    available = _count(cluster.machine_of, takers(cluster) - passed_over)
     by_hand = {(partition, frozenset(replicas or ())) for partition, replicas in cluster.wishes}
     for partition, state in cluster.partitions().items():
         shared = _count(cluster.machine_of, state.replicas) < min(available, len(state.replicas))
