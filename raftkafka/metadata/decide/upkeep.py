@@ -125,7 +125,10 @@ def decide_moves(image: Image, moves: Iterable[Move], *, throttled_rate: int) ->
                     replicas=move.after,
                 )
             )
-    throttled = replace(image.upkeep, throttled_rate=image.upkeep.throttled_rate or throttled_rate)
+    goals = image.upkeep
+    # A broker that is down may have been the better choice, so an automatic balance follows its return.
+    sharing = ids(image.active().intersection(goals.sharing))
+    throttled = replace(goals, throttled_rate=goals.throttled_rate or throttled_rate, sharing=sharing)
     return Decision(
         commands=(*set_goals(image, throttled), *commands) if commands else (), respond=lambda _: AlterUpkeepResponse()
     )

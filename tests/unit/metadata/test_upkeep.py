@@ -128,6 +128,16 @@ def test_unregistering_does_not_end_a_removal_before_the_vote_is_taken(four):
     assert upkeep.decide_unregister(four.image, 4, voters={1}).commands
 
 
+def test_a_broker_that_was_down_when_replicas_moved_is_due_for_a_balance(four):
+    four.apply(SetUpkeep(replaces=NO_UPKEEP, upkeep=Upkeep(sharing=(1, 2, 3, 4))))
+    ask(four, DRAIN, 3)
+    four.fence(2)
+    planned = moves.plan(four.image, moves.Aim.of(four.image, set()), {})
+    four.apply(*upkeep.decide_moves(four.image, planned, throttled_rate=7).commands)
+    four.unfence(2)
+    assert upkeep.automatic_goals(four.image.upkeep, moves.Aim.of(four.image, set()), is_settled=True).balancing
+
+
 def test_goals_and_machines_survive_the_log_and_a_snapshot(four):
     every = Upkeep(draining=(1,), removing=(2,), balancing=True, sharing=(3, 4), throttled_rate=1 << 40)
     commands = (
