@@ -21,9 +21,15 @@ async def test_rights_hold_between_releases(tmp_path, is_controller_old):
     try:
         for node_id in cluster.node_ids:
             cluster.configure(node_id, PROPERTIES)
-        cluster.old = {1, 2} if is_controller_old else {BROKER}
+        # A new cluster gets the feature level of its first controller, so all nodes begin with the release.
+        cluster.old = set(cluster.node_ids)
         cluster.start()
         await cluster.ready()
+        for node_id in [BROKER] if is_controller_old else [1, 2]:
+            await cluster.stop(node_id)
+            cluster.old.remove(node_id)
+            cluster.start(node_id)
+            await cluster.ready()
         while await _controller(cluster) == BROKER:
             await cluster.stop(BROKER)
             cluster.start(BROKER)
