@@ -327,8 +327,9 @@ def test_a_line_without_its_key_ends_the_producer_after_those_before(run: Run, t
 
 
 @pytest.mark.long
-def test_a_reader_who_has_enough_is_no_failure(place: NodePlace, run: Run, topic: str) -> None:
-    run(f"kafka-console-producer.sh --bootstrap-server localhost:9092 --topic {topic}", given="y\n" * 300_000)
+@pytest.mark.parametrize("records", [1, 300_000], ids=["idle", "writing"])
+def test_a_reader_who_has_enough_is_no_failure(place: NodePlace, run: Run, topic: str, records: int) -> None:
+    run(f"kafka-console-producer.sh --bootstrap-server localhost:9092 --topic {topic}", given="y\n" * records)
     read_end, write_end = os.pipe()
     consumer = subprocess.Popen(
         words_of(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from typing import Final, NoReturn
 
@@ -102,6 +103,11 @@ def main(parsed: Parsed) -> int:
     )
     try:
         return run_async(following.run(), until_reader_leaves=True)
+    except BrokenPipeError:
+        # A write or the watch of the pipe has noticed. Prevent a second error when Python flushes stdout at exit.
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        sys.stderr.write("Unable to write to standard out, closing consumer.\n")
+        return 0
     finally:
         sys.stderr.write(f"Processed a total of {following.count} messages\n")
 

@@ -7,7 +7,6 @@ header has the timestamp type.
 from __future__ import annotations
 
 import asyncio
-import os
 import re
 import signal
 import sys
@@ -65,6 +64,7 @@ class Following:
 
         Raises:
             ApiError: a topic, partition or offset is not available.
+            BrokenPipeError: the reader has closed the pipe.
             FormatError: a record cannot be formatted.
         """
         task = asyncio.current_task()
@@ -76,20 +76,15 @@ class Following:
 
         for number in (signal.SIGINT, signal.SIGTERM):
             asyncio.get_running_loop().add_signal_handler(number, end, number)
-        try:
-            async with self._consumer:
-                try:
-                    await self._print()
-                except TimeoutError:
-                    pass
-                except asyncio.CancelledError:
-                    if not self._code:
-                        raise
-                    task.uncancel()  # the printed records must still be committed
-        except BrokenPipeError:
-            # The reader closed the pipe. Prevent a second error when Python flushes stdout at exit.
-            os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
-            sys.stderr.write("Unable to write to standard out, closing consumer.\n")
+        async with self._consumer:
+            try:
+                await self._print()
+            except TimeoutError:
+                pass
+            except asyncio.CancelledError:
+                if not self._code:
+                    raise
+                task.uncancel()  # the printed records must still be committed
         return self._code
 
     async def _print(self) -> None:
