@@ -72,6 +72,7 @@ class Mover:
         self._aim: Aim | None = None
         self._takers_since = self._now()
         self._plan_again_at = 0.0
+        self._is_evacuating = False
         self._idle_at: tuple[Image, Aim] | None = None
         self.absent: frozenset[NodeId] = frozenset()
         self.queued: list[Move] = []
@@ -134,7 +135,7 @@ class Mover:
         goals = image.upkeep
         self.has_balanced &= not goals.balancing
         if not (aim.leaving or goals.balancing or goals.throttled_rate):
-            self.sizes, self._idle_at = {}, None
+            self.sizes, self._idle_at, self._is_evacuating = {}, None, False
             return
         if self._idle_at is not None and self._idle_at[0] is image and self._idle_at[1] == aim:
             return
@@ -144,6 +145,7 @@ class Mover:
             await self._plan(image, aim)
             if aim.balance and not self.queued and not found.flowing:
                 await self._end_balance(aim)
+        self._is_evacuating = bool(aim.leaving and (self.queued or found.flowing))
         if self.queued:
             await self._begin_moves(aim, found)
         is_over = not (goals.balancing or wants_plan or self.queued or found.flowing or found.delayed)
@@ -172,8 +174,9 @@ class Mover:
             _log.warning("broker %d has stayed away too long: rebuilding its replicas on other brokers", node_id)
         self.absent = absent
         aim = self._aim_at(image)
-        # Nodes that are added together should get their shares from one plan.
-        is_settled = self._now() - self._takers_since >= self._settings.broker_session_timeout_ms / 1000
+        # Nodes that are added together should get their shares from one plan, and a repair needs the whole throttle.
+        unchanged_s = self._now() - self._takers_since
+        is_settled = unchanged_s >= self._settings.broker_session_timeout_ms / 1000 and not self._is_evacuating
         await self._change_goals(lambda goals: upkeep.automatic_goals(goals, aim, is_settled=is_settled), aim)
 
     async def _change_goals(self, change: Callable[[Upkeep], Upkeep], aim: Aim | None = None) -> None:

@@ -100,7 +100,7 @@ def balanced(goals: Upkeep, aim: Aim) -> Upkeep:
 
 
 def automatic_goals(goals: Upkeep, aim: Aim, *, is_settled: bool) -> Upkeep:
-    """Start a balance for a broker that is new, or back after its replicas were rebuilt elsewhere."""
+    """Start a balance if a broker may lack its share: it is new or back, or another one has given up its replicas."""
     sharing = set(goals.sharing) - aim.leaving
     is_due = is_settled and not aim.down and not aim.takers <= sharing
     return replace(goals, sharing=ids(sharing), balancing=goals.balancing or is_due)
@@ -126,8 +126,8 @@ def decide_moves(image: Image, moves: Iterable[Move], *, throttled_rate: int) ->
                 )
             )
     goals = image.upkeep
-    # A broker that is down may have been the better choice, so an automatic balance follows its return.
-    sharing = ids(image.active().intersection(goals.sharing))
+    # A drain or repair may leave any broker short of its share, and so may a balance that a broker misses.
+    sharing = ids(image.active().intersection(goals.sharing)) if goals.balancing else ()
     throttled = replace(goals, throttled_rate=goals.throttled_rate or throttled_rate, sharing=sharing)
     return Decision(
         commands=(*set_goals(image, throttled), *commands) if commands else (), respond=lambda _: AlterUpkeepResponse()

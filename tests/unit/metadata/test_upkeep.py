@@ -138,6 +138,15 @@ def test_a_broker_that_was_down_when_replicas_moved_is_due_for_a_balance(four):
     assert upkeep.automatic_goals(four.image.upkeep, moves.Aim.of(four.image, set()), is_settled=True).balancing
 
 
+def test_the_brokers_that_remain_after_a_drain_are_due_for_a_balance(four):
+    four.apply(SetUpkeep(replaces=NO_UPKEEP, upkeep=Upkeep(sharing=(1, 2, 3, 4))))
+    ask(four, DRAIN, 3)
+    aim = moves.Aim.of(four.image, set())
+    assert not upkeep.automatic_goals(four.image.upkeep, aim, is_settled=True).balancing
+    four.apply(*upkeep.decide_moves(four.image, moves.plan(four.image, aim, {}), throttled_rate=7).commands)
+    assert upkeep.automatic_goals(four.image.upkeep, aim, is_settled=True).balancing
+
+
 def test_goals_and_machines_survive_the_log_and_a_snapshot(four):
     every = Upkeep(draining=(1,), removing=(2,), balancing=True, sharing=(3, 4), throttled_rate=1 << 40)
     commands = (
