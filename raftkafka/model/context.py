@@ -52,6 +52,8 @@ class RequestContext:
     """Set while a librdkafka consumer reads a backlog."""
     why_not_read: Callable[[RequestContext, str], ErrorCode] | None = None
     """Checks the client's right to read a topic. Set before each Fetch reaches its handler, if ACLs apply to the client."""
+    may_describe: Callable[[str], bool] | None = None
+    """Whether the client may see a topic. Set before each ConsumerGroupHeartbeat reaches its handler, if ACLs apply."""
 
     @property
     def is_node(self) -> bool:

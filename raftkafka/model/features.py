@@ -28,7 +28,7 @@ class FeatureRange:
         return f"{self.lowest} to {self.highest}"
 
 
-SUPPORTED: Final = FeatureRange(lowest=1, highest=5)
+SUPPORTED: Final = FeatureRange(lowest=1, highest=6)
 """The levels of this version. A new command raises `highest` and names the level in `since_level`."""
 
 TRANSACTION_VERSION: Final = "transaction.version"
@@ -42,6 +42,11 @@ records.
 
 UPKEEP: Final = 5
 """The first level at which the controller balances, drains and removes brokers."""
+
+CONSUMER_GROUPS: Final = 6
+"""The first level with group configs and the consumer protocol (KIP-848). An older coordinator would skip the records of
+such a group, and hand out partitions that are already owned.
+"""
 
 
 def transaction_version(level: int) -> int:

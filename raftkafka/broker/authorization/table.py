@@ -34,6 +34,7 @@ from raftkafka.model.api.configs import (
     IncrementalAlterConfigs,
     ListConfigResources,
 )
+from raftkafka.model.api.consumer_groups import ConsumerGroupDescribe, ConsumerGroupHeartbeat
 from raftkafka.model.api.delegation_tokens import DescribeDelegationToken
 from raftkafka.model.api.delete_records import DeleteRecords, DeleteRecordsPartitionResponse
 from raftkafka.model.api.elections import ElectLeaders
@@ -126,6 +127,8 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     SyncGroup: groups.check_sync,
     Heartbeat: on_group(_O.READ),
     LeaveGroup: on_group(_O.READ),
+    ConsumerGroupHeartbeat: on_group(_O.READ),
+    ConsumerGroupDescribe: on_cluster(_O.DESCRIBE),
     OffsetCommit: groups.check_commit,
     OffsetFetch: groups.check_offset_fetch,
     OffsetDelete: groups.check_offset_delete,

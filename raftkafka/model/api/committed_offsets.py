@@ -5,10 +5,11 @@ Layer 0. Topics are identified by name, not by id, as in the records of `__consu
 
 from __future__ import annotations
 
-from typing import ClassVar
+from typing import Annotated, ClassVar
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.fields import KAFKA_ONLY, Int32
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import (
     NO_EPOCH,
@@ -93,10 +94,14 @@ class OffsetFetchTopic:
 
 @frozen
 class OffsetFetchGroup:
-    """If `topics` is None, the response has every offset that the group has committed."""
+    """If `topics` is None, the response has every offset that the group has committed. A consumer group
+    (KIP-848) checks `member_id` and `member_epoch`, if they are given.
+    """
 
     group_id: GroupId
     topics: tuple[OffsetFetchTopic, ...] | None = None
+    member_id: Annotated[MemberId | None, KAFKA_ONLY] = None
+    member_epoch: Annotated[Int32, KAFKA_ONLY] = -1
 
 
 @frozen

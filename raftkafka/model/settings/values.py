@@ -152,6 +152,19 @@ class NetworkSettings:
 
 
 @frozen
+class ConsumerGroupSettings:
+    """Settings of groups with the consumer protocol (KIP-848). The coordinator chooses the intervals that are None."""
+
+    is_enabled: bool = True  # group.coordinator.rebalance.protocols
+    session_timeout_ms: int = 45_000  # group.consumer.session.timeout.ms
+    heartbeat_interval_ms: int | None = None  # group.consumer.heartbeat.interval.ms
+    assignment_interval_ms: int | None = None  # group.consumer.assignment.interval.ms
+    max_size: int = (1 << 31) - 1  # group.consumer.max.size
+    assignors: tuple[str, ...] = ("uniform", "range")  # group.consumer.assignors
+    migration_policy: str = "bidirectional"  # group.consumer.migration.policy
+
+
+@frozen
 class GroupSettings:
     """Settings of consumer groups and `__consumer_offsets`."""
 
@@ -166,6 +179,7 @@ class GroupSettings:
     offsets_topic_num_partitions: int = 50  # offsets.topic.num.partitions
     offsets_topic_replication_factor: int | None = None  # offsets.topic.replication.factor; see replication_factor
     offsets_topic_segment_bytes: int = 100 << 20  # offsets.topic.segment.bytes
+    consumer: ConsumerGroupSettings = ConsumerGroupSettings()
 
     def replication_factor(self, voters: int) -> int:
         """Kafka's default of 3, capped at the number of voters so that a single broker can host groups."""
