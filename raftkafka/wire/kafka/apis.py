@@ -1,6 +1,6 @@
 """The APIs that are served to Kafka clients, by their keys. Layer 2.
 
-Not announced: share groups, telemetry. The new consumer protocol and delegation tokens are announced and refused.
+Not announced: share groups, Streams groups, telemetry. Delegation tokens are announced and refused.
 """
 
 from __future__ import annotations
@@ -30,6 +30,7 @@ PRODUCE: Final = 0
 FETCH: Final = 1
 API_VERSIONS: Final = 18
 API_VERSIONS_HIGH: Final = 4
+CONSUMER_GROUP_HEARTBEAT: Final = 68
 
 APIS: Final[Mapping[int, Api]] = {
     2: offsets.LIST_OFFSETS,
@@ -85,6 +86,7 @@ APIS: Final[Mapping[int, Api]] = {
     65: transaction_reports.DESCRIBE_TRANSACTIONS,
     66: transaction_reports.LIST_TRANSACTIONS,
     68: consumer_groups.CONSUMER_GROUP_HEARTBEAT,
+    69: consumer_groups.CONSUMER_GROUP_DESCRIBE,
     74: configs.LIST_CONFIG_RESOURCES,
     75: topics.DESCRIBE_TOPIC_PARTITIONS,
 }

@@ -150,7 +150,12 @@ def _group(group: dict[str, Any], names: TopicNames, version: int) -> OffsetFetc
         for each in sliced_rows(group["topics"])
         if each["name"] is not None
     ]
-    return OffsetFetchGroup(group_id=group["group_id"], topics=None if topics is None else tuple(topics))
+    return OffsetFetchGroup(
+        group_id=group["group_id"],
+        topics=None if topics is None else tuple(topics),
+        member_id=group["member_id"],
+        member_epoch=group["member_epoch"],
+    )
 
 
 def _by_id(asked: dict[str, Any], response: OffsetFetchGroupResponse, names: TopicNames) -> Any:

@@ -13,6 +13,7 @@ from typing import Final
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import ApiVersions
+from raftkafka.model.api.consumer_groups import ConsumerGroupHeartbeatResponse
 from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchResponse
 from raftkafka.model.api.produce import ProduceResponse
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslAuthenticateResponse
@@ -26,9 +27,17 @@ from raftkafka.model.features import (
 )
 from raftkafka.model.ids import NodeId
 from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer, copied
-from raftkafka.wire.kafka import fetch, produce, produce_frames
+from raftkafka.wire.kafka import fetch, heartbeat_frames, produce, produce_frames
 from raftkafka.wire.kafka.api import TopicNames, request_reader, response_writer
-from raftkafka.wire.kafka.apis import API_VERSIONS, API_VERSIONS_HIGH, APIS, FETCH, PRODUCE, VERSIONS
+from raftkafka.wire.kafka.apis import (
+    API_VERSIONS,
+    API_VERSIONS_HIGH,
+    APIS,
+    CONSUMER_GROUP_HEARTBEAT,
+    FETCH,
+    PRODUCE,
+    VERSIONS,
+)
 from raftkafka.wire.kafka.cursor import Cursor
 from raftkafka.wire.kafka.incoming import KafkaIncoming
 from raftkafka.wire.kafka.noted_names import NotedNames
@@ -118,6 +127,8 @@ class KafkaSession:
             raise ProtocolError(
                 f"a Kafka client asks for version {version} of API {key}: {known[0]} to {known[1]} are served"
             )
+        if key == CONSUMER_GROUP_HEARTBEAT and (idle := heartbeat_frames.read(frame, at, version)) is not None:
+            return KafkaIncoming(correlation_id, key, version, client_id, idle, idle)
         request: Request
         names = NotedNames(self._names)
         if key in _BY_HAND:
@@ -172,6 +183,10 @@ class KafkaSession:
         assert isinstance(incoming, KafkaIncoming)
         if type(response) is ProduceResponse:
             whole_frame = self._write_produce(incoming.correlation_id, incoming.version, incoming.asked, response)
+            if whole_frame is not None:
+                return [whole_frame]
+        elif type(response) is ConsumerGroupHeartbeatResponse:
+            whole_frame = heartbeat_frames.write(incoming.correlation_id, response)
             if whole_frame is not None:
                 return [whole_frame]
         key, version = incoming.api_key, incoming.version

@@ -10,7 +10,6 @@ import pytest
 
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.model.api.fetch import FetchPartitionResponse, FetchResponse
-from raftkafka.model.api.groups import FindCoordinatorResponse
 from raftkafka.model.api.produce import ProducePartitionResponse, ProduceResponse
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.ids import TopicId
@@ -192,20 +191,6 @@ def test_any_request_is_understood_or_refused(key):
                     session().encode_response(each, ApiError(ErrorCode.REQUEST_TIMED_OUT, "too late"))
             except ProtocolError:
                 pass
-
-
-@pytest.mark.parametrize("version", [0, 1])
-def test_members_of_the_new_consumer_protocol_are_refused(version):
-    """Raw bytes, because kafka-python lacks this message: the group `g`, no member yet, the topic `orders`."""
-    member = b"\x02g\x01" + struct.pack(">i", 0) + b"\0\0" + struct.pack(">i", 45_000) + b"\x02\x07orders"
-    body = member + (b"\0" if version else b"") + b"\0" + b"\x01" + b"\0"
-    frame = struct.pack(">hhih", 68, version, 7, 4) + b"shop\0" + body
-    server = session()
-    [incoming] = server.receive(memoryview(struct.pack(">i", len(frame)) + frame)).requests
-    answer = b"".join(server.encode_response(incoming, FindCoordinatorResponse(coordinators=())))
-    text = b"the new consumer protocol is not supported: set group.protocol=classic"
-    told = struct.pack(">ih", 0, 35) + bytes([len(text) + 1]) + text + b"\0" + struct.pack(">ii", 0, 0) + b"\xff\0"
-    assert answer == struct.pack(">iib", len(told) + 5, 7, 0) + told
 
 
 @pytest.mark.parametrize(
