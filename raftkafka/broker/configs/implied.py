@@ -29,7 +29,6 @@ _FIXED: Final[tuple[Implied, ...]] = (
     ("num.replica.fetchers", _T.INT, 1),
     # Always on
     ("controlled.shutdown.enable", _T.BOOLEAN, True),
-    ("group.coordinator.rebalance.protocols", _T.LIST, "classic"),
     ("log.cleaner.enable", _T.BOOLEAN, True),
     ("transaction.partition.verification.enable", _T.BOOLEAN, True),
     # Always off

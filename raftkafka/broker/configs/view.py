@@ -172,7 +172,7 @@ def _broker_config(name: str, value: str | None, behind: list[ConfigSynonym], ki
 
 def _field(settings: Settings, key: Key) -> object:
     """The value of a setting in the unit of `key`. Settings hold minutes and hours as milliseconds."""
-    value: object = getattr(getattr(settings, key.section) if key.section else settings, key.field)
+    value: object = key.value_in(settings)
     if value is None:
         return _derived(settings).get(key.name)
     if isinstance(value, int) and value > 0 and key.name.endswith((".minutes", ".hours")):
@@ -185,9 +185,11 @@ def _default_of(settings: Settings, key: Key) -> object:
 
 
 def _derived(settings: Settings) -> dict[str, int]:
-    """The defaults that depend on other settings."""
+    """The defaults that depend on other settings. Intervals that the coordinator chooses show Kafka's default."""
     voters = len(settings.voters)
     return {
+        "group.consumer.heartbeat.interval.ms": _DEFAULTS.groups.consumer.nominal("heartbeat_interval_ms"),
+        "group.consumer.assignment.interval.ms": _DEFAULTS.groups.consumer.nominal("assignment_interval_ms"),
         "offsets.topic.replication.factor": _DEFAULTS.groups.replication_factor(voters),
         "transaction.state.log.replication.factor": _DEFAULTS.transactions.replication_factor(voters),
         "transaction.state.log.min.isr": min(2, settings.transactions.replication_factor(voters)),
@@ -214,9 +216,8 @@ def _kind(key: Key) -> ConfigType:
     if isinstance(default, bool):
         return ConfigType.BOOLEAN
     if isinstance(default, int):
-        return (
-            ConfigType.LONG if key.name.endswith((".ms", ".bytes", ".rate", ".hours", ".minutes")) else ConfigType.INT
-        )
+        is_long = key.name.endswith((".ms", ".bytes", ".rate", ".hours", ".minutes"))
+        return ConfigType.LONG if is_long and key.section != "groups.consumer" else ConfigType.INT
     if isinstance(default, float):
         return ConfigType.DOUBLE
     return ConfigType.LIST if isinstance(default, tuple) else ConfigType.STRING

@@ -14,13 +14,9 @@ controller.quorum.auto.join.enable controller.quorum.election.backoff.max.ms con
 controller.quorum.fetch.snapshot.max.bytes controller.quorum.fetch.timeout.ms controller.quorum.retry.backoff.ms controller.quota.window.num
 controller.quota.window.size.seconds cordoned.log.dirs create.topic.policy.class.name delete.records.purgatory.purge.interval.requests
 eligible.leader.replicas.enable errors.deadletterqueue.auto.create.topics.enable errors.deadletterqueue.topic.name.prefix fetch.max.bytes
-fetch.purgatory.purge.interval.requests follower.fetch.last.tiered.offset.enable group.consumer.assignment.interval.ms
-group.consumer.assignor.offload.enable group.consumer.assignors group.consumer.heartbeat.interval.ms
-group.consumer.max.assignment.interval.ms group.consumer.max.heartbeat.interval.ms group.consumer.max.session.timeout.ms
-group.consumer.max.size group.consumer.migration.policy group.consumer.min.assignment.interval.ms group.consumer.min.heartbeat.interval.ms
-group.consumer.min.session.timeout.ms group.consumer.regex.refresh.interval.ms group.consumer.session.timeout.ms
-group.coordinator.append.linger.ms group.coordinator.background.threads group.coordinator.cached.buffer.max.bytes
-group.coordinator.new.enable group.coordinator.rebalance.protocols group.coordinator.threads group.share.assignment.interval.ms
+fetch.purgatory.purge.interval.requests follower.fetch.last.tiered.offset.enable group.consumer.assignor.offload.enable
+group.consumer.regex.refresh.interval.ms group.coordinator.append.linger.ms group.coordinator.background.threads
+group.coordinator.cached.buffer.max.bytes group.coordinator.new.enable group.coordinator.threads group.share.assignment.interval.ms
 group.share.assignor.offload.enable group.share.assignors group.share.delivery.count.limit group.share.dlq.manager.class.name
 group.share.enable group.share.heartbeat.interval.ms group.share.initialize.retry.interval.ms group.share.max.assignment.interval.ms
 group.share.max.delivery.count.limit group.share.max.groups group.share.max.heartbeat.interval.ms group.share.max.partition.max.record.locks

@@ -6,12 +6,14 @@ Layer 0. Where several keys set one field, the one that comes first in the table
 
 from __future__ import annotations
 
-from typing import Final
+from operator import attrgetter
+from typing import Any, Final
 
 from raftkafka.model.frozen import frozen
-from raftkafka.model.settings import parsers
+from raftkafka.model.settings import consumer_groups, parsers
 from raftkafka.model.settings.address_limits import address_limits
 from raftkafka.model.settings.parsers import INT64_MAX, Parser, duration, integer
+from raftkafka.model.settings.values import Settings
 
 SECOND_MS: Final = 1_000
 MINUTE_MS: Final = 60 * SECOND_MS
@@ -20,19 +22,32 @@ HOUR_MS: Final = 60 * MINUTE_MS
 
 @frozen
 class Key:
-    """`field` belongs to `section` of `Settings` ("" for Settings itself). `ours`: Kafka has no such key."""
+    """`field` belongs to `section` of `Settings` ("" for Settings itself). `ours`: Kafka has no such key.
+
+    `is_lenient`: earlier releases accepted any value, so an invalid one is ignored with a warning.
+    """
 
     name: str
     section: str
     field: str
     parse: Parser
     ours: bool = False
+    is_lenient: bool = False
     meaning: str
+
+    def value_in(self, settings: Settings) -> Any:
+        return attrgetter(f"{self.section}.{self.field}".lstrip("."))(settings)
 
 
 def _row(name: str, target: str, parse: Parser, meaning: str, *, ours: bool = False) -> Key:
     section, _, field = target.rpartition(".")
     return Key(name=name, section=section, field=field, parse=parse, ours=ours, meaning=meaning)
+
+
+def _consumer(name: str, parse: Parser, meaning: str) -> Key:
+    """A key of the consumer protocol. Its field has the name of the key, without the first two words."""
+    field = name.split(".", 2)[2].removeprefix("rebalance.").replace(".", "_")
+    return Key(name=name, section="groups.consumer", field=field, parse=parse, is_lenient=True, meaning=meaning)
 
 
 _MS: Final = duration(1)
@@ -358,7 +373,68 @@ KEYS: Final = (
         integer(0),
         "how long the first rebalance of a group waits for more members",
     ),
-    _row("group.max.size", "groups.max_size", _COUNT, "maximum number of members in a group"),
+    _row("group.max.size", "groups.max_size", _COUNT, "maximum number of members in a classic group"),
+    _consumer(
+        "group.coordinator.rebalance.protocols",
+        consumer_groups.protocols,
+        "group protocols that clients may use; a list without `consumer` turns off `group.protocol=consumer`",
+    ),
+    _consumer(
+        "group.consumer.session.timeout.ms",
+        _COUNT,
+        "time without a heartbeat after which a member with `group.protocol=consumer` is removed",
+    ),
+    _consumer(
+        "group.consumer.heartbeat.interval.ms",
+        _COUNT,
+        "interval between the heartbeats of such a member; default: 500 ms, growing to 5 s with the number of members on the node",
+    ),
+    _consumer(
+        "group.consumer.assignment.interval.ms",
+        integer(0),
+        "minimum time between two assignments of a group; default: none, except in large groups",
+    ),
+    _consumer(
+        "group.consumer.min.session.timeout.ms",
+        _COUNT,
+        "lowest value of the group config `consumer.session.timeout.ms`",
+    ),
+    _consumer(
+        "group.consumer.max.session.timeout.ms",
+        _COUNT,
+        "highest value of the group config `consumer.session.timeout.ms`",
+    ),
+    _consumer(
+        "group.consumer.min.heartbeat.interval.ms",
+        _COUNT,
+        "lowest value of the group config `consumer.heartbeat.interval.ms`",
+    ),
+    _consumer(
+        "group.consumer.max.heartbeat.interval.ms",
+        _COUNT,
+        "highest value of the group config `consumer.heartbeat.interval.ms`",
+    ),
+    _consumer(
+        "group.consumer.min.assignment.interval.ms",
+        integer(0),
+        "lowest value of the group config `consumer.assignment.interval.ms`",
+    ),
+    _consumer(
+        "group.consumer.max.assignment.interval.ms",
+        integer(0),
+        "highest value of the group config `consumer.assignment.interval.ms`",
+    ),
+    _consumer("group.consumer.max.size", _COUNT, "maximum number of members in a group with the consumer protocol"),
+    _consumer(
+        "group.consumer.assignors",
+        consumer_groups.assignors,
+        "assignors that members may choose with `group.remote.assignor`; the first is the default",
+    ),
+    _consumer(
+        "group.consumer.migration.policy",
+        consumer_groups.migration_policy,
+        "how a group with members may change its protocol: `upgrade` from classic, `downgrade` to classic, `bidirectional` or `disabled`",
+    ),
     _row(
         "offsets.retention.minutes",
         "groups.offsets_retention_ms",

@@ -117,8 +117,7 @@ def _marks(key: Key) -> str:
 
 
 def _default(key: Key) -> str:
-    settings = Settings()
-    value = getattr(getattr(settings, key.section) if key.section else settings, key.field)
+    value = key.value_in(Settings())
     if value is None or value in ((), ""):
         return ""
     if isinstance(value, tuple):

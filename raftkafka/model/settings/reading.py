@@ -89,8 +89,11 @@ class Reading:
 
     # The interface `lookup.Keys`. The name "" stands for the file as a whole.
 
-    def parsed(self, name: str, parser: parsers.Parser) -> Any:
-        """The parsed value of a key; None if the file does not have it, or an error was noted."""
+    def parsed(self, name: str, parser: parsers.Parser, *, is_lenient: bool = False) -> Any:
+        """The parsed value of a key; None if the file does not have it, or an error was noted.
+
+        `is_lenient`: an invalid value causes only a warning.
+        """
         if name not in self.found:
             return None
         text = self._resolved(name)
@@ -102,7 +105,10 @@ class Reading:
         except ValueError as error:
             # A parser's message quotes the value, and a provider's value may be a secret.
             why = "the value from the config provider is not valid here" if text != self.found[name].value else error
-            self.error(name, f"{name}: {why}")
+            if is_lenient:
+                self.warning(name, f"'{name}' is ignored: {why}")
+            else:
+                self.error(name, f"{name}: {why}")
             return None
 
     def is_wrong(self, name: str) -> bool:
@@ -213,8 +219,8 @@ class Reading:
         for key in KEYS:
             if key.name not in self.found:
                 continue
-            value = self.parsed(key.name, key.parse)
-            if key.name in self._wrong:
+            value = self.parsed(key.name, key.parse, is_lenient=key.is_lenient)
+            if key.name in self._wrong or (key.is_lenient and value is None):
                 continue
             target = (key.section, key.field)
             if (winner := winners.get(target)) is None:
@@ -233,6 +239,8 @@ class Reading:
         for (section, field), value in values.items():
             sections.setdefault(section, {})[field] = value
         top = sections.pop("", {})
+        if consumer := sections.pop("groups.consumer", None):
+            sections.setdefault("groups", {})["consumer"] = replace(settings.groups.consumer, **consumer)
         for section, fields in sections.items():
             if "election_timeout_min_ms" in fields:
                 fields["election_timeout_max_ms"] = 2 * fields["election_timeout_min_ms"]

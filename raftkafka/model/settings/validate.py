@@ -13,6 +13,7 @@ from itertools import combinations
 
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.frozen import frozen
+from raftkafka.model.settings import consumer_groups
 from raftkafka.model.settings.sasl import PLAIN
 from raftkafka.model.settings.tls import ClientAuth, TlsSettings
 from raftkafka.model.settings.values import Listener, Settings
@@ -216,6 +217,7 @@ def _times(settings: Settings) -> Iterator[Fault]:
 
 def advise(settings: Settings) -> Iterator[tuple[str, str]]:
     """(key, message) pairs for settings that are valid but probably unintended."""
+    yield from consumer_groups.advise(settings)
     voters, replicas = len(settings.voters) or 1, settings.default_replication_factor
     if voters % 2 == 0:
         yield "controller.quorum.voters", f"{voters} voters survive no more failures than {voters - 1} would"

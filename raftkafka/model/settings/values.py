@@ -19,6 +19,8 @@ from raftkafka.model.settings.tls import TlsSettings
 INT64_MAX: Final = (1 << 63) - 1
 """Kafka's way of saying that there is no limit."""
 
+_KAFKAS_INTERVALS_MS: Final = {"heartbeat_interval_ms": 5_000, "assignment_interval_ms": 1_000}
+
 
 class FlushPolicy(Enum):
     """`log.flush.policy`: how durable a record is when acks=all acknowledges it.
@@ -155,13 +157,33 @@ class NetworkSettings:
 class ConsumerGroupSettings:
     """Settings of groups with the consumer protocol (KIP-848). The coordinator chooses the intervals that are None."""
 
-    is_enabled: bool = True  # group.coordinator.rebalance.protocols
+    protocols: tuple[str, ...] = ("classic", "consumer")  # group.coordinator.rebalance.protocols
     session_timeout_ms: int = 45_000  # group.consumer.session.timeout.ms
     heartbeat_interval_ms: int | None = None  # group.consumer.heartbeat.interval.ms
     assignment_interval_ms: int | None = None  # group.consumer.assignment.interval.ms
     max_size: int = (1 << 31) - 1  # group.consumer.max.size
     assignors: tuple[str, ...] = ("uniform", "range")  # group.consumer.assignors
     migration_policy: str = "bidirectional"  # group.consumer.migration.policy
+    min_session_timeout_ms: int = 45_000  # group.consumer.min.session.timeout.ms
+    max_session_timeout_ms: int = 60_000  # group.consumer.max.session.timeout.ms
+    min_heartbeat_interval_ms: int = 5_000  # group.consumer.min.heartbeat.interval.ms
+    max_heartbeat_interval_ms: int = 15_000  # group.consumer.max.heartbeat.interval.ms
+    min_assignment_interval_ms: int = 0  # group.consumer.min.assignment.interval.ms
+    max_assignment_interval_ms: int = 15_000  # group.consumer.max.assignment.interval.ms
+
+    @property
+    def is_enabled(self) -> bool:
+        return "consumer" in self.protocols
+
+    def nominal(self, name: str) -> int:
+        """The field `name`, or Kafka's default for an interval that the coordinator chooses."""
+        value: int | None = getattr(self, name)
+        return _KAFKAS_INTERVALS_MS[name] if value is None else value
+
+    def bounds(self, name: str) -> tuple[int, int]:
+        """The range in which a group config may set the field `name`. It always includes the broker's own value."""
+        value = self.nominal(name)
+        return min(value, getattr(self, f"min_{name}")), max(value, getattr(self, f"max_{name}"))
 
 
 @frozen

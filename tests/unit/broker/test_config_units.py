@@ -20,6 +20,6 @@ def test_described_numbers_parse_back_to_the_settings(minutes):
     assert (retention.value, retention.synonyms[-1].value) == (str(minutes), "10080")
     for name, key in BY_NAME.items():
         config = described[name]
-        value = getattr(getattr(settings, key.section) if key.section else settings, key.field)
+        value = key.value_in(settings)
         if isinstance(value, int) and name != "log.retention.minutes":  # unset, as in Kafka
             assert key.parse(config.value) == value, name

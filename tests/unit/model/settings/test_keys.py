@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import fields, replace
+from operator import attrgetter
 
 import pytest
 
@@ -22,6 +23,7 @@ NOT_FROM_A_KEY = {
     "network",
     "zookeeper",
     "tracing",
+    "consumer",
     "authorizer",
     "tls",
     "sasl",
@@ -30,7 +32,7 @@ NOT_FROM_A_KEY = {
 
 
 def part_of(key: Key) -> object:
-    return getattr(Settings(), key.section) if key.section else Settings()
+    return attrgetter(key.section)(Settings()) if key.section else Settings()
 
 
 @pytest.mark.parametrize("key", KEYS, ids=lambda key: key.name)
@@ -45,6 +47,7 @@ def test_every_field_has_a_key() -> None:
         settings,
         settings.log,
         settings.groups,
+        settings.groups.consumer,
         settings.transactions,
         settings.replica,
         settings.controller,
