@@ -1,34 +1,40 @@
-"""The coordinator's assignors. Layer 1, pure; they may pause."""
+"""The coordinator's assignors, `uniform` and `range`. Layer 1, pure; they may pause.
+
+Invariant: every partition of a subscribed topic is in the target of exactly one subscriber. The result depends neither
+on the order of the members and topics nor on hash values.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import NamedTuple
+from typing import Final
 
+from raftkafka.group.consumer.assignors.pools import Candidate
+from raftkafka.group.consumer.assignors.ranges import assign_ranges
+from raftkafka.group.consumer.assignors.uniform import assign_uniformly
 from raftkafka.group.consumer.partitions import Partitions
-from raftkafka.model.ids import MemberId, PartitionIndex, TopicId
-from raftkafka.model.slices import sliced
+from raftkafka.model.ids import TopicId
+from raftkafka.model.slices import sliced_sort, sliced_sparsely
 
+__all__ = ["Candidate", "assign"]
 
-class Candidate(NamedTuple):
-    """`topics` are the subscribed ones that exist. Members with one subscription share one tuple.
-
-    `target` is the previous one. It may have partitions that no longer exist, that the member no longer subscribes to,
-    or that are also in another member's target.
-    """
-
-    member_id: MemberId
-    instance_id: str | None
-    topics: tuple[TopicId, ...]
-    target: Partitions
+_ASSIGNORS: Final = {"uniform": assign_uniformly, "range": assign_ranges}
 
 
 def assign(name: str, members: Sequence[Candidate], counts: Mapping[TopicId, int]) -> list[Partitions]:
-    """The new targets, in the order of `members`. `counts` has the number of partitions of each subscribed topic."""
-    targets: list[dict[TopicId, frozenset[PartitionIndex]]] = [{} for _ in members]
-    order = sorted(range(len(members)), key=lambda at: members[at].instance_id or members[at].member_id)
-    for topic, total in sliced(counts.items()):
-        takers = [at for at in order if topic in members[at].topics]
-        for place, at in enumerate(takers[:total]):
-            targets[at][topic] = frozenset(map(PartitionIndex, range(place, total, len(takers))))
-    return list(targets)
+    """The new targets, in the order of `members`. `counts` has the number of partitions of each subscribed topic.
+
+    A target that does not change is the same object as before.
+    """
+    ranked = sliced_sort([(*_rank(members[at]), at) for at in sliced_sparsely(range(len(members)))])
+    found = _ASSIGNORS[name]([members[at] for _, _, at in sliced_sparsely(ranked)], counts)
+    targets = found.copy()
+    for place in sliced_sparsely(range(len(ranked))):
+        targets[ranked[place][2]] = found[place]
+    return targets
+
+
+def _rank(member: Candidate) -> tuple[bool, bytes]:
+    """Kafka's order: static members first, by instance id. Java compares strings by their UTF-16 code units."""
+    name = member.member_id if member.instance_id is None else member.instance_id
+    return member.instance_id is None, name.encode("utf-16-be", "surrogatepass")
