@@ -1,19 +1,30 @@
-"""Random Kafka protocol messages, encoded by kafka-python. Its field tables come from Apache Kafka."""
+"""Random Kafka protocol messages, encoded by kafka-python. Its field tables come from Apache Kafka.
+
+`kafka_schemas/` has the tables of the messages that kafka-python lacks.
+"""
 
 from __future__ import annotations
 
 import importlib
 import random
+import types
 import uuid
 import warnings
+from pathlib import Path
 from typing import Any
 
 with warnings.catch_warnings():
     warnings.simplefilter("ignore")  # it loads its tables with a deprecated importlib function
     from kafka.protocol.api_message import ApiMessage
+    from kafka.protocol.consumer.metadata import ConsumerProtocolAssignment as ConsumerProtocolAssignment  # noqa: PLC0414
 
     for _module in ("admin", "consumer", "metadata", "producer", "sasl"):
         importlib.import_module(f"kafka.protocol.{_module}")
+
+    _ADDED = [
+        types.new_class(each.stem, (ApiMessage,), {"load_json": "tests.kafka_schemas"})
+        for each in sorted(Path(__file__).with_name("kafka_schemas").glob("*.json"))
+    ]
 
 ERRORS = (0, 3, 6, 27)
 

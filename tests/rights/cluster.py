@@ -32,6 +32,7 @@ class GuardedCluster(Cluster):
                 "auto.create.topics.enable": "true",
                 "auto.leader.rebalance.enable": "false",
                 "group.initial.rebalance.delay.ms": "0",
+                "group.consumer.session.timeout.ms": "900000",
                 "offsets.topic.num.partitions": "3",
                 "transaction.state.log.num.partitions": "3",
             }

@@ -10,6 +10,7 @@ from raftkafka.model.api import (  # fmt: skip
     cluster,
     committed_offsets,
     configs,
+    consumer_groups,
     group_members,
     groups,
     offsets,
@@ -50,7 +51,7 @@ class Scene:
         self.nodes = nodes
         self.tag = tag = f"{rng.getrandbits(32):08x}"
         self.topics = [f"shop-{tag}-orders", f"shop-{tag}-refunds", f"staff-{tag}-pay"]
-        self.groups = [f"team-{tag}-billing", f"audit-{tag}-yearly"]
+        self.groups = [f"team-{tag}-billing", f"audit-{tag}-yearly", f"team-{tag}-modern"]
         self.transactions = [f"copier-{tag}-one"]
         self.user, self.other_user = f"alice-{tag}", f"bob-{tag}"
         self.prefixes = {
@@ -88,6 +89,7 @@ class Scene:
         for name in self.groups:
             await self.create_group(name, self.topics)
         await self._join(self.groups[0])
+        await self._join_by_regex(self.groups[2], f".*{self.tag}-(orders|pay)")
         await self._begin_transaction(self.transactions[0], self.topics[1:])
 
     async def _add_users(self):
@@ -149,6 +151,20 @@ class Scene:
         )
         self.members[group] = member = {"member_id": joined.member_id, "generation_id": joined.generation_id}
         await self._operator.one(group_members.SyncGroup(**same, **member, assignments=()))
+
+    async def _join_by_regex(self, group, regex):
+        """The group's description names topics only because they are assigned. An older release has no such groups."""
+        if not any(each.api_key == 68 for each in (await self._operator.first(cluster.ApiVersions())).api_keys):
+            return
+        request = consumer_groups.ConsumerGroupHeartbeat(
+            group_id=group,
+            member_id=self._secret("member", group),
+            member_epoch=0,
+            rebalance_timeout_ms=LONG_MS,
+            subscribed_topic_regex=regex,
+            topic_partitions=(),
+        )
+        assert len((await self._operator.one(request)).assignment) == 2
 
     async def _begin_transaction(self, name, written):
         self._secret("transaction", name, text=name)

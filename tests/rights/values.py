@@ -65,7 +65,10 @@ CONSTANTS = {
 
 _ACL_FIELDS = {"resource_type": 2, "resource_name": "elsewhere", "operation": 3, "permission_type": 3}
 _HTTP_ACL_FIELDS = {"resource_type": "TOPIC", "operation": "READ", "pattern_type": "LITERAL"}
+_JOIN = {"member_id": "hers", "member_epoch": 0, "topic_partitions": ()}
+_JOIN |= _each("instance_id rack_id server_assignor subscribed_topic_regex", None)
 BY_ACTION = {
+    "ConsumerGroupHeartbeat": [_JOIN, _JOIN | {"subscribed_topic_regex": ".*"}, _JOIN | {"member_epoch": -1}],
     "CreateAcls": _ACL_FIELDS,
     "DeleteAcls": _ACL_FIELDS | {"resource_type_filter": 2},
     "DescribeAcls": _each("resource_type pattern_type operation permission_type", 1)
@@ -130,7 +133,7 @@ class Values:
     def _rows(self, name):
         if name == "deletions":
             return self._rng.randint(0, 1)
-        return self._rng.randint(1, 2) if name in ("topics", "topic_data", "topic_names", "groups") else 1
+        return self._rng.randint(1, 2) if name in ("topics", "topic_data", "topic_names", "groups", "group_ids") else 1
 
     def _row(self, shape, name, parent):
         if "topic" in name:
@@ -151,11 +154,11 @@ class Values:
                 return scene.other_user
             case "name" | "topic_id" if self._action == "DeleteTopics" and shape.nullable | (name == "topic_id"):
                 return self._deleted(name, shape)
-            case "name" | "topic" | "topics" | "topic_name" | "topic_names":
+            case "name" | "topic" | "topics" | "topic_name" | "topic_names" | "subscribed_topic_names":
                 return self._topic
             case "topic_id":
                 return scene.topic_ids.get(self._topic, b"no such topic id")
-            case "group" | "group_id" | "groups" | "groups_names":
+            case "group" | "group_id" | "group_ids" | "groups" | "groups_names":
                 return self._group
             case "confirm":
                 return self._group if "group" in self._action else self._topic

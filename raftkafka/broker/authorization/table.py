@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from raftkafka.broker.authorization import configs, groups, topic_changes, topics, transactions
+from raftkafka.broker.authorization import configs, consumer_groups, groups, topic_changes, topics, transactions
 from raftkafka.broker.authorization.refusals import refused_election, refused_reassignment, refused_users
 from raftkafka.broker.authorization.rules import (
     Access,
@@ -127,8 +127,8 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     SyncGroup: groups.check_sync,
     Heartbeat: on_group(_O.READ),
     LeaveGroup: on_group(_O.READ),
-    ConsumerGroupHeartbeat: on_group(_O.READ),
-    ConsumerGroupDescribe: on_cluster(_O.DESCRIBE),
+    ConsumerGroupHeartbeat: consumer_groups.check_heartbeat,
+    ConsumerGroupDescribe: consumer_groups.check_describe,
     OffsetCommit: groups.check_commit,
     OffsetFetch: groups.check_offset_fetch,
     OffsetDelete: groups.check_offset_delete,

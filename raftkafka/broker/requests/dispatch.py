@@ -25,7 +25,7 @@ _CODE_OF: Final = attrgetter("error_code")
 READS: Final = frozenset(
     {"Fetch", "ListOffsets", "OffsetFetch", "ListGroups", "DescribeGroups", "ListTransactions", "DescribeTransactions"}
     | {"DescribeAcls", "DescribeCluster", "DescribeConfigs", "DescribeLogDirs", "DescribeProducers", "DescribeQuorum"}
-    | {"DescribeUpkeep"}
+    | {"DescribeUpkeep", "ConsumerGroupDescribe"}
 )
 """The handlers of these APIs have no effects, so they are cancelled when their connection closes. All others finish."""
 

@@ -1,4 +1,4 @@
-"""The codecs of KIP-848. kafka-python lacks these messages, so the bytes are spelled out from Kafka's definitions."""
+"""The codecs of KIP-848. The bytes are spelled out from Kafka's definitions."""
 
 from __future__ import annotations
 

@@ -1,0 +1,106 @@
+"""Rules for the consumer protocol (KIP-848). Layer 3.
+
+The coordinator chooses a member's partitions, and with a regex also its topics. So unlike the classic protocol, this one
+needs DESCRIBE on the topics too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+from typing import Final
+
+from raftkafka.broker.authorization.rules import SENTENCES, Access, on_each
+from raftkafka.broker.requests.partial_refusals import Proceed, after
+from raftkafka.broker.requests.pending import Outcome
+from raftkafka.model.api import Response
+from raftkafka.model.api.consumer_groups import (
+    ConsumerGroupDescribe,
+    ConsumerGroupDescribeResponse,
+    ConsumerGroupHeartbeat,
+    ConsumerGroupHeartbeatResponse,
+    DescribedConsumer,
+    DescribedConsumerGroup,
+)
+from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.rights import AclOperation, AclResourceType
+from raftkafka.model.slices import sliced, sliced_rows
+
+HIDDEN_TOPIC: Final = "the group is assigned a topic that the client may not describe"
+
+_DESCRIBE: Final = AclOperation.DESCRIBE
+_READ: Final = AclOperation.READ
+_GROUP: Final = AclResourceType.GROUP
+_TOPIC: Final = AclResourceType.TOPIC
+_NONE: Final = ErrorCode.NONE
+
+
+def check_heartbeat(access: Access, request: ConsumerGroupHeartbeat, proceed: Proceed) -> Outcome:
+    code = access.why_not(_READ, _GROUP, request.group_id)
+    if code is _NONE and request.subscribed_topic_names:
+        code = why_not_describe(access, request.subscribed_topic_names)
+    if code is not _NONE:
+        return ConsumerGroupHeartbeatResponse(error_code=code, error_message=SENTENCES[code])
+    if access.context.may_describe is None:
+        access.context.may_describe = _topic_test(access)
+    return proceed(request)
+
+
+def _topic_test(access: Access) -> Callable[[str], bool]:
+    """The test follows later changes of the ACLs. It may outlive the connection, so it holds only the caller's identity."""
+    context = access.context
+    caller = RequestContext(
+        listener=context.listener,
+        client_address=context.client_address,
+        client_host=context.client_host,
+        principal=context.principal,
+    )
+    return partial(access.authorizer.allows, caller, _DESCRIBE, _TOPIC)
+
+
+def why_not_describe(access: Access, topics: tuple[str, ...]) -> ErrorCode:
+    """The error for the first topic that is hidden from the client, or NONE."""
+    for name in sliced_rows(topics):
+        if (code := access.why_not(_DESCRIBE, _TOPIC, name)) is not _NONE:
+            return code
+    return _NONE
+
+
+_describe_groups: Final = on_each(
+    "group_ids",
+    "groups",
+    lambda access, name: access.why_not(_DESCRIBE, _GROUP, name),
+    lambda name, code: DescribedConsumerGroup(group_id=name, error_code=code),
+)
+
+
+def check_describe(access: Access, request: ConsumerGroupDescribe, proceed: Proceed) -> Outcome:
+    def told(response: ConsumerGroupDescribeResponse) -> Response:
+        return replace(response, groups=tuple([_visible_group(access, each) for each in sliced(response.groups)]))
+
+    return after(_describe_groups(access, request, proceed), told)
+
+
+def _visible_group(access: Access, group: DescribedConsumerGroup) -> DescribedConsumerGroup:
+    topics = {
+        each.topic_name: None
+        for member in sliced(group.members)
+        for each in sliced_rows(member.assignment + member.target_assignment)
+    }
+    code = why_not_describe(access, tuple(topics))
+    if code is not _NONE:
+        return DescribedConsumerGroup(group_id=group.group_id, error_code=code, error_message=HIDDEN_TOPIC)
+    return replace(group, members=tuple([_visible_member(access, each) for each in sliced_rows(group.members)]))
+
+
+def _visible_member(access: Access, member: DescribedConsumer) -> DescribedConsumer:
+    """Kafka shows no partitions that are being revoked, so a hidden topic among them is left out instead of refused."""
+    if not member.revoking and not member.unreported:
+        return member
+    revoking, unreported = (
+        tuple([each for each in sliced_rows(rows) if access.may(_DESCRIBE, _TOPIC, each.topic_name)])
+        for rows in (member.revoking, member.unreported)
+    )
+    return replace(member, revoking=revoking, unreported=unreported)
