@@ -29,6 +29,10 @@ _BOTH: Final = {
     "transaction.state.log.num.partitions": "1",
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": "200",
     "max.incremental.fetch.session.cache.slots": "100000",
+    # Unlike `uniform`, `range` has only one right result.
+    "group.consumer.assignors": "range,uniform",
+    "group.consumer.session.timeout.ms": "600000",
+    "group.consumer.max.session.timeout.ms": "600000",
 }
 _OURS: Final = {"log.flush.policy": "os", "socket.busy.poll.us": "0"}
 _KAFKAS: Final = {
@@ -36,6 +40,9 @@ _KAFKAS: Final = {
     "num.network.threads": "1",
     "num.io.threads": "1",
     "group.coordinator.threads": "1",
+    "group.coordinator.background.threads": "1",
+    "group.consumer.assignment.interval.ms": "0",
+    "group.consumer.assignor.offload.enable": "false",
     "group.coordinator.append.linger.ms": "0",
     "controller.quorum.append.linger.ms": "0",
     "log.index.size.max.bytes": "65536",
@@ -57,7 +64,6 @@ _KAFKAS_WITH_RIGHTS: Final = {
     "sasl.mechanism.inter.broker.protocol": "PLAIN",
     "listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config": "org.apache.kafka.common.security.scram."
     "ScramLoginModule required;",
-    "group.coordinator.rebalance.protocols": "classic",
 }
 
 

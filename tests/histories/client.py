@@ -56,6 +56,18 @@ class Producer:
 class Member:
     ids: list[str] = field(default_factory=lambda: ["unknown"])
     generation: int = 0
+    """With the consumer protocol, this is the member epoch."""
+    previous: int = 0
+    places: list[str] = field(default_factory=list)
+    """The partitions that SyncGroup has assigned."""
+    topics: str = "t"
+    assigned: set[tuple[uuid.UUID, int]] = field(default_factory=set)
+    reported: set[tuple[uuid.UUID, int]] = field(default_factory=set)
+    """The partitions of the last heartbeat that had an owned list. `topics` and `assigned` come from heartbeats too."""
+
+    def advance(self, generation: int) -> None:
+        if generation != self.generation:
+            self.previous, self.generation = self.generation, generation
 
 
 @dataclass
@@ -67,6 +79,9 @@ class Group:
     state: str = "Dead"
     present: dict[str, str | None] = field(default_factory=dict)
     """The instance id by member id, as the broker has last described the group."""
+    has_consumers: bool = False
+    """A ConsumerGroupHeartbeat was sent to the group."""
+    is_consumer_group: bool = False
 
     def abandon(self, api: str, member_id: str) -> None:
         if waiting := self.waiting.pop((api, member_id), None):

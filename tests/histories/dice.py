@@ -11,6 +11,8 @@ TRANSACTIONAL_IDS: Final = ("a", "b")
 IDEMPOTENT_PRODUCERS: Final = ("i", "j")
 GROUPS: Final = ("g", "h")
 MEMBERS: Final = ("m", "n", "o")
+CONSUMERS: Final = ("c", "d", "e")
+"""The members with the consumer protocol."""
 TIME_MAX_MS: Final = 100
 
 
@@ -26,7 +28,10 @@ class Dice(random.Random):
         self.acls: list[str] = []
         """The ACLs that were drawn so far."""
         self._oddness = self.choice((0.3, 1, 1, 2))
-        self._instances = {member: self.choice((None, None, f"static-{member}", f"{member}:1")) for member in MEMBERS}
+        self.has_consumers = "ConsumerGroupDescribe" in versions and self.chance(0.6)  # an older release has none
+        self._instances = {
+            member: self.choice((None, None, f"static-{member}", f"{member}:1")) for member in MEMBERS + CONSUMERS
+        }
 
     def chance(self, probability: float) -> bool:
         return self.random() < probability
@@ -58,6 +63,13 @@ class Dice(random.Random):
 
     def member(self) -> str:
         return self._mostly_first(MEMBERS)
+
+    def consumer(self) -> str:
+        return self._mostly_first(CONSUMERS)
+
+    def any_member(self, share: float) -> str:
+        """`share` is the chance of a member with the consumer protocol, if the history has such members."""
+        return self.consumer() if self.has_consumers and self.chance(share) else self.member()
 
     def instance(self, member: str) -> str | None:
         return self.odd(0.04, self._instances[member], None, *self._instances.values())

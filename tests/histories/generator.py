@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from tests.histories.acls import first_acls
+from tests.histories.consumer_routines import CONSUMER_ROUTINES
 from tests.histories.dice import GROUPS, TIME_MAX_MS, TOPICS, TRANSACTIONAL_IDS, Dice
 from tests.histories.routines import OPERATORS_ROUTINES, ROUTINES
 from tests.histories.step import KINDS, RightsStep, Step
@@ -64,7 +65,8 @@ def _middle(dice: Dice) -> Iterator[Step]:
     offered = [kind for api, kind in sorted(KINDS.items()) if api in dice.versions]  # an older release has fewer
     kinds = [kind for kind in offered if dice.with_rights or not issubclass(kind, RightsStep)]
     interest = {area: dice.choice((0.05, 1, 1, 3)) for area in sorted({kind.area for kind in kinds})}
-    choices = [*ROUTINES, *(OPERATORS_ROUTINES if dice.with_rights else ())] + [
+    interest["consumers"] = dice.choice((1, 3)) if dice.has_consumers else 0
+    choices = [*ROUTINES, *CONSUMER_ROUTINES, *(OPERATORS_ROUTINES if dice.with_rights else ())] + [
         (kind.area, kind.weight, lambda dice, kind=kind: iter([kind.drawn(dice)])) for kind in kinds
     ]
     weights = [interest[area] * weight for area, weight, _ in choices]

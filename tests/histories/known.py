@@ -1,7 +1,7 @@
 """The differences from Apache Kafka that stay, each with its reason. `docs/kafka-differences.md` is made from this list.
 
-Prefer a change to the product over a new entry. An entry that histories can reach has a matcher in `matchers.py`, which accepts as
-little as possible.
+Prefer a change to the product over a new entry. An entry that histories can reach has a matcher in `matchers.py` or
+`consumer_matchers.py`, which accepts as little as possible.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
-from tests.histories import matchers
+from tests.histories import consumer_matchers, matchers
 from tests.histories.difference import Difference
 
 
@@ -33,7 +33,7 @@ KNOWN: Final = (
         "Tokens are not implemented.",
     ),
     Known(
-        "share groups, telemetry, Kerberos",
+        "share groups, Streams groups, telemetry, Kerberos",
         "These are not supported.",
         "They are not implemented.",
     ),
@@ -48,10 +48,80 @@ KNOWN: Final = (
         "They are not implemented.",
     ),
     Known(
-        "ConsumerGroupHeartbeat (KIP-848)",
-        "The API returns UNSUPPORTED_VERSION. Nodes still list this API in ApiVersions.",
-        "The protocol is not implemented. Because the API is listed, a librdkafka consumer reports the error instead of "
-        "waiting silently.",
+        "consumer protocol: timing",
+        "Unless they are set, the heartbeat interval is 500 ms and grows to 5 s with the members on the node, and the assignor "
+        "runs at once. A regex resolves in the heartbeat that brings it, without an epoch of its own. Kafka's intervals are "
+        "5 s and 1 s, and it resolves regexes later.",
+        "A new member gets its partitions sooner.",
+    ),
+    Known(
+        "consumer protocol: assignors",
+        "`uniform` may give a member other partitions than in Kafka. So may `range`, if the broker has chosen the member ids.",
+        "Several assignments are equally even, and Kafka's choice depends on random ids.",
+        consumer_matchers.other_targets,
+        diverges=True,
+    ),
+    Known(
+        "consumer protocol: repeated assignment",
+        "Every heartbeat response has the assignment until the member has reported it. Kafka sends it once.",
+        "After a lost response, the rebalance would hang until its timeout.",
+        consumer_matchers.assignment_is_repeated,
+    ),
+    Known(
+        "consumer protocol: revocation",
+        "A partition is not revoked before the member has reported owning it, unless its topic is deleted or unsubscribed.",
+        "librdkafka reports nothing as owned until it has applied its first assignment. Kafka takes that for a release, and "
+        "gives the partition a second owner.",
+        consumer_matchers.revocation_waits_for_report,
+        diverges=True,
+    ),
+    Known(
+        "consumer protocol: previous epoch",
+        "A heartbeat with the member's previous epoch and no owned list gets the current epoch and assignment, and changes "
+        "nothing. Kafka responds with FENCED_MEMBER_EPOCH.",
+        "A lost response must not fence a healthy member.",
+        consumer_matchers.previous_epoch_without_owned_list,
+    ),
+    Known(
+        "consumer protocol: repeated static join",
+        "A static member may join again under the same member id. Kafka responds with UNRELEASED_INSTANCE_ID.",
+        "A client repeats its join after a lost response, and that error would end it.",
+        consumer_matchers.repeated_static_join,
+        diverges=True,
+    ),
+    Known(
+        "consumer protocol: downgrade",
+        "A group that becomes classic always rebalances. Kafka skips the rebalance if a classic static member replaces the "
+        "last member with the consumer protocol.",
+        "Members may still be waiting for partitions, which only a rebalance gives them in a classic group.",
+        consumer_matchers.downgrade_rebalances,
+        diverges=True,
+    ),
+    Known(
+        "consumer protocol: leader after a downgrade",
+        "Another member than in Kafka may lead the classic group.",
+        "Kafka's choice depends on random ids.",
+        consumer_matchers.leader_after_downgrade,
+        diverges=True,
+    ),
+    Known(
+        "consumer protocol: expiry of offsets",
+        "The retention of an empty group's offsets counts from when the group became empty. Kafka counts from each commit.",
+        "A group with rare commits would lose its offsets during a short stop. Classic groups have the same rule.",
+    ),
+    Known(
+        "consumer protocol: large regexes",
+        "A regex that is very long or has large nested repeats, such as `(a{100}){100}`, fails with "
+        "INVALID_REGULAR_EXPRESSION. Kafka accepts it.",
+        "Compiling and matching it would delay all other requests.",
+        consumer_matchers.regex_is_refused,
+    ),
+    Known(
+        "very long strings",
+        "A request of a flexible version with a string of 32 KiB to 1 MiB gets a response. Kafka closes the connection.",
+        "The client can show the error to its user.",
+        consumer_matchers.long_string_is_answered,
+        is_about_rights=True,
     ),
     Known(
         "feature levels",

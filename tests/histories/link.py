@@ -19,7 +19,6 @@ RAW_APIS: Final = {
     "ExpireDelegationToken": 40,
     "DescribeDelegationToken": 41,
     "UnregisterBroker": 64,
-    "ConsumerGroupHeartbeat": 68,
 }
 """The keys of the APIs that kafka-python does not know."""
 API_NAMES: Final = {key: each.__name__.removesuffix("Request") for key, each in REQUESTS.items()} | {

@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 import struct
-from typing import Any, Final
+from typing import Any
 
 from raftkafka.model.errors import ErrorCode
 from tests.histories.client import Answer, Client, error
 from tests.histories.dice import Dice
 from tests.histories.step import ABSENT, PairStep, step
-from tests.histories.steps.membership import MemberStep, WaitingStep, described, group_at_rest
+from tests.histories.steps.consumer_views import assigned_places, encoded_places, shown_assignment
+from tests.histories.steps.membership import NEVER_MS, MemberStep, WaitingStep, described, group_at_rest
 from tests.histories.verdicts import operations
-
-_NEVER_MS: Final = 300_000
-"""No session and no rebalance times out during a history."""
 
 
 @step
@@ -26,7 +24,9 @@ class JoinGroup(WaitingStep):
     """All members prefer the protocols in the same order, because Kafka breaks a tie by chance."""
     protocol_type: str = "consumer"
     topic: str = "t"
-    session_timeout_ms: int = _NEVER_MS
+    session_timeout_ms: int = NEVER_MS
+    keeps: bool = False
+    """The member is cooperative: it keeps its partitions, and lists them in its subscription."""
 
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
@@ -35,20 +35,24 @@ class JoinGroup(WaitingStep):
             "protocols": dice.odd(0.15, "range", "range sticky", "range sticky", "sticky", ""),
             "protocol_type": dice.odd(0.03, "consumer", "connect", ""),
             "topic": dice.odd(0.15, "t", "u"),
-            "session_timeout_ms": dice.odd(0.02, _NEVER_MS, 1),
+            "session_timeout_ms": dice.odd(0.02, NEVER_MS, 1),
+            "keeps": dice.has_consumers and dice.chance(0.3),
         }
 
     async def play(self, client: Client) -> Answer:
         values = self.membership(client)
         del values["generation_id"]
-        if self.is_new or len(client.groups[self.group].members[self.member].ids) == 1:
+        member = client.groups[self.group].members[self.member]
+        if self.is_new or len(member.ids) == 1:
             values["member_id"] = ""
         topic = client.name(self.topic).encode()
-        subscription = struct.pack(f">hih{len(topic)}si", 0, 1, len(topic), topic, -1)
+        subscription = struct.pack(f">hih{len(topic)}si", self.keeps, 1, len(topic), topic, -1)
+        if self.keeps:
+            subscription += encoded_places(client, member.places)
         return await self.start(
             client,
             session_timeout_ms=self.session_timeout_ms,
-            rebalance_timeout_ms=_NEVER_MS,
+            rebalance_timeout_ms=NEVER_MS,
             protocol_type=self.protocol_type,
             protocols=[{"name": name, "metadata": subscription} for name in self.protocols.split()],
             **values,
@@ -61,7 +65,8 @@ class JoinGroup(WaitingStep):
             member.ids.append(response.member_id)
             client.learn(response.member_id, self.group + self.member)
         if not response.error_code:
-            member.generation, group.leader = response.generation_id, response.leader
+            member.advance(response.generation_id)
+            group.leader = response.leader
 
     def read(self, client: Client, response: Any) -> Answer:
         if response.error_code:
@@ -85,26 +90,38 @@ class SyncGroup(WaitingStep):
     waits_in = "CompletingRebalance"
     protocol: str | None = "range"
     assigns: bool = True
+    deals: bool = False
+    """The leader assigns the partitions of topic t, as a consumer does. A group cannot migrate with the usual texts."""
 
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
         protocol = dice.odd(0.1, "range", None, "sticky")
-        return cls.draw_member(dice) | {"protocol": protocol, "assigns": dice.odd(0.1, True, False)}
+        deals = dice.has_consumers and dice.odd(0.05, True, False)
+        return cls.draw_member(dice) | {"protocol": protocol, "assigns": dice.odd(0.1, True, False), "deals": deals}
 
     async def play(self, client: Client) -> Answer:
         values = self.membership(client)
-        shares = [
-            {"member_id": each, "assignment": f"{client.label(each)}@{values['generation_id']}".encode()}
-            for each in client.groups[self.group].present
-            if self.assigns
-        ]
+        present = sorted(client.groups[self.group].present, key=client.label)
+
+        def share(at: int) -> bytes:
+            if not self.deals:
+                return f"{client.label(present[at])}@{values['generation_id']}".encode()
+            places = encoded_places(client, ["t/0", "t/1"][at :: len(present)])
+            return struct.pack(f">h{len(places)}si", 0, places, -1)
+
+        shares = [{"member_id": each, "assignment": share(at)} for at, each in enumerate(present) if self.assigns]
         kind = self.protocol and "consumer"
         return await self.start(client, protocol_type=kind, protocol_name=self.protocol, assignments=shares, **values)
+
+    def learn(self, client: Client, response: Any) -> None:
+        if not response.error_code:
+            places = assigned_places(client, bytes(response.assignment))
+            client.groups[self.group].members[self.member].places = places or []
 
     def read(self, client: Client, response: Any) -> Answer:
         if response.error_code:
             return {"error": error(response.error_code)}
-        assignment = bytes(response.assignment).decode()
+        assignment = shown_assignment(client, bytes(response.assignment))
         return {"error": error(response.error_code), "assignment": assignment, "protocol": response.protocol_name}
 
 
@@ -133,7 +150,7 @@ class LeaveGroup(MemberStep):
             or group.leader == leaving["member_id"]
             or (self.instance is not None and self.instance == group.present[group.leader])
         )
-        if may_lead and len(group.present) > 2:
+        if may_lead and not group.is_consumer_group and len(group.present) > 2:
             return {"skipped": "Kafka would choose the next leader by chance"}
         for member_id, instance in group.present.items():
             # A client that leaves has given up its SyncGroup. Kafka never responds to it.

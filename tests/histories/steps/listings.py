@@ -6,7 +6,7 @@ from typing import Any
 
 from tests.histories.client import Answer, Client, about, error
 from tests.histories.dice import GROUPS, TOPICS, TRANSACTIONAL_IDS, Dice
-from tests.histories.step import RightsStep, step
+from tests.histories.step import RightsStep, Step, step
 from tests.histories.verdicts import operations
 
 
@@ -33,17 +33,29 @@ class FindCoordinator(RightsStep):
 
 
 @step
-class ListGroups(RightsStep):
-    area = "listings"
+class ListGroups(Step):
+    area = "groups"
+    weight = 0.5
+    states: str | None = None
+    """With a filter, even an empty one, the states and types of the groups are compared too."""
+    types: str = ""
 
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
-        return {}
+        states = dice.choice(("", "", "", "Stable", "empty", "Reconciling ASSIGNING", "PreparingRebalance", "Asleep"))
+        return {"states": states, "types": dice.choice(("", "", "consumer", "Classic", "CONSUMER classic", "share"))}
 
     async def play(self, client: Client) -> Answer:
-        found, whole = await self.ask(client), await client.ask("ListGroups", 0)
+        filters = {"states_filter": (self.states or "").split(), "types_filter": self.types.split()}
+        found = await self.ask(client, **filters)
+        whole = await client.ask(self.api, self.version, **filters) if client.broker.has_rights else found
         names, existing = (client.own([group.group_id for group in each.groups]) for each in (found, whole))
-        return {"error": error(found.error_code), "names": names, "hides": names != existing}
+        answer = {"error": error(found.error_code), "names": names, "hides": names != existing}
+        for each in found.groups:
+            if self.states is not None and client.own([each.group_id]):
+                seen = {"protocol": each.protocol_type, "state": each.group_state, "type": each.group_type}
+                answer |= about(client.symbol(each.group_id), seen)
+        return answer
 
 
 @step

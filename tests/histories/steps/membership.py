@@ -7,12 +7,16 @@ released it.
 from __future__ import annotations
 
 import uuid
-from typing import Any, ClassVar
+from typing import Any, ClassVar, Final
 
-from tests.histories.client import Answer, Client, about, error, latest
+from tests.histories.client import Answer, Client, Group, about, error, latest
 from tests.histories.dice import Dice
 from tests.histories.link import settled
 from tests.histories.step import Step, step
+from tests.histories.steps.consumer_views import described_consumers, shown_assignment
+
+NEVER_MS: Final = 300_000
+"""No session and no rebalance times out during a history."""
 
 
 @step
@@ -24,18 +28,22 @@ class MemberStep(Step):
     instance: str | None = None
     member_age: int = 0
     generation_shift: int = 0
+    is_behind: bool = False
+    """The member uses its previous generation or epoch."""
 
     @staticmethod
-    def draw_member(dice: Dice) -> dict[str, Any]:
-        member = dice.member()
+    def draw_member(dice: Dice, member: str | None = None) -> dict[str, Any]:
+        member = member or dice.any_member(0.05)
         stale = {"member_age": dice.age(), "generation_shift": dice.odd(0.08, 0, -1, 1)}
+        stale["is_behind"] = dice.odd(0.05, False, True)
         return {"group": dice.group(), "member": member, "instance": dice.instance(member), **stale}
 
     def membership(self, client: Client) -> dict[str, Any]:
         members, member_id, generation = client.groups[self.group].members, "", -1
         if self.member is not None:
-            member_id = latest(members[self.member].ids, self.member_age)
-            generation = members[self.member].generation + self.generation_shift
+            member = members[self.member]
+            member_id = latest(member.ids, self.member_age)
+            generation = (member.previous if self.is_behind else member.generation) + self.generation_shift
         return {
             "group_id": client.name(self.group),
             "member_id": member_id,
@@ -91,7 +99,7 @@ async def group_at_rest(client: Client, name: str) -> Answer:
     # In Kafka, a timer without a delay ends the first phase of an empty group's rebalance.
     was_empty = group.state in ("Dead", "Empty")
     found = await settled("a first join", look, lambda each: not was_empty or each.group_state != "PreparingRebalance")
-    group.state = found.group_state
+    group.state, group.is_consumer_group = found.group_state, False
     released = []
     for key, (sent, link) in list(group.waiting.items()):
         if found.group_state != sent.waits_in or not link.is_waiting:
@@ -106,12 +114,25 @@ async def group_at_rest(client: Client, name: str) -> Answer:
     for number, (sent, response) in enumerate(released):
         answer |= about(f"{number}:{sent.member}:{sent.api}", sent.read(client, response))
     group.present = {each.member_id: each.group_instance_id for each in found.members}
-    return answer | {"waiting": len(group.waiting)} | about("group", described(client, found))
+    answer["waiting"] = len(group.waiting)
+    if group.has_consumers and found.group_state == "Dead":
+        [consumers] = (await client.ask("ConsumerGroupDescribe", 1, group_ids=[client.name(name)])).groups
+        if not consumers.error_code:
+            group.state, group.is_consumer_group = consumers.group_state, True
+            group.present = {each.member_id: each.instance_id for each in consumers.members}
+            return answer | about("group", described_consumers(client, consumers)) | {"unreported": _unreported(group)}
+    return answer | about("group", described(client, found))
+
+
+def _unreported(group: Group) -> list[str]:
+    """The members whose last owned list is not their assignment."""
+    return sorted([name for name, each in group.members.items() if each.assigned != each.reported])
 
 
 def described(client: Client, found: Any) -> Answer:
     members = [
-        f"{client.label(each.member_id)} {each.group_instance_id} {bytes(each.member_assignment).decode()}".strip()
+        f"{client.label(each.member_id)} {each.group_instance_id} "
+        f"{shown_assignment(client, bytes(each.member_assignment))}".strip()
         for each in found.members
     ]
     return {

@@ -34,7 +34,7 @@ class CommitStep(MemberStep):
     def draw_commit(cls, dice: Dice) -> dict[str, Any]:
         outsider = {"member": None, "instance": None} if dice.chance(0.4) else {}
         return (
-            cls.draw_member(dice)
+            cls.draw_member(dice, dice.any_member(0.5))
             | outsider
             | {
                 "places": dice.places(),
@@ -110,10 +110,16 @@ class OffsetFetch(PairStep):
     places: list[str] | None = None
     """None asks for all offsets of the group."""
     stable: bool = False
+    member: str | None = None
+    """From version 9 on, the request has this member's id and epoch."""
+    is_behind: bool = False
+    generation_shift: int = 0
 
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
         drawn = {"group": dice.group(), "places": dice.choice((None, dice.places())), "stable": dice.chance(0.5)}
+        if dice.has_consumers and dice.chance(0.3):
+            drawn |= {"member": dice.any_member(0.8), "generation_shift": dice.odd(0.2, 0, 1, -9)}
         return drawn | cls.draw_pair(dice)
 
     async def play(self, client: Client) -> Answer:
@@ -124,6 +130,10 @@ class OffsetFetch(PairStep):
             rows = with_ids = None
         name = client.name(self.group)
         group = {"group_id": name, "member_id": None, "member_epoch": -1, "topics": with_ids}
+        if self.member is not None:
+            member = client.groups[self.group].members[self.member]
+            epoch = member.previous if self.is_behind else member.generation
+            group |= {"member_id": member.ids[-1], "member_epoch": epoch + self.generation_shift}
         groups = self.paired(group, group | {"group_id": client.name(ABSENT)})
         found = await self.ask(client, group_id=name, topics=rows, groups=groups, require_stable=self.stable)
         found, answer = self.parted(client, found.groups, "group_id") if self.version >= 8 else (found, {})

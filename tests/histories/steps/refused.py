@@ -117,19 +117,3 @@ class UnregisterBroker(RawStep):
 
     def body(self, client: Client) -> bytes:
         return struct.pack(">xix", self.broker)  # the header and the body end with their tagged fields
-
-
-@step
-class ConsumerGroupHeartbeat(RawStep):
-    client_versions = range(1)
-    error_at = 9
-    group: str = "g"
-
-    @classmethod
-    def draw(cls, dice: Dice) -> dict[str, Any]:
-        return {"group": dice.group()}
-
-    def body(self, client: Client) -> bytes:
-        """The header's tagged fields, and a join without topics. A compact string starts with its length plus 1."""
-        name = client.name(self.group).encode()
-        return struct.pack(f">xB{len(name)}sBixxiBxBx", len(name) + 1, name, 1, 0, 60_000, 1, 1)

@@ -1,0 +1,101 @@
+"""Recognizes the listed differences in groups with the consumer protocol (KIP-848)."""
+
+from __future__ import annotations
+
+from itertools import chain, pairwise
+from typing import Any
+
+from tests.histories.client import Answer
+from tests.histories.difference import Difference
+from tests.histories.steps.regexes import CLOSED, TRIED_REGEXES
+
+
+def _is_beat(found: Difference) -> bool:
+    return found.step.api == "ConsumerGroupHeartbeat" and found.step.regex not in TRIED_REGEXES
+
+
+def _errors(found: Difference) -> tuple[Any, Any]:
+    return found.our_answers[-1].get("error"), found.kafkas_answers[-1].get("error")
+
+
+def _group_before(found: Difference) -> Answer:
+    """The last earlier answer that describes the step's group."""
+    earlier = [answer for step, answer in found.before if "group state" in answer and step.group == found.step.group]
+    return earlier[-1] if earlier else {}
+
+
+def other_targets(found: Difference) -> bool:
+    """The same partitions are assigned, and at least as evenly."""
+    ours, kafkas = found.our_answers[-1], found.kafkas_answers[-1]
+    if found.field == "error" or "group targets" not in ours.keys() & kafkas.keys():
+        return False
+    if ours["group targets"] == kafkas["group targets"] or ours["group epoch"] != kafkas["group epoch"]:
+        return False
+    one, other = ([places for _, places in each["group targets"]] for each in (ours, kafkas))
+    has_choice = kafkas["group assignor"] == "uniform" or kafkas["group unordered"] > 1
+    is_even = max(map(len, one)) <= max(map(len, other)) or kafkas["group assignor"] == "range"
+    return has_choice and is_even and sorted(chain(*one)) == sorted(chain(*other))
+
+
+def assignment_is_repeated(found: Difference) -> bool:
+    if not _is_beat(found) or (found.key, found.ours, found.kafkas) != ("is_told", True, False):
+        return False
+    answer = found.kafkas_answers[-1]
+    return found.step.member in answer.get("unreported", ()) or "second error" in answer
+
+
+def revocation_waits_for_report(found: Difference) -> bool:
+    """The member has not reported its last assignment, and keeps a part of it that Kafka takes away."""
+    if not _is_beat(found) or _errors(found) != ("NONE", "NONE"):
+        return False
+    ours, kafkas = (set(each[-1]["assignment"]) for each in (found.our_answers, found.kafkas_answers))
+    return found.step.member in _group_before(found).get("unreported", ()) and bool(ours - kafkas)
+
+
+def previous_epoch_without_owned_list(found: Difference) -> bool:
+    step = found.step
+    if not _is_beat(found) or _errors(found) != ("NONE", "FENCED_MEMBER_EPOCH") or found.key.startswith("group "):
+        return False
+    is_behind = step.is_behind or step.generation_shift < 0
+    return step.move == "beat" and is_behind and (step.owns is None or step.lacks == "topic_partitions")
+
+
+def repeated_static_join(found: Difference) -> bool:
+    if not _is_beat(found) or _errors(found) != ("NONE", "UNRELEASED_INSTANCE_ID"):
+        return False
+    holders = [name for name, details in _group_before(found)["group members"] if details[1] == found.step.instance]
+    return holders == [found.our_answers[-1]["member"]]
+
+
+def downgrade_rebalances(found: Difference) -> bool:
+    ours, kafkas = found.our_answers[-1], found.kafkas_answers[-1]
+    is_downgrade = found.step.api == "JoinGroup" and "group epoch" in _group_before(found)
+    states = ours.get("group state"), kafkas.get("group state")
+    return is_downgrade and states == ("PreparingRebalance", "Stable") and "group epoch" not in kafkas
+
+
+def leader_after_downgrade(found: Difference) -> bool:
+    """The group had several members when it became classic."""
+    if found.field != "leader" and not (found.key.endswith("JoinGroup members") and [] in (found.ours, found.kafkas)):
+        return False
+    seen = [
+        answer
+        for step, answer in zip(found.history, found.kafkas_answers, strict=True)
+        if "group state" in answer and step.group == found.step.group
+    ]
+    return any(
+        "group epoch" in one and "group epoch" not in other and len(other["group members"]) > 1
+        for one, other in pairwise(seen)
+    )
+
+
+def regex_is_refused(found: Difference) -> bool:
+    if found.step.api != "ConsumerGroupHeartbeat" or found.our_answers[-1].get("error") != "INVALID_REGULAR_EXPRESSION":
+        return False
+    return found.step.regex in ("nested repeats", "very long") and _errors(found)[1] == "NONE"
+
+
+def long_string_is_answered(found: Difference) -> bool:
+    is_long = found.step.api == "ConsumerGroupHeartbeat" and found.step.regex == "longer than a string"
+    refusals = ("INVALID_REGULAR_EXPRESSION", "GROUP_AUTHORIZATION_FAILED")
+    return is_long and found.key == "error" and found.kafkas == CLOSED and found.ours in refusals
