@@ -1,7 +1,7 @@
 """Translates the records of Kafka's coordinators for the adopting cluster.
 
 Layer 5, reads only. Invariant: a transaction stays open only if this cluster's coordinators will know it, so none stays
-open forever.
+open forever. No member of a consumer, share or Streams group is adopted: its partitions are named by Kafka's topic ids.
 """
 
 from __future__ import annotations
@@ -10,21 +10,28 @@ import os
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from functools import cache, cached_property
+from typing import Final
 
 from raftkafka.group.partition_of import partition_of
-from raftkafka.group.records import decode as decode_group_record
 from raftkafka.model.errors import ProtocolError, StartupError
+from raftkafka.model.kafka_types import Reader
 from raftkafka.model.topics import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from raftkafka.offline.kafka_batches import Found, batches
 from raftkafka.offline.kafka_files import KafkaLog, read_log
 from raftkafka.offline.kafka_transactions import producer_here
 from raftkafka.record.build import encode_records
-from raftkafka.record.header import read_header, stamp
+from raftkafka.record.header import COMPRESSION_MASK, read_header, stamp
 from raftkafka.record.iterate import Record, decode_pairs, decode_records
+from raftkafka.record.rewrite import raw_records, rebuild, section_of
 from raftkafka.transaction import records as transaction_records
 from raftkafka.transaction.transaction import Place, Transaction, TransactionState
 
 _UNFINISHED = frozenset({TransactionState.ONGOING, TransactionState.PREPARE_COMMIT, TransactionState.PREPARE_ABORT})
+_ADOPTED_GROUP_KEYS: Final = frozenset({0, 1, 2, 3, 6})
+"""Offsets, classic groups, and the group epoch and assignment epoch of a consumer group, which thus arrives empty.
+
+Each of these keys begins with the group id.
+"""
 
 
 def unfinished(log: KafkaLog) -> list[Transaction]:
@@ -86,7 +93,7 @@ class CoordinatorRecords:
         self._place = cache(partition_of)
 
     def taken_over(self, found: Found) -> Iterator[Found]:
-        """Yield the batch with remapped producer ids.
+        """Yield what is adopted of the batch, with remapped producer ids.
 
         Raises:
             StartupError: its records belong to another partition in this cluster, or cannot be read.
@@ -95,11 +102,7 @@ class CoordinatorRecords:
             if found.header.is_control:
                 yield found
             elif self._log.topic == OFFSETS_TOPIC:
-                for _, key, _ in decode_pairs(found.content, check_crc=False):
-                    record = decode_group_record(key or b"", None)
-                    if record is not None:
-                        self._check_place(record.group_id)
-                yield found
+                yield from self._of_groups(found)
             elif self._log.topic == TRANSACTIONS_TOPIC:
                 for each in decode_records(found.content, check_crc=False):
                     yield self._state(found, each)
@@ -107,6 +110,26 @@ class CoordinatorRecords:
                 yield found
         except ProtocolError as error:
             raise _unreadable(self._log, found, error) from error
+
+    def _of_groups(self, found: Found) -> Iterator[Found]:
+        """The batch without the records that are not adopted. The others keep their offsets."""
+        header = found.header
+        section = section_of(found.content, header)
+        kept = [each for each in raw_records(section, header) if self._is_adopted(each.key or b"")]
+        if len(kept) == header.records_count:
+            yield found
+        elif kept:
+            plain = header._replace(attributes=header.attributes & ~COMPRESSION_MASK)
+            packed = b"".join([section[each.start : each.stop] for each in kept])
+            batch = rebuild(plain, packed, len(kept), header.max_timestamp, None)
+            yield found._replace(header=read_header(batch), content=memoryview(batch))
+
+    def _is_adopted(self, key: bytes) -> bool:
+        reader = Reader(key)
+        if reader.version not in _ADOPTED_GROUP_KEYS:
+            return False
+        self._check_place(reader.string())
+        return True
 
     def _state(self, found: Found, record: Record) -> Found:
         """Put each record in its own batch, because its size changes."""
