@@ -85,6 +85,9 @@ class Consumer(Positions):
     With a `group_id`, the consumer can `subscribe` and share the topics' partitions with the other members. With
     `assign`, the group only stores its offsets. A handler may block the event loop for up to `max_poll_interval_ms`: a
     thread keeps the session alive meanwhile.
+
+    With `group_protocol="consumer"` (KIP-848), the coordinator assigns the partitions with `group_remote_assignor`
+    (`uniform` or `range`), and sets the session timeout and the heartbeat interval.
     """
 
     def __init__(
@@ -110,6 +113,8 @@ class Consumer(Positions):
         isolation_level: str = "read_uncommitted",
         group_id: str | None = None,
         group_instance_id: str | None = None,
+        group_protocol: str = "classic",
+        group_remote_assignor: str | None = None,
         partition_assignment_strategy: str | Sequence[str | Assignor] = DEFAULT_STRATEGY,
         session_timeout_ms: int = 45_000,
         heartbeat_interval_ms: int = 3_000,
@@ -190,6 +195,8 @@ class Consumer(Positions):
                 api_timeout_s=default_api_timeout_ms / 1000,
                 backoff=backoff,
                 security=security,
+                protocol=str(group_protocol).lower(),
+                remote_assignor=group_remote_assignor,
             )
         self._group: Participation | None = None
         self._run: Iterator[ConsumerRecord] = _NO_RUN

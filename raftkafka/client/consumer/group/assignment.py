@@ -5,7 +5,8 @@ processed all earlier records, so it is safe to commit offsets, revoke partition
 when the next poll has such work to do.
 
 Invariant: the consumer returns records only from partitions that it owns, as far as it knows. An eager member owns no
-partitions while it joins; a cooperative member keeps reading its own (KIP-429).
+partitions while it joins; a cooperative member keeps reading its own (KIP-429). With the consumer protocol, a
+member also keeps the partitions that stay in its assignment (KIP-848).
 """
 
 from __future__ import annotations
@@ -16,11 +17,13 @@ import re
 from collections.abc import AsyncIterator, Iterable, Sequence
 from contextlib import asynccontextmanager
 from random import Random
+from uuid import UUID
 
 from raftkafka.client.connection.router import Router
 from raftkafka.client.consumer.fetcher import Fetcher
 from raftkafka.client.consumer.group.auto_commit import AutoCommit, Offsets
 from raftkafka.client.consumer.group.commits import Commits
+from raftkafka.client.consumer.group.consumer_heartbeats import ConsumerHeartbeats
 from raftkafka.client.consumer.group.coordinator import Coordinator
 from raftkafka.client.consumer.group.heartbeats import Heartbeats
 from raftkafka.client.consumer.group.listener import ConsumerRebalanceListener, tell
@@ -67,9 +70,7 @@ class Participation:
             request_timeout_s=settings.request_timeout_s,
         )
         self._membership = Membership(coordinator=self._coordinator, settings=settings, changed=self._call)
-        self._heartbeats = Heartbeats(
-            coordinator=self._coordinator, membership=self._membership, settings=settings, idle_s=self._idle_s
-        )
+        self._heartbeats = self._new_heartbeats(random)
         self._stand_in = StandIn(settings=settings, post=self._post) if may_block and has_sockets(self._loop) else None
         self._interest = Interest(
             router=router,
@@ -144,6 +145,9 @@ class Participation:
             raise membership.fatal
         if self._auto.due:
             self._auto.in_background(self.positions() if self._may_commit() else {})
+        if isinstance(self._heartbeats, ConsumerHeartbeats):
+            await self._follow(self._heartbeats)
+            return
         if self._joining is not None and self._joining.done():
             task, self._joining = self._joining, None
             membership.joining = False
@@ -157,16 +161,43 @@ class Participation:
         if membership.rejoin_reason is not None and self._joining is None and self._interest.topics is not None:
             await self._begin_to_join(membership.rejoin_reason)
 
+    async def _follow(self, heartbeats: ConsumerHeartbeats) -> None:
+        """With the consumer protocol: send a new subscription, and take what the coordinator has assigned."""
+        membership = self._membership
+        if self._interest.topics is None:
+            return
+        if membership.rejoin_reason is not None:
+            membership.rejoin_reason = None
+            heartbeats.subscribe(self.topics)
+            self._keep_session()
+        # The assignment and the membership may change while a listener runs.
+        while not membership.lost and membership.identity.generation >= 0:
+            topics = set(self.topics)
+            wanted = dict.fromkeys(each for each in heartbeats.assignment if each.topic in topics)
+            if gone := [each for each in self._held if each not in wanted]:
+                await self._give_up(gone)
+            elif heartbeats.is_applied and len(wanted) == len(self._held):
+                return
+            else:
+                new = sorted(wanted.keys() - self._held)
+                self._hold(list(wanted))
+                heartbeats.applied()
+                self._starts.begin(new)
+                await tell(self._listener.on_partitions_assigned, new)
+
+    def _keep_session(self) -> None:
+        self._heartbeats.start()
+        if self._stand_in is not None:
+            self._stand_in.start()
+        self._auto.arm()
+
     async def _begin_to_join(self, reason: str) -> None:
         topics = self.topics
         await self._give_up([each for each in self._held if each.topic not in topics or not self._settings.cooperative])
         self._membership.rejoin_reason = None
         self._membership.joining = True
         self._interest.leading.resign()
-        self._heartbeats.start()
-        if self._stand_in is not None:
-            self._stand_in.start()
-        self._auto.arm()
+        self._keep_session()
         join = self._membership.join(self._protocols, self._interest.leading.assign, reason)
         self._joining = self._loop.create_task(join)
         self._joining.add_done_callback(lambda _: self._call())
@@ -299,6 +330,21 @@ class Participation:
             self._held, self._held_since = [], NO_GENERATION
 
     # Wiring
+
+    def _new_heartbeats(self, random: Random) -> Heartbeats:
+        coordinator, membership, settings = self._coordinator, self._membership, self._settings
+        if settings.is_classic:
+            return Heartbeats(coordinator=coordinator, membership=membership, settings=settings, idle_s=self._idle_s)
+        return ConsumerHeartbeats(
+            router=self._router,
+            coordinator=coordinator,
+            membership=membership,
+            settings=settings,
+            idle_s=self._idle_s,
+            assigned=self._call,
+            member_id=UUID(int=random.getrandbits(128), version=4),
+            rack=self._rack,
+        )
 
     def _call(self) -> None:
         self.attention = True

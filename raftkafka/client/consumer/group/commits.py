@@ -112,7 +112,7 @@ class Commits:
         membership = self._membership
         if code is ErrorCode.FENCED_INSTANCE_ID:
             return membership.fenced()
-        if code is ErrorCode.REBALANCE_IN_PROGRESS or (
+        if code in (ErrorCode.REBALANCE_IN_PROGRESS, ErrorCode.STALE_MEMBER_EPOCH) or (
             code in OUT
             and sent_as.generation >= 0
             and (membership.joining or membership.identity.generation > sent_as.generation)

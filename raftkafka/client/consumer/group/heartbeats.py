@@ -11,9 +11,9 @@ from asyncio.tasks import sleep
 from collections.abc import Callable
 
 from raftkafka.client.consumer.group.coordinator import LATER, Coordinator
-from raftkafka.client.consumer.group.member import OUT, Identity, Membership
+from raftkafka.client.consumer.group.member import OUT, Identity, Membership, heartbeat_of
 from raftkafka.client.consumer.group.settings import GroupSettings
-from raftkafka.model.api.group_members import Heartbeat, HeartbeatResponse
+from raftkafka.model.api.group_members import HeartbeatResponse
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 
 _log = logging.getLogger("raftkafka.client")
@@ -68,12 +68,7 @@ class Heartbeats:
         self._membership.ask_to_rejoin("the last poll was too long ago")
 
     async def _beat(self, sent_as: Identity) -> bool:
-        request = Heartbeat(
-            group_id=self._settings.group_id,
-            generation_id=sent_as.generation,
-            member_id=sent_as.member_id,
-            group_instance_id=sent_as.group_instance_id,
-        )
+        request = heartbeat_of(self._settings, sent_as)
         try:
             response = await self._coordinator.ask(
                 request,

@@ -9,18 +9,20 @@ import asyncio
 import logging
 from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Mapping
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from raftkafka.client.consumer.group.coordinator import JOIN_PURPOSE, LATER, Coordinator
 from raftkafka.client.consumer.group.errors import FencedInstanceIdError
 from raftkafka.client.consumer.group.settings import GroupSettings
 from raftkafka.group.consumer_protocol import PROTOCOL_TYPE
+from raftkafka.model.api import Request, response_of
+from raftkafka.model.api.consumer_groups import LEAVE_EPOCH, STATIC_LEAVE_EPOCH, ConsumerGroupHeartbeat
 from raftkafka.model.api.group_members import (
+    Heartbeat,
     JoinGroup,
     JoinGroupProtocol,
     JoinGroupResponse,
     LeaveGroup,
-    LeaveGroupResponse,
     LeavingMember,
     SyncGroup,
     SyncGroupAssignment,
@@ -53,6 +55,36 @@ class Joined(NamedTuple):
     generation: GenerationId
     protocol: str
     assignment: bytes
+
+
+def heartbeat_of(settings: GroupSettings, identity: Identity) -> Heartbeat | ConsumerGroupHeartbeat:
+    """A request that only keeps the session alive. With the consumer protocol, the generation is the member epoch."""
+    if not settings.is_classic:
+        return ConsumerGroupHeartbeat(
+            group_id=settings.group_id,
+            member_id=identity.member_id,
+            member_epoch=identity.generation,
+            instance_id=identity.group_instance_id,
+        )
+    return Heartbeat(
+        group_id=settings.group_id,
+        generation_id=identity.generation,
+        member_id=identity.member_id,
+        group_instance_id=identity.group_instance_id,
+    )
+
+
+def farewell_of(settings: GroupSettings, identity: Identity, reason: str) -> Request | None:
+    """The request that leaves the group. A static member keeps its partitions: it is expected to return (KIP-345)."""
+    is_static = identity.group_instance_id is not None
+    if not identity.member_id or (is_static and settings.is_classic):
+        return None
+    if settings.is_classic:
+        return LeaveGroup(
+            group_id=settings.group_id, members=(LeavingMember(member_id=identity.member_id, reason=reason),)
+        )
+    epoch = STATIC_LEAVE_EPOCH if is_static else LEAVE_EPOCH
+    return heartbeat_of(settings, identity._replace(generation=GenerationId(epoch)))
 
 
 class Membership:
@@ -218,17 +250,15 @@ class Membership:
             raise ApiError(code, _explained(code, self._settings))
 
     async def leave(self, reason: str) -> None:
-        """Leave, so that the group rebalances immediately. A static member stays: it is expected to return (KIP-345)."""
-        identity = self.identity
+        """Leave, so that the group rebalances immediately."""
+        request = farewell_of(self._settings, self.identity, reason)
         self.forget()
-        if not identity.member_id or identity.group_instance_id is not None:
+        if request is None:
             return
-        request = LeaveGroup(
-            group_id=self._settings.group_id, members=(LeavingMember(member_id=identity.member_id, reason=reason),)
-        )
+        kind: Any = response_of(type(request))
         try:
             async with asyncio.timeout(LEAVE_TIMEOUT_S):
-                await self._coordinator.ask(request, LeaveGroupResponse, lambda answer: answer.error_code)
+                await self._coordinator.ask(request, kind, lambda answer: answer.error_code)
         except (RaftKafkaError, TimeoutError) as error:
             # The session will time out.
             _log.debug("group %s: left without an answer: %s", self._settings.group_id, error)

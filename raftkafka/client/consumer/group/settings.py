@@ -26,12 +26,18 @@ class GroupSettings:
     api_timeout_s: float
     backoff: Backoff
     security: ClientSecurity = OPEN
+    protocol: str = "classic"
+    remote_assignor: str | None = None
 
     def __post_init__(self) -> None:
         for name in ("group_id", "group_instance_id"):
             given = getattr(self, name)
             if not isinstance(given, str) and (given is not None or name == "group_id"):
                 raise ConfigurationError(f"{name} must be a str, not {type(given).__name__}")
+        if self.protocol not in ("classic", "consumer"):
+            raise ConfigurationError(f"group_protocol is {self.protocol!r}, but it must be 'classic' or 'consumer'")
+        if self.remote_assignor is not None and self.is_classic:
+            raise ConfigurationError("group_remote_assignor needs group_protocol='consumer'")
         if not self.group_id:
             raise ConfigurationError("group_id is empty")
         if self.group_instance_id == "":
@@ -44,6 +50,10 @@ class GroupSettings:
                 f"heartbeat_interval_ms, {self.heartbeat_interval_ms}, must be smaller than session_timeout_ms, "
                 f"{self.session_timeout_ms}"
             )
+
+    @property
+    def is_classic(self) -> bool:
+        return self.protocol == "classic"
 
     @property
     def cooperative(self) -> bool:

@@ -15,9 +15,8 @@ from collections.abc import Callable
 
 from raftkafka.client.connection.address import Address
 from raftkafka.client.connection.blocking import BlockingConnection
-from raftkafka.client.consumer.group.member import Identity
+from raftkafka.client.consumer.group.member import Identity, farewell_of, heartbeat_of
 from raftkafka.client.consumer.group.settings import GroupSettings
-from raftkafka.model.api.group_members import Heartbeat, LeaveGroup, LeavingMember
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.frozen import frozen
 
@@ -95,14 +94,7 @@ class StandIn:
                     self._leave(connection, post.identity)
                     turned.wait()
                     return
-                connection.request(
-                    Heartbeat(
-                        group_id=self._settings.group_id,
-                        generation_id=post.identity.generation,
-                        member_id=post.identity.member_id,
-                        group_instance_id=post.identity.group_instance_id,
-                    )
-                )
+                connection.request(heartbeat_of(self._settings, post.identity))
                 turned.wait(self._interval_s)
         except RaftKafkaError as error:
             _log.debug(
@@ -113,8 +105,9 @@ class StandIn:
                 connection.close()
 
     def _leave(self, connection: BlockingConnection, identity: Identity) -> None:
-        """Leave when the application has stopped polling, like `Heartbeats`. A static member stays (KIP-345)."""
-        if identity.group_instance_id is None:
-            reason = f"no poll for more than {self._settings.max_poll_interval_ms} ms"
-            member = LeavingMember(member_id=identity.member_id, reason=reason)
-            connection.request(LeaveGroup(group_id=self._settings.group_id, members=(member,)))
+        """Leave when the application has stopped polling, like `Heartbeats`."""
+        request = farewell_of(
+            self._settings, identity, f"no poll for more than {self._settings.max_poll_interval_ms} ms"
+        )
+        if request is not None:
+            connection.request(request)
