@@ -76,7 +76,8 @@ def partition(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> 
 def group(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Explain a group's state and coordinator.
 
-    Shows recent rebalances with their reasons. This history is lost when the coordinator changes.
+    Shows recent rebalances with their reasons. This history is lost when the coordinator changes. With the consumer
+    protocol, also shows which member has not released which partition, which member waits for it, and until when.
     """
     from raftkafka.cli.group.history import group_document, group_sentences
     from raftkafka.cli.session import run

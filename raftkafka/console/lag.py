@@ -106,14 +106,26 @@ async def group_names(broker: OwnBroker, admin: Admin) -> list[str]:
 async def reports_of(broker: OwnBroker, admin: Admin, names: Sequence[str]) -> list[GroupReport]:
     """Return reports for the groups that exist, without the topics that the caller may not see.
 
-    A coordinator does not read the assignments of a group's members, so it cannot leave such topics out.
+    A coordinator does not read the assignments of a classic group's members, so it cannot leave such topics out.
     """
 
     def shows(partition: TopicPartition) -> bool:
         return broker.view.offers(AclOperation.DESCRIBE, AclResourceType.TOPIC, partition.topic)
 
+    def shown(partitions: tuple[TopicPartition, ...]) -> tuple[TopicPartition, ...]:
+        return tuple(filter(shows, sliced(partitions)))
+
     def visible(group: GroupDescription) -> GroupDescription:
-        members = [replace(each, partitions=tuple(filter(shows, sliced(each.partitions)))) for each in group.members]
+        members = [
+            replace(
+                each,
+                partitions=shown(each.partitions),
+                target=shown(each.target),
+                revoking=shown(each.revoking),
+                unreported=shown(each.unreported),
+            )
+            for each in sliced(group.members)
+        ]
         return replace(group, members=tuple(members))
 
     described = await admin.describe_consumer_groups(names)

@@ -9,6 +9,15 @@ from raftkafka.broker.requests.services import Services
 from raftkafka.group.consumer_protocol import decode_assignment
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetFetchResponse
+from raftkafka.model.api.consumer_groups import (
+    JOIN_EPOCH,
+    LEAVE_EPOCH,
+    STATIC_LEAVE_EPOCH,
+    ConsumerGroupDescribe,
+    ConsumerGroupHeartbeat,
+    ConsumerGroupHeartbeatResponse,
+    TopicPartitions,
+)
 from raftkafka.model.api.fetch import FetchResponse
 from raftkafka.model.api.group_members import JoinGroup, JoinGroupResponse, LeaveGroup, SyncGroup, SyncGroupResponse
 from raftkafka.model.api.groups import GroupEvent
@@ -32,6 +41,8 @@ class Narrator:
         self._services = services
         self._node = f"node {services.settings.node_id}"
         self._connected: set[str] = set()
+        self._last_said: dict[str, dict[str, str]] = {}
+        """By connection: the last assignment and the last report of a member. Heartbeats repeat both."""
         self._last_told: dict[str, GroupEvent] = {}
 
     def asked(self, context: RequestContext) -> None:
@@ -43,6 +54,7 @@ class Narrator:
 
     def closed(self, context: RequestContext, reason: str) -> None:
         self._connected.discard(context.client_address)
+        self._last_said.pop(context.client_address, None)
         if reason:
             self._story.tell(self._node, f"closes the connection of {_client(context)}: {reason}")
 
@@ -54,10 +66,17 @@ class Narrator:
         else:
             errors = list(self._errors(response, getattr(request, "group_id", "")))
         for subject, code, message in dict.fromkeys(errors):
-            if code not in _ROUTINE:
+            # Admin clients describe every group as a consumer group first, and as a classic one after this error.
+            is_probe = isinstance(request, ConsumerGroupDescribe) and code is ErrorCode.GROUP_ID_NOT_FOUND
+            if code not in _ROUTINE and not is_probe:
                 refused = f"{type(request).__name__}{subject and f' for {subject}'} from {_client(context)}"
                 self._story.tell(self._node, f"refuses {refused}: {code.name}{message and f' ({message})'}")
-        if not errors:
+        if errors:
+            return
+        if isinstance(request, ConsumerGroupHeartbeat) and isinstance(response, ConsumerGroupHeartbeatResponse):
+            for action in self._steps(self._last_said.setdefault(context.client_address, {}), request, response):
+                self._story.tell(_client(context), action)
+        else:
             for action, detail in self._actions(request, response):
                 self._story.tell(_client(context), action, detail)
 
@@ -107,6 +126,28 @@ class Narrator:
                 yield f"creates {self._topics(create.topics)}", ""
             case _, DeleteTopicsResponse() as deleted:
                 yield f"deletes {self._topics(deleted.topics)}", ""
+
+    def _steps(
+        self, said: dict[str, str], request: ConsumerGroupHeartbeat, response: ConsumerGroupHeartbeatResponse
+    ) -> Iterator[str]:
+        """What is new in a heartbeat of the consumer protocol."""
+        group = f"group {request.group_id}"
+        if request.member_epoch in (LEAVE_EPOCH, STATIC_LEAVE_EPOCH):
+            yield f"leaves {group}" + ("" if request.member_epoch == LEAVE_EPOCH else " and keeps its partitions")
+            return
+        if request.member_epoch == JOIN_EPOCH:
+            said.clear()
+            said["owns"] = self._partitions(())
+            yield f"joins {group} in epoch {response.member_epoch}"
+        for verb, rows in (("owns", request.topic_partitions), ("is assigned", response.assignment)):
+            if rows is not None and said.get(verb) != (partitions := self._partitions(rows)):
+                said[verb] = partitions
+                yield f"{verb} {partitions} in {group}"
+
+    def _partitions(self, rows: tuple[TopicPartitions, ...]) -> str:
+        named = [(self._topics([each]), each.partitions) for each in rows]
+        places = sorted([(topic, index) for topic, indexes in named for index in indexes])
+        return ", ".join([f"{topic}-{index}" for topic, index in places]) or "no partition"
 
     def _topics(self, rows: Any) -> str:
         return ", ".join(sorted({topic_of(self._services.store, each) or "" for each in rows})) or "an unknown topic"

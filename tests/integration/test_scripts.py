@@ -382,14 +382,14 @@ def test_a_group_reads_on_and_is_looked_after(place: NodePlace, run: Run, topic:
     refused = run(f"{reset} --to-latest --execute", code=1)
     assert refused.stdout.startswith(f"\nError: Assignments can only be reset if the group '{group}' is inactive")
     listed = run(f"{tool} --describe --group {group} --members --verbose").stdout.splitlines()[2].split()
-    assert (listed[0], listed[-1]) == (group, "(0)")
+    assert (listed[0], listed[-4:]) == (group, ["-", f"{topic}:0", "-", "-"])
     member.send_signal(signal.SIGINT)
     _, errors = member.communicate(timeout=PATIENCE_S)
     assert (member.returncode, errors) == (130, b"Processed a total of 4 messages\n")
     assert run(f"{tool} --describe --group {group}").stdout.splitlines()[2].split()[3] == "4"
 
     forgotten = run(f"{tool} --delete-offsets --group {group} --topic {topic}").stdout
-    assert forgotten.startswith(f"Request succeed for deleting offsets with topic {topic} group {group}\n")
+    assert forgotten.startswith(f"Request succeeded for deleting offsets from group {group}.\n")
     deletion = f"{tool} --delete --group {group}"
     assert run(deletion).stdout == f"Deletion of requested consumer groups ('{group}') was successful.\n"
     assert run(deletion, code=1).stdout.startswith("\nError: Deletion of some consumer groups failed:\n")

@@ -135,8 +135,9 @@ _GROUPS: Final = Row(
             queries={
                 "{{state}}": 'sum by (state) (raftkafka_groups{cluster="$cluster"})',
             },
-            description="A long PREPARING_REBALANCE means that a member is slow to poll (max.poll.interval.ms). EMPTY"
-            " groups have no members.",
+            description="A long PreparingRebalance means that a member is slow to poll (max.poll.interval.ms). A long "
+            "Reconciling means that a member has not released a partition: `rk why group` names it. Empty groups have "
+            "no members.",
             runbook="consumer-lag-growing",
             stacked=True,
             no_data="no groups",

@@ -1,4 +1,4 @@
-"""`rk group`: list, describe, delete, delete-offsets, reset-offsets. Layer 5."""
+"""`rk group`: list, describe, delete, delete-offsets, reset-offsets, remove-members. Layer 5."""
 
 from __future__ import annotations
 
@@ -27,30 +27,43 @@ group.add_command(reset_offsets)
 
 @group.command("list")
 @click.option("--state", metavar="STATE", multiple=True, help="Only groups in this state (Stable, Empty, ...).")
+@click.option(
+    "--type",
+    "types",
+    type=click.Choice(["classic", "consumer"], case_sensitive=False),
+    multiple=True,
+    help="Only groups with this rebalance protocol.",
+)
 @bootstrap_option
 @timeout_option
 @json_option
-def list_(state: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
-    """List the groups with their states."""
+def list_(state: Sequence[str], types: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
+    """List the groups with their states and types."""
     from raftkafka.cli.session import run
 
     async def ask() -> list[ListedGroup]:
         async with admin_of(bootstrap_server, timeout_ms) as admin:
-            return await admin.list_consumer_groups(states=state)
+            return await admin.list_consumer_groups(states=state, types=types)
 
     groups = run(ask())
     if json:
         as_json(
             {
                 "groups": [
-                    {"group": each.group_id, "state": each.group_state, "protocol_type": each.protocol_type}
+                    {
+                        "group": each.group_id,
+                        "state": each.group_state,
+                        "protocol_type": each.protocol_type,
+                        "type": each.group_type,
+                    }
                     for each in groups
                 ]
             }
         )
     else:
         table(
-            ("GROUP", "STATE", "PROTOCOL-TYPE"), [(e.group_id, e.group_state, e.protocol_type or "-") for e in groups]
+            ("GROUP", "STATE", "PROTOCOL-TYPE", "TYPE"),
+            [(e.group_id, e.group_state, e.protocol_type or "-", e.group_type) for e in groups],
         )
 
 
@@ -58,7 +71,7 @@ def list_(state: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bo
 @click.argument("groups", metavar="[GROUP]...", nargs=-1)
 @click.option("--offsets", "what", flag_value="offsets", default="offsets", help="Partitions, offsets, lag (default).")
 @click.option("--members", "what", flag_value="members", help="Members and their partitions.")
-@click.option("--state", "what", flag_value="state", help="State, coordinator and assignor.")
+@click.option("--state", "what", flag_value="state", help="State, type, coordinator and assignor.")
 @click.option(
     "--watch", metavar="SECONDS", type=click.FloatRange(min=0.1), help="Repeat at this interval until Ctrl-C."
 )
@@ -112,7 +125,7 @@ def _show(reports: Sequence[GroupReport], what: str, *, json: bool, again: bool)
             sys.stdout.write("\x1b[H\x1b[2J")
         groups = [each.group for each in reports]
         if what == "members":
-            table(report.MEMBERS_HEAD, report.member_rows(groups))
+            table(*report.members_table(groups))
         elif what == "state":
             table(report.STATE_HEAD, report.state_rows(groups))
         else:
@@ -142,6 +155,39 @@ def delete(groups: Sequence[str], bootstrap_server: str, timeout_ms: int, json: 
     else:
         for each in groups:
             line(f"Deleted group {each}.")
+
+
+@group.command("remove-members")
+@click.argument("name", metavar="GROUP")
+@click.argument("members", metavar="[MEMBER]...", nargs=-1)
+@click.option("--all", "everyone", is_flag=True, help="Remove every member.")
+@bootstrap_option
+@timeout_option
+@json_option
+def remove_members(
+    name: str, members: Sequence[str], everyone: bool, bootstrap_server: str, timeout_ms: int, json: bool
+) -> None:
+    """Remove members without waiting for their timeouts.
+
+    MEMBER is a member id or an instance id. Its partitions go to other members at once, so stop its process first.
+    """
+    if everyone == bool(members):
+        raise click.UsageError("name the members, or use --all")
+    from raftkafka.cli.output import printable
+    from raftkafka.cli.session import run
+
+    async def remove() -> list[str]:
+        async with admin_of(bootstrap_server, timeout_ms) as admin:
+            return await admin.remove_members_from_consumer_group(name, None if everyone else members)
+
+    removed = run(remove())
+    if json:
+        as_json({"group": name, "removed": removed})
+    elif not removed:
+        line(f"Group {name} has no members.")
+    else:
+        for each in removed:
+            line(f"Removed {printable(each)} from group {name}.")
 
 
 @group.command("delete-offsets")

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from raftkafka.client.admin.group_descriptions import GroupDescription
+from raftkafka.client.admin.group_descriptions import GroupDescription, MemberDescription
 from raftkafka.client.admin.group_lag import GroupReport
 from raftkafka.client.types import TopicPartition
 
@@ -27,7 +27,8 @@ OFFSETS_HEAD: Head = (
     "CLIENT-ID",
 )
 MEMBERS_HEAD: Head = ("GROUP", "CONSUMER-ID", "HOST", "CLIENT-ID", "SOFTWARE", "#PARTITIONS", "ASSIGNMENT")
-STATE_HEAD: Head = ("GROUP", "COORDINATOR", "ASSIGNMENT-STRATEGY", "STATE", "GENERATION", "#MEMBERS")
+STATE_HEAD: Head = ("GROUP", "COORDINATOR", "ASSIGNMENT-STRATEGY", "STATE", "GENERATION", "#MEMBERS", "TYPE")
+_PROGRESS_HEAD: Head = ("PROTOCOL", "EPOCH", "TARGET", "REVOKING")
 
 
 def offset_rows(reports: Iterable[GroupReport]) -> Rows:
@@ -48,8 +49,10 @@ def offset_rows(reports: Iterable[GroupReport]) -> Rows:
     ]
 
 
-def member_rows(groups: Iterable[GroupDescription]) -> Rows:
-    return [
+def members_table(groups: Sequence[GroupDescription]) -> tuple[Head, Rows]:
+    """Has further columns if one of the groups is of type `consumer`."""
+    head = (*MEMBERS_HEAD, *(_PROGRESS_HEAD if any(each.group_epoch is not None for each in groups) else ()))
+    return head, [
         (
             group.group_id,
             member.member_id,
@@ -57,8 +60,12 @@ def member_rows(groups: Iterable[GroupDescription]) -> Rows:
             member.client_id,
             member.software or "-",
             len(member.partitions),
-            ",".join(map(str, member.partitions)) or "-",
-        )
+            _listed(member.partitions),
+            member.protocol,
+            _or_dash(member.epoch),
+            _listed(member.target),
+            _listed(member.revoking),
+        )[: len(head)]
         for group in groups
         for member in group.members
     ]
@@ -73,6 +80,7 @@ def state_rows(groups: Iterable[GroupDescription]) -> Rows:
             group.state,
             group.generation_id,
             len(group.members),
+            group.group_type,
         )
         for group in groups
     ]
@@ -85,8 +93,10 @@ def as_document(report: GroupReport) -> dict[str, Any]:
         "group": group.group_id,
         "state": group.state,
         "protocol_type": group.protocol_type,
+        "type": group.group_type,
         "assignor": group.assignor,
         "generation": group.generation_id,
+        "assignment_epoch": group.assignment_epoch,
         "coordinator": group.coordinator,
         "members": [
             {
@@ -96,7 +106,8 @@ def as_document(report: GroupReport) -> dict[str, Any]:
                 "host": member.host,
                 "software": member.software,
                 "topics": list(member.topics),
-                "partitions": [_named(each) for each in member.partitions],
+                "regex": member.regex,
+                **progress_of(member),
             }
             for member in group.members
         ],
@@ -111,6 +122,25 @@ def as_document(report: GroupReport) -> dict[str, Any]:
             for each in report.partitions
         ],
     }
+
+
+def progress_of(member: MemberDescription) -> dict[str, Any]:
+    """What the member has, and where it is on the way to its target."""
+    return {
+        "partitions": places(member.partitions),
+        "protocol": member.protocol,
+        "epoch": member.epoch,
+        "target": None if member.epoch is None else places(member.target),
+        "revoking": places(member.revoking),
+    }
+
+
+def places(partitions: Iterable[TopicPartition]) -> list[dict[str, Any]]:
+    return [_named(each) for each in partitions]
+
+
+def _listed(partitions: Iterable[TopicPartition]) -> str:
+    return ",".join(map(str, partitions)) or "-"
 
 
 def _named(partition: TopicPartition) -> dict[str, Any]:

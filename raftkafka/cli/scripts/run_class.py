@@ -19,6 +19,7 @@ _MODULES: Final = {
     "DumpLogSegments": "dump_log",
     "FeatureCommand": "features",
     "GetOffsetShell": "get_offsets",
+    "GroupsCommand": "groups",
     "Kafka": "server_start",
     "LeaderElectionCommand": "leader_election",
     "LogDirsCommand": "log_dirs",

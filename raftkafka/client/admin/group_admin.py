@@ -33,7 +33,8 @@ class GroupAdministration:
         return Groups(router=self._router, random=self._random, timeout_s=self._timeout_s)
 
     async def list_consumer_groups(self, *, states: Iterable[str] = (), types: Iterable[str] = ()) -> list[ListedGroup]:
-        """Collect the groups from all brokers, sorted by name and optionally filtered by state and type.
+        """Collect the groups from all brokers, sorted by name and optionally filtered by state and by type
+        (`classic`, `consumer`).
 
         Raises:
             ApiError: a broker did not respond, so the list would be incomplete.
@@ -53,6 +54,16 @@ class GroupAdministration:
             ApiError: NON_EMPTY_GROUP or GROUP_ID_NOT_FOUND for the first refused group; the others may be deleted.
         """
         await self._groups.delete_consumer_groups(group_ids)
+
+    async def remove_members_from_consumer_group(self, group_id: str, members: Iterable[str] | None) -> list[str]:
+        """Remove members, named by member id or instance id, or all for None. Return their member ids.
+
+        Their partitions go to other members at once. A member that is still running joins again.
+
+        Raises:
+            ApiError: GROUP_ID_NOT_FOUND or UNKNOWN_MEMBER_ID; no member is removed then.
+        """
+        return await self._groups.remove_members_from_consumer_group(group_id, members)
 
     async def list_consumer_group_offsets(
         self, group_id: str, partitions: Iterable[TopicPartition] | None = None

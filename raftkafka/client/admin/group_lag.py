@@ -24,6 +24,8 @@ class PartitionReport:
     current_offset: int | None
     log_end_offset: int | None
     member: MemberDescription | None
+    leader_epoch: int | None = None
+    """The leader epoch that was committed with the offset."""
 
     @property
     def lag(self) -> int | None:
@@ -76,6 +78,7 @@ async def report(admin: Admin, groups: Iterable[GroupDescription]) -> list[Group
                     current_offset=place.offset if (place := committed.get(each)) else None,
                     log_end_offset=ends.get(each),
                     member=owners.get(each),
+                    leader_epoch=place.leader_epoch if place and place.leader_epoch >= 0 else None,
                 )
             )
             count += 1

@@ -7,11 +7,12 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
 from random import Random
 from typing import Final, TypeVar
 
 from raftkafka.client.admin.every_broker import ask_every_broker
-from raftkafka.client.admin.group_descriptions import GroupDescription, described
+from raftkafka.client.admin.group_descriptions import CONSUMER, GroupDescription, described, described_consumers
 from raftkafka.client.admin.many import ask_each
 from raftkafka.client.admin.offset_resets import Bounds, OffsetReset, target, timestamps_of
 from raftkafka.client.connection.backoff import Backoff
@@ -28,6 +29,12 @@ from raftkafka.model.api.committed_offsets import (
     OffsetDeleteResponse,
     OffsetDeleteTopic,
 )
+from raftkafka.model.api.consumer_groups import (
+    ConsumerGroupDescribe,
+    ConsumerGroupDescribeResponse,
+    DescribedConsumerGroup,
+)
+from raftkafka.model.api.group_members import LeaveGroup, LeaveGroupResponse, LeavingMember
 from raftkafka.model.api.groups import (
     DeleteGroups,
     DeleteGroupsResponse,
@@ -39,11 +46,15 @@ from raftkafka.model.api.groups import (
 )
 from raftkafka.model.api.member_software import DescribeMemberSoftware, DescribeMemberSoftwareResponse
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import GroupId, NodeId, TimestampMs
+from raftkafka.model.ids import GroupId, MemberId, NodeId, TimestampMs
 
 _Response = TypeVar("_Response")
 _BACKOFF: Final = Backoff(first_s=0.05, max_s=1.0)
 _RESETTABLE: Final = ("Empty", "Dead")
+_DESCRIBED_AS_CLASSIC: Final = frozenset(
+    {ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION, ErrorCode.TOPIC_AUTHORIZATION_FAILED}
+)
+"""After these errors of ConsumerGroupDescribe, DescribeGroups still knows the group's state and members."""
 
 
 class Groups:
@@ -68,13 +79,35 @@ class Groups:
         return await ask_each(lambda each: self._describe(each, include_history), group_ids)
 
     async def _describe(self, group_id: str, include_history: bool) -> GroupDescription:
-        request = DescribeGroups(groups=(GroupId(group_id),), include_history=include_history)
         coordinator = self._coordinator(group_id)
+        found = await self._as_consumer_group(coordinator, GroupId(group_id), include_history)
+        if found.error_code not in _DESCRIBED_AS_CLASSIC:
+            _raise(found.error_code, found.error_message or f"group {group_id!r}")
+            software = await self._software(coordinator, found.group_id) if found.members else {}
+            return await described_consumers(found, _node(coordinator), software)
+        request = DescribeGroups(groups=(GroupId(group_id),), include_history=include_history)
         response = await self._ask(coordinator, request, DescribeGroupsResponse, lambda it: it.groups[0].error_code)
         (group,) = response.groups
         _raise(group.error_code, group.error_message or f"group {group_id!r}")
         software = await self._software(coordinator, group.group_id) if group.members else {}
-        return await described(group, NodeId(-1) if coordinator.node is None else coordinator.node, software)
+        description = await described(group, _node(coordinator), software)
+        if found.error_code is ErrorCode.TOPIC_AUTHORIZATION_FAILED:
+            return replace(description, group_type=CONSUMER)
+        return description
+
+    async def _as_consumer_group(
+        self, coordinator: Coordinator, group_id: GroupId, include_history: bool
+    ) -> DescribedConsumerGroup:
+        request = ConsumerGroupDescribe(group_ids=(group_id,), include_history=include_history)
+        try:
+            response = await self._ask(
+                coordinator, request, ConsumerGroupDescribeResponse, lambda it: it.groups[0].error_code
+            )
+        except ApiError as error:
+            if error.code is not ErrorCode.UNSUPPORTED_VERSION:
+                raise
+            return DescribedConsumerGroup(group_id=group_id, error_code=error.code)  # an older broker
+        return response.groups[0]
 
     async def _software(self, coordinator: Coordinator, group_id: GroupId) -> dict[str, str]:
         """Return each member's client software. Older brokers do not support this request."""
@@ -99,6 +132,30 @@ class Groups:
                 ErrorCode.GROUP_ID_NOT_FOUND: f"there is no group {group_id!r}",
             }
             _raise(code, reason.get(code, f"group {group_id!r}"))
+
+    async def remove_members_from_consumer_group(self, group_id: str, members: Iterable[str] | None) -> list[str]:
+        group = await self._describe(group_id, include_history=False)
+        if group.state == "Dead":
+            raise ApiError(ErrorCode.GROUP_ID_NOT_FOUND, f"there is no group {group_id!r}")
+        known = {each.group_instance_id: each for each in group.members if each.group_instance_id}
+        known |= {each.member_id: each for each in group.members}
+        names = list(known if members is None else members)
+        for name in names:
+            if name not in known:
+                raise ApiError(ErrorCode.UNKNOWN_MEMBER_ID, f"group {group_id!r} has no member {name!r}")
+        chosen = {known[name].member_id: known[name].group_instance_id for name in names}
+        if not chosen:
+            return []
+        leaving = [
+            LeavingMember(member_id=MemberId(each), group_instance_id=instance, reason="removed by an administrator")
+            for each, instance in chosen.items()
+        ]
+        request = LeaveGroup(group_id=GroupId(group_id), members=tuple(leaving))
+        response = await self._ask(self._coordinator(group_id), request, LeaveGroupResponse, lambda it: it.error_code)
+        for code in (response.error_code, *(each.error_code for each in response.members)):
+            if code is not ErrorCode.UNKNOWN_MEMBER_ID:  # it has left meanwhile, or the request was repeated
+                _raise(code, f"group {group_id!r}")
+        return list(chosen)
 
     # Offsets
 
@@ -198,6 +255,10 @@ class Groups:
         code_of: Callable[[_Response], ErrorCode],
     ) -> _Response:
         return await coordinator.ask_until(request, kind, code_of, timeout_s=self._timeout_s)
+
+
+def _node(coordinator: Coordinator) -> NodeId:
+    return NodeId(-1) if coordinator.node is None else coordinator.node
 
 
 def _any_code(response: OffsetCommitResponse) -> ErrorCode:

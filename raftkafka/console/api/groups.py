@@ -10,6 +10,7 @@ from typing import Annotated, Final
 from raftkafka.broker.turns import in_slices
 from raftkafka.client.admin import offset_resets
 from raftkafka.client.admin.group_descriptions import GroupDescription
+from raftkafka.client.admin.group_holdups import holdups
 from raftkafka.client.admin.group_lag import GroupReport, groups_of
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.errors import bad_request
@@ -41,6 +42,7 @@ class GroupsQuery:
 class GroupSummary:
     id: str
     state: str
+    type: Annotated[str, Says("the rebalance protocol: classic or consumer")]
     protocol_type: str
     coordinator: int | None
     members: int
@@ -67,6 +69,20 @@ class Member:
     software: str
     instance_id: str | None
     partitions: tuple[Place, ...]
+    protocol: Annotated[str, Says("classic or consumer")]
+    epoch: Annotated[int | None, Says("null in a classic group")]
+    target: Annotated[tuple[Place, ...], Says("what it will own when a group of type consumer is stable")]
+
+
+@frozen
+class GroupHoldup:
+    """Partitions that a member has not released yet."""
+
+    member_id: str
+    partitions: tuple[Place, ...]
+    cause: Annotated[str, Says("revoking, unreported, away or untold, as in `rk why group`")]
+    waiting_member_id: str | None
+    removal_time_ms: int | None
 
 
 @frozen
@@ -84,6 +100,10 @@ class GroupOffset:
 class Group:
     id: str
     state: str
+    type: Annotated[str, Says("the rebalance protocol: classic or consumer")]
+    group_epoch: Annotated[int | None, Says("null in a classic group")]
+    assignment_epoch: Annotated[int | None, Says("null in a classic group")]
+    holdups: tuple[GroupHoldup, ...]
     protocol: str
     coordinator: int | None
     members: tuple[Member, ...]
@@ -172,17 +192,11 @@ async def get_group(call: Call[NoQuery, None]) -> Group:
         state=found.group.state,
         protocol=found.group.assignor,
         coordinator=_node(found.group.coordinator),
-        members=tuple(
-            Member(
-                member_id=each.member_id,
-                client_id=each.client_id,
-                host=each.host,
-                software=each.software,
-                instance_id=each.group_instance_id,
-                partitions=tuple(Place(topic=part.topic, partition=part.partition) for part in each.partitions),
-            )
-            for each in found.group.members
-        ),
+        type=found.group.group_type,
+        group_epoch=found.group.group_epoch,
+        assignment_epoch=found.group.assignment_epoch,
+        holdups=await in_slices(_holdups, found.group),
+        members=await in_slices(_members, found.group),
         offsets=await in_slices(_offsets, found, bounds),
         total_lag=await in_slices(total_lag, found),
     )
@@ -260,11 +274,46 @@ def _summary(group: GroupDescription, lags: Mapping[str, int]) -> GroupSummary:
     return GroupSummary(
         id=group.group_id,
         state=group.state,
+        type=group.group_type,
         protocol_type=group.protocol_type,
         coordinator=_node(group.coordinator),
         members=len(group.members),
         total_lag=lags.get(group.group_id),
     )
+
+
+def _members(group: GroupDescription) -> tuple[Member, ...]:
+    return tuple(
+        Member(
+            member_id=each.member_id,
+            client_id=each.client_id,
+            host=each.host,
+            software=each.software,
+            instance_id=each.group_instance_id,
+            partitions=_places(each.partitions),
+            protocol=each.protocol,
+            epoch=each.epoch,
+            target=_places(each.target),
+        )
+        for each in sliced(group.members)
+    )
+
+
+def _holdups(group: GroupDescription) -> tuple[GroupHoldup, ...]:
+    return tuple(
+        GroupHoldup(
+            member_id=each.holder.member_id,
+            partitions=_places(each.partitions),
+            cause=each.cause,
+            waiting_member_id=None if each.waiting is None else each.waiting.member_id,
+            removal_time_ms=each.holder.removal_time_ms,
+        )
+        for each in sliced(holdups(group))
+    )
+
+
+def _places(partitions: tuple[TopicPartition, ...]) -> tuple[Place, ...]:
+    return tuple([Place(topic=each.topic, partition=each.partition) for each in sliced(partitions)])
 
 
 def _offsets(found: GroupReport, bounds: Mapping[TopicPartition, Extent]) -> tuple[GroupOffset, ...]:

@@ -32,6 +32,7 @@ ROWS: Final = {
     "OffsetFetch": ("groups", "groups"),
     "FindCoordinator": ("coordinator_keys", "coordinators"),
     "DescribeGroups": ("groups", "groups"),
+    "ConsumerGroupDescribe": ("group_ids", "groups"),
     "DeleteGroups": ("groups_names", "results"),
     "CreateAcls": ("creations", "results"),
     "DeleteAcls": ("filters", "filter_results"),

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
     from raftkafka.client.admin.group_descriptions import GroupDescription
     from raftkafka.client.types import TopicPartition
+    from raftkafka.model.api.groups import ListedGroup
 
 _ACTIONS: Final = ("list", "describe", "delete", "reset-offsets", "delete-offsets")
 _TARGETS: Final = (
@@ -30,6 +31,7 @@ _TARGETS: Final = (
     "from-file",
 )
 _TYPES: Final = ("classic", "consumer")
+_STATES: Final = ("PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Empty", "Assigning", "Reconciling")
 _NO_EXECUTE: Final = "WARN: No action will be performed as the --execute option is missing.\n"
 _PATIENCE_MS: Final = 5_000
 
@@ -53,7 +55,7 @@ TOOL: Final = tool(
     Option("state", "Show group states. With --list, a value filters by state.", "state", ""),
     Option("type", "With --list: show group types. A value (classic, consumer) filters by type.", "types", ""),
     Option("validate-regex", "Check a regular expression; needs no other option.", "regex"),
-    Option("verbose", "Show which partitions members have, for --describe --members."),
+    Option("verbose", "With --describe: also show epochs, and the members' partitions and targets."),
     Option("dry-run", "Preview --reset-offsets without applying it."),
     Option("execute", "Execute --reset-offsets."),
     Option("export", "Print --reset-offsets as CSV."),
@@ -157,7 +159,12 @@ def _checked(parsed: Parsed) -> str:
 async def _groups(admin: Admin, parsed: Parsed) -> list[str]:
     if not parsed.has("all-groups"):
         return list(dict.fromkeys(parsed.many("group")))
-    return [each.group_id for each in await admin.list_consumer_groups()]
+    return [each.group_id for each in _of_consumers(await admin.list_consumer_groups())]
+
+
+def _of_consumers(groups: Sequence[ListedGroup]) -> list[ListedGroup]:
+    """Without the groups of other programs, such as Kafka Connect. kafka-groups.sh lists those."""
+    return [each for each in groups if each.protocol_type in ("consumer", "")]
 
 
 async def _list(admin: Admin, parsed: Parsed) -> int:
@@ -165,7 +172,9 @@ async def _list(admin: Admin, parsed: Parsed) -> int:
     types, states = _listed(parsed.text("type")), _listed(parsed.text("state"))
     if unknown := [each for each in types if each not in _TYPES]:
         raise UsageError(f"Invalid types list '{','.join(unknown)}'. Valid types are: Consumer, Classic")
-    groups = await admin.list_consumer_groups(states=states, types=types)
+    if not set(states) <= set(map(str.lower, _STATES)):
+        raise UsageError(f"Invalid state list '{parsed.text('state')}'. Valid states are: {', '.join(_STATES)}")
+    groups = _of_consumers(await admin.list_consumer_groups(states=states, types=types))
     if not parsed.has("type") and not parsed.has("state"):
         sys.stdout.write("".join(printable(each.group_id) + "\n" for each in groups))
         return 0
@@ -190,17 +199,17 @@ async def _describe(admin: Admin, parsed: Parsed) -> int:
         await admin.describe_consumer_groups(await _groups(admin, parsed)), key=lambda each: each.group_id
     )
     there = [each for each in described if _is_there(each)]
+    verbose = parsed.has("verbose")
     if parsed.has("members"):
         for each in there:
-            if each.members:
-                sys.stdout.write(tables.members(each, verbose=parsed.has("verbose")))
+            sys.stdout.write(tables.members(each, verbose=verbose))
     elif parsed.has("state"):
         brokers = {each.node_id: f"{each.host}:{each.port}" for each in (await admin.describe_cluster()).brokers}
         for each in there:
-            sys.stdout.write(tables.state(each, brokers.get(each.coordinator, "-")))
+            sys.stdout.write(tables.state(each, brokers.get(each.coordinator, "-"), verbose=verbose))
     else:
         for report in await group_reports.report(admin, there):
-            sys.stdout.write(tables.offsets(report))
+            sys.stdout.write(tables.offsets(report, verbose=verbose))
     return 0 if len(there) == len(described) else 1
 
 
@@ -258,9 +267,9 @@ async def _delete_offsets(admin: Admin, parsed: Parsed) -> int:
         else:
             outcomes[each] = "Successful"
     if failed is None:
-        sys.stdout.write(f"Request succeed for deleting offsets with topic {', '.join(topics)} group {group}\n")
+        sys.stdout.write(f"Request succeeded for deleting offsets from group {group}.\n")
     else:
-        _error("Encounter some partition level error, see the follow-up details:")
+        _error("Encountered some partition-level error, see the follow-up details.")
     sys.stdout.write(tables.deleted_offsets(outcomes))
     return 0 if failed is None else 1
 
@@ -279,6 +288,7 @@ async def _reset(admin: Admin, parsed: Parsed) -> int:
                 f"Assignments can only be reset if the group '{group.group_id}' is inactive, "
                 f"but the current state is {group.state}."
             )
+            moved[group.group_id] = {}
             continue
         reset = _reset_of(parsed, group.group_id)
         wanted = await _scope(admin, group.group_id, parsed.many("topic"), reset, all_topics=parsed.has("all-topics"))

@@ -1,4 +1,4 @@
-"""The tables of `kafka-consumer-groups.sh`, with the columns of Kafka's ConsumerGroupCommand. Layer 5, pure.
+"""The tables of `kafka-consumer-groups.sh`, with the columns of Kafka 4.4's ConsumerGroupCommand. Layer 5, pure.
 
 Clients choose their own ids, so control characters and line breaks are escaped, as in `\\x1b`. Kafka prints them raw.
 """
@@ -7,126 +7,127 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
+from typing import NamedTuple
 
 from raftkafka.cli.output import printable
-from raftkafka.client.admin.group_descriptions import GroupDescription, MemberDescription
+from raftkafka.client.admin.group_descriptions import CONSUMER, GroupDescription
 from raftkafka.client.admin.group_lag import GroupReport
 from raftkafka.client.types import TopicPartition
 
 _COLUMN_MIN = 15
+_ASSIGNMENT_MIN = 20
 
 
-def offsets(report: GroupReport) -> str:
-    """One row per partition, followed by the members that have none."""
-    idle = [member for member in report.group.members if not member.partitions]
-    rows = [
-        (
-            report.group.group_id,
-            each.partition.topic,
-            str(each.partition.partition),
-            _or_dash(each.current_offset),
-            _or_dash(each.log_end_offset),
-            _or_dash(each.lag),
-            *_member(each.member),
-        )
-        for each in report.partitions
-    ] + [(report.group.group_id, "-", "-", "-", "-", "-", *_member(each)) for each in idle]
+class _Column(NamedTuple):
+    """A column of at least `width` characters. If it `grows`, it is as wide as its longest cell."""
+
+    title: str
+    cells: Sequence[object]
+    width: int = _COLUMN_MIN
+    grows: bool = False
+
+
+def offsets(report: GroupReport, *, verbose: bool = False) -> str:
+    """One row per partition: first those of the member with the most, last those without a member."""
+    by_size = sorted(report.group.members, key=lambda each: -len(each.partitions))
+    order = {each.member_id: at for at, each in enumerate(by_size)}
+    rows = sorted(report.partitions, key=lambda each: order[each.member.member_id] if each.member else len(order))
     if not rows:
         return ""
-    head = (
-        "GROUP",
-        "TOPIC",
-        "PARTITION",
-        "CURRENT-OFFSET",
-        "LOG-END-OFFSET",
-        "LAG",
-        "CONSUMER-ID",
-        "HOST",
-        "CLIENT-ID",
+    owners = [each.member for each in rows]
+    return _table(
+        _Column("GROUP", [report.group.group_id] * len(rows), grows=True),
+        _Column("TOPIC", [each.partition.topic for each in rows], grows=True),
+        _Column("PARTITION", [each.partition.partition for each in rows], 10),
+        *([_Column("LEADER-EPOCH", [each.leader_epoch for each in rows])] if verbose else []),
+        _Column("CURRENT-OFFSET", [each.current_offset for each in rows]),
+        _Column("LOG-END-OFFSET", [each.log_end_offset for each in rows]),
+        _Column("LAG", [each.lag for each in rows]),
+        _Column("CONSUMER-ID", [each and each.member_id for each in owners], grows=True),
+        _Column("HOST", [each and each.host for each in owners], grows=True),
+        _Column("CLIENT-ID", [each and each.client_id for each in owners], 0),
     )
-    # Kafka gives three columns fixed widths, and lets four grow.
-    widths = {
-        0: _width(rows, 0),
-        1: _width(rows, 1),
-        2: 10,
-        3: 15,
-        4: 15,
-        5: 15,
-        6: _width(rows, 6),
-        7: _width(rows, 7),
-    }
-    return "".join("\n" + _row(row, widths) for row in (head, *rows)) + "\n"
 
 
 def members(group: GroupDescription, *, verbose: bool) -> str:
-    """The members of a group; --verbose adds their partitions."""
-    static = any(member.group_instance_id for member in group.members)
-    head = ["GROUP", "CONSUMER-ID", *(["GROUP-INSTANCE-ID"] if static else []), "HOST", "CLIENT-ID", "#PARTITIONS"]
-    rows = [
-        [
-            group.group_id,
-            member.member_id,
-            *([member.group_instance_id or ""] if static else []),
-            member.host,
-            member.client_id,
-            str(len(member.partitions)),
-        ]
-        for member in group.members
+    """The members of a group; --verbose adds their epochs, partitions and targets."""
+    rows = group.members
+    instances = [each.group_instance_id or "" for each in rows]
+    return _table(
+        _Column("GROUP", [group.group_id] * len(rows), grows=True),
+        _Column("CONSUMER-ID", [each.member_id for each in rows], grows=True),
+        *([_Column("GROUP-INSTANCE-ID", instances, 17, grows=True)] if any(instances) else []),
+        _Column("HOST", [each.host for each in rows], grows=True),
+        _Column("CLIENT-ID", [each.client_id for each in rows], grows=True),
+        _Column("#PARTITIONS", [len(each.partitions) for each in rows]),
+        *(_progress(group) if verbose else [_Column("", [""] * len(rows), 0)]),
+    )
+
+
+def _progress(group: GroupDescription) -> list[_Column]:
+    rows = group.members
+    columns = [
+        _Column("CURRENT-EPOCH", [each.epoch for each in rows]),
+        _Column("CURRENT-ASSIGNMENT", [_share(each.partitions) for each in rows], _ASSIGNMENT_MIN, grows=True),
+        _Column("TARGET-EPOCH", [group.assignment_epoch] * len(rows)),
+        _Column("TARGET-ASSIGNMENT", [_share(each.target) for each in rows], _ASSIGNMENT_MIN, grows=True),
     ]
-    widths = {column: _width(rows, column) for column in range(len(head))}
-    if static:
-        widths[2] = max(17, widths[2])
-    shares = [_share(member.partitions) for member in group.members]
-    lines = [_row(head, widths) + " " + ("ASSIGNMENT" if verbose else "")]
-    lines += [_row(row, widths) + " " + (share if verbose else "") for row, share in zip(rows, shares, strict=True)]
-    return "\n" + "".join(line + "\n" for line in lines)
+    if len({each.protocol for each in rows}) > 1:
+        columns.append(_Column("UPGRADED", [str(each.protocol == CONSUMER).lower() for each in rows], 0))
+    return columns
 
 
-def state(group: GroupDescription, coordinator: str) -> str:
+def state(group: GroupDescription, coordinator: str, *, verbose: bool = False) -> str:
     """One group; `coordinator` is its host:port."""
-    where = f"{coordinator}  ({group.coordinator})"
-    widths = {0: max(25, len(where)), 1: 25, 2: 20, 3: 15}
-    head = ("GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE", "#MEMBERS")
-    row = (group.group_id, where, group.assignor, group.state, str(len(group.members)))
-    return f"\n{_row(head, widths)}\n{_row(row, widths)}\n"
+    epochs = [
+        _Column("GROUP-EPOCH", [group.group_epoch]),
+        _Column("TARGET-ASSIGNMENT-EPOCH", [group.assignment_epoch], 25),
+    ]
+    return _table(
+        _Column("GROUP", [group.group_id], grows=True),
+        _Column("COORDINATOR (ID)", [f"{coordinator}  ({group.coordinator})"], 25, grows=True),
+        _Column("ASSIGNMENT-STRATEGY", [group.assignor or None], 20),
+        _Column("STATE", [group.state], 20),
+        *(epochs if verbose else []),
+        _Column("#MEMBERS", [len(group.members)], 0),
+    )
 
 
 def new_offsets(groups: Mapping[str, Mapping[TopicPartition, int]]) -> str:
     """The offsets of groups after a reset."""
-    widths = {0: 30, 1: 30, 2: 10, 3: 15}
-    lines = [_row(("GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"), widths)] if groups else []
-    lines += [
-        _row((group, each.topic, str(each.partition), str(offset)), widths)
-        for group, moved in groups.items()
-        for each, offset in sorted(moved.items())
-    ]
-    return "".join("\n" + line for line in lines) + "\n"
+    if not groups:
+        return "\n"
+    rows = [(group, each, offset) for group, moved in groups.items() for each, offset in sorted(moved.items())]
+    return _table(
+        _Column("GROUP", [group for group, _, _ in rows], max(_COLUMN_MIN, *map(len, groups)), grows=True),
+        _Column("TOPIC", [each.topic for _, each, _ in rows], grows=True),
+        _Column("PARTITION", [each.partition for _, each, _ in rows], 10),
+        _Column("NEW-OFFSET", [offset for _, _, offset in rows], 0),
+    )
 
 
 def deleted_offsets(outcomes: Mapping[TopicPartition, str]) -> str:
     """The deletion result of each partition."""
-    widths = {0: 30, 1: 15, 2: 15}
-    rows = [(each.topic, str(each.partition), outcome) for each, outcome in sorted(outcomes.items())]
-    return "".join("\n" + _row(row, widths) for row in (("TOPIC", "PARTITION", "STATUS"), *rows)) + "\n"
+    rows = sorted(outcomes)
+    return _table(
+        _Column("TOPIC", [each.topic for each in rows], grows=True),
+        _Column("PARTITION", [each.partition for each in rows], 10),
+        _Column("STATUS", [outcomes[each] for each in rows]),
+    )
 
 
-def _member(member: MemberDescription | None) -> tuple[str, str, str]:
-    return ("-", "-", "-") if member is None else (member.member_id, member.host, member.client_id)
-
-
-def _share(partitions: Iterable[TopicPartition]) -> str:
-    """The partition numbers by topic: `(0,1), (2)`."""
+def _share(partitions: Iterable[TopicPartition]) -> str | None:
+    """The partition numbers by topic: `audit:2;orders:0,1`."""
     by_topic = groupby(sorted(partitions), key=lambda each: each.topic)
-    return ", ".join(f"({','.join(str(each.partition) for each in mine)})" for _, mine in by_topic) or "-"
+    shares = [f"{topic}:{','.join(str(each.partition) for each in mine)}" for topic, mine in by_topic]
+    return ";".join(sorted(shares)) or None
 
 
-def _row(cells: Sequence[str], widths: Mapping[int, int]) -> str:
-    return " ".join(printable(cell).ljust(widths.get(column, 0)) for column, cell in enumerate(cells))
-
-
-def _width(rows: Iterable[Sequence[str]], column: int) -> int:
-    return max(_COLUMN_MIN, *(len(printable(row[column])) for row in rows), 0)
-
-
-def _or_dash(number: int | None) -> str:
-    return "-" if number is None else str(number)
+def _table(*columns: _Column) -> str:
+    """An empty line, the titles and the rows. None is shown as a dash."""
+    padded = []
+    for column in columns:
+        cells = ["-" if each is None else printable(str(each)) for each in column.cells]
+        width = max([column.width, *map(len, cells)]) if column.grows else column.width
+        padded.append([each.ljust(width) for each in (column.title, *cells)])
+    return "".join("\n" + " ".join(row) for row in zip(*padded, strict=True)) + "\n"

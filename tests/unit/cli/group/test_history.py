@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 
 from raftkafka.cli.group.history import group_document, group_sentences
 from raftkafka.client.admin.group_descriptions import GroupDescription, MemberDescription
@@ -95,7 +96,51 @@ def test_programs_get_the_same():
     told = group_document(group(*HISTORY, members=(member("a", TopicPartition("t", 0)),)), PLACE, LED)
     assert json.loads(json.dumps(told)) == told
     partitions = [{"topic": "t", "partition": 0}]
-    assert told["members"] == [{"member_id": "a", "host": "10.0.0.7", "software": "", "partitions": partitions}]
+    assert told["members"] == [
+        {
+            "member_id": "a",
+            "host": "10.0.0.7",
+            "software": "",
+            "partitions": partitions,
+            "protocol": "classic",
+            "epoch": None,
+            "target": None,
+            "revoking": [],
+        }
+    ]
     assert [each["reason"] for each in told["events"]][:2] == ["a new member", "2 members have joined"]
     assert told["coordinator"]["partition"] == PLACE
     assert told["coordinator"]["events"][0]["cause"] == "broker_silent"
+
+
+def test_it_says_who_holds_which_partition_who_waits_and_until_when():
+    t0, t1, t2, t3, t4 = (TopicPartition("t", index) for index in range(5))
+    slow = replace(member("a", t0), epoch=4, target=(t0,), revoking=(t1, t2), removal_time_ms=AT, protocol="consumer")
+    away = replace(member("b", t3), epoch=-2, group_instance_id="pod-1", protocol="consumer")
+    late = replace(member("c", t4), epoch=4, unreported=(t4,))
+    new = replace(member("d"), epoch=5, target=(t1, t3, t4), protocol="consumer")
+    found = group(state="Reconciling", generation=5, members=(new, late, away, slow))
+    found = replace(found, group_type="consumer", assignment_epoch=5)
+    told, removal = (
+        "it was told to, and has not confirmed.",
+        "Without a release, a is removed at 2023-11-14 22:13:20 UTC.",
+    )
+    lines = list(group_sentences(found, PLACE, LED))
+    assert lines[0] == "g is Reconciling in epoch 5."
+    assert lines[2:4] == [
+        f"a (client app) has not released t-1: {told} d (client app) waits. {removal}",
+        f"a (client app) has not released t-2: {told} {removal}",
+    ]
+    assert lines[4].startswith("b (client app, instance pod-1) has not released t-3: it has left")
+    assert lines[9].endswith(
+        "has t-4; it is still in epoch 4; its target is no partitions; it uses the classic protocol."
+    )
+    holdups = group_document(found, PLACE, LED)["holdups"]
+    assert [
+        (each["member_id"], each["cause"], each["waiting_member_id"], each["removal_time"]) for each in holdups
+    ] == [
+        ("a", "revoking", "d", AT),
+        ("a", "revoking", None, AT),
+        ("b", "away", "d", None),
+        ("c", "unreported", "d", None),
+    ]

@@ -38,6 +38,7 @@ function columns() {
   return [
     { name: "id", title: t("group"), width: "minmax(120px, 2.4fr)", show: (row) => h("a", { href: groupPath(row.id) }, row.id), sort: (row) => row.id },
     { name: "state", title: t("state"), width: "minmax(84px, 140px)", show: (row) => groupState(row.state), sort: (row) => row.state },
+    { name: "type", title: t("group.type"), late: true, width: "100px", show: (row) => row.type, sort: (row) => row.type },
     { name: "protocol", title: t("protocol"), late: true, width: "100px", show: (row) => row.protocol_type || "–", sort: (row) => row.protocol_type ?? "" },
     { name: "coordinator", title: t("coordinator"), late: true, right: true, width: "96px", show: (row) => String(row.coordinator ?? "–"), sort: (row) => row.coordinator },
     { name: "members", title: t("members"), late: true, right: true, width: "80px", show: (row) => number(row.members), sort: (row) => row.members },

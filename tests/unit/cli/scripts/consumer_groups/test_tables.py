@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from raftkafka.cli.scripts.consumer_groups import tables as group_tables
 from raftkafka.client.admin.group_descriptions import GroupDescription, MemberDescription
 from raftkafka.client.admin.group_lag import GroupReport, PartitionReport
@@ -47,8 +49,7 @@ def test_offsets() -> None:
     )
     assert lines[2].split() == ["g", "t", "0", "5", "8", "3", "m" * 20, "/h", "c"]
     assert lines[3].split() == ["g", "t", "1", "-", "-", "-", "-", "-", "-"]
-    assert lines[4].split() == ["g", "-", "-", "-", "-", "-", "idle", "/h", "c"]
-    assert lines[5:] == [""]
+    assert lines[4:] == [""]
     assert lines[1].index("CLIENT-ID") == lines[2].rindex("c")
     assert group_tables.offsets(GroupReport(group=group(), partitions=())) == ""
 
@@ -56,9 +57,15 @@ def test_offsets() -> None:
 def test_members() -> None:
     text = group_tables.members(group(member("a", U0, T1, T0), member("b")), verbose=True)
     head, first, second = text.split("\n")[1:4]
-    assert head.split() == ["GROUP", "CONSUMER-ID", "HOST", "CLIENT-ID", "#PARTITIONS", "ASSIGNMENT"]
-    assert first.endswith(" 3               (0,1), (0)")
-    assert second.split() == ["g", "b", "/h", "c", "0", "-"]
+    assert head.split()[4:] == [
+        "#PARTITIONS",
+        "CURRENT-EPOCH",
+        "CURRENT-ASSIGNMENT",
+        "TARGET-EPOCH",
+        "TARGET-ASSIGNMENT",
+    ]
+    assert first.split()[4:] == ["3", "-", "t:0,1;u:0", "-", "-"]
+    assert second.split() == ["g", "b", "/h", "c", "0", "-", "-", "-", "-"]
     static = group_tables.members(group(member("a", T0, instance="i")), verbose=False)
     assert static.split("\n")[1].split() == [
         "GROUP", "CONSUMER-ID", "GROUP-INSTANCE-ID", "HOST", "CLIENT-ID", "#PARTITIONS",
@@ -66,19 +73,32 @@ def test_members() -> None:
     assert static.split("\n")[2].split() == ["g", "a", "i", "/h", "c", "1"]
 
 
+def test_a_migrating_group_shows_epochs_targets_and_which_members_are_upgraded() -> None:
+    old, new = (
+        replace(member("a", T0, T1), epoch=2, target=(T0,)),
+        replace(member("b"), epoch=3, target=(T1,), protocol="consumer"),
+    )
+    mixed = replace(group(old, new), group_type="consumer", assignment_epoch=3, generation_id=4)
+    head, first, second = group_tables.members(mixed, verbose=True).split("\n")[1:4]
+    assert head.endswith("TARGET-ASSIGNMENT    UPGRADED")
+    assert first.split()[5:] == ["2", "t:0,1", "3", "t:0", "false"]
+    assert second.split()[5:] == ["3", "-", "3", "t:1", "true"]
+    assert group_tables.state(mixed, "h:9092", verbose=True).split()[-3:] == ["4", "3", "2"]
+
+
 def test_state() -> None:
     _, head, row, end = group_tables.state(group(member("a")), "h:9092").split("\n")
-    assert head == "GROUP                     COORDINATOR (ID)          ASSIGNMENT-STRATEGY  STATE           #MEMBERS"
-    assert row == "g                         h:9092  (2)               range                Stable          1"
+    assert head == "GROUP           COORDINATOR (ID)          ASSIGNMENT-STRATEGY  STATE                #MEMBERS"
+    assert row == "g               h:9092  (2)               range                Stable               1"
     assert end == ""
 
 
 def test_offsets_that_are_moved_and_deleted() -> None:
     assert group_tables.new_offsets({"g": {T1: 4, T0: 7}}).split("\n") == [
         "",
-        "GROUP                          TOPIC                          PARTITION  NEW-OFFSET     ",
-        "g                              t                              0          7              ",
-        "g                              t                              1          4              ",
+        "GROUP           TOPIC           PARTITION  NEW-OFFSET",
+        "g               t               0          7",
+        "g               t               1          4",
         "",
     ]
     assert group_tables.new_offsets({}) == "\n"
