@@ -128,7 +128,7 @@ async def reports_of(broker: OwnBroker, admin: Admin, names: Sequence[str]) -> l
         ]
         return replace(group, members=tuple(members))
 
-    described = await admin.describe_consumer_groups(names)
+    described = await admin.describe_consumer_groups(names, omit_forbidden=True)
     groups = await in_slices(lambda: [visible(each) for each in sliced(described) if each.state != "Dead"])
     # The coordinator may learn of a withdrawn right later than this node.
     reports = await report(admin, groups)

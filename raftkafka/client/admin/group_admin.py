@@ -42,10 +42,17 @@ class GroupAdministration:
         return await self._groups.list_consumer_groups(states=states, types=types)
 
     async def describe_consumer_groups(
-        self, group_ids: Iterable[str], *, include_history: bool = False
+        self, group_ids: Iterable[str], *, include_history: bool = False, omit_forbidden: bool = False
     ) -> list[GroupDescription]:
-        """Return state, members and assignments; an unknown group is Dead. `include_history` adds recent events."""
-        return await self._groups.describe_consumer_groups(group_ids, include_history=include_history)
+        """Return state, members and assignments; an unknown group is Dead. `include_history` adds recent events.
+
+        Raises:
+            ApiError: TOPIC_AUTHORIZATION_FAILED if a group of type `consumer` reads a topic that the user may not
+                describe. With `omit_forbidden`, the result lacks such a group instead.
+        """
+        return await self._groups.describe_consumer_groups(
+            group_ids, include_history=include_history, omit_forbidden=omit_forbidden
+        )
 
     async def delete_consumer_groups(self, group_ids: Iterable[str]) -> None:
         """Delete groups and their committed offsets.

@@ -41,13 +41,13 @@ class GroupReport:
 
 
 async def groups_of(admin: Admin, names: Sequence[str], *, history: bool = False) -> list[GroupDescription]:
-    """The groups named, or all.
+    """The groups named, or all that the user may describe.
 
     Raises:
         ApiError: GROUP_ID_NOT_FOUND for one that was named and does not exist.
     """
     wanted = list(names) or [group.group_id for group in await admin.list_consumer_groups()]
-    groups = await admin.describe_consumer_groups(wanted, include_history=history)
+    groups = await admin.describe_consumer_groups(wanted, include_history=history, omit_forbidden=not names)
     for group in groups:
         if names and group.state == "Dead":
             raise ApiError(ErrorCode.GROUP_ID_NOT_FOUND, f"there is no group {group.group_id!r}")

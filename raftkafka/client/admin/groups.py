@@ -7,12 +7,11 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import replace
 from random import Random
 from typing import Final, TypeVar
 
 from raftkafka.client.admin.every_broker import ask_every_broker
-from raftkafka.client.admin.group_descriptions import CONSUMER, GroupDescription, described, described_consumers
+from raftkafka.client.admin.group_descriptions import GroupDescription, described, described_consumers
 from raftkafka.client.admin.many import ask_each
 from raftkafka.client.admin.offset_resets import Bounds, OffsetReset, target, timestamps_of
 from raftkafka.client.connection.backoff import Backoff
@@ -51,10 +50,8 @@ from raftkafka.model.ids import GroupId, MemberId, NodeId, TimestampMs
 _Response = TypeVar("_Response")
 _BACKOFF: Final = Backoff(first_s=0.05, max_s=1.0)
 _RESETTABLE: Final = ("Empty", "Dead")
-_DESCRIBED_AS_CLASSIC: Final = frozenset(
-    {ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION, ErrorCode.TOPIC_AUTHORIZATION_FAILED}
-)
-"""After these errors of ConsumerGroupDescribe, DescribeGroups still knows the group's state and members."""
+_DESCRIBED_AS_CLASSIC: Final = frozenset({ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION})
+"""After these errors of ConsumerGroupDescribe, DescribeGroups has the answer."""
 
 
 class Groups:
@@ -74,9 +71,17 @@ class Groups:
         return [groups[name] for name in sorted(groups)]
 
     async def describe_consumer_groups(
-        self, group_ids: Iterable[str], *, include_history: bool = False
+        self, group_ids: Iterable[str], *, include_history: bool = False, omit_forbidden: bool = False
     ) -> list[GroupDescription]:
-        return await ask_each(lambda each: self._describe(each, include_history), group_ids)
+        async def describe(group_id: str) -> GroupDescription | None:
+            try:
+                return await self._describe(group_id, include_history)
+            except ApiError as error:
+                if not omit_forbidden or error.code is not ErrorCode.TOPIC_AUTHORIZATION_FAILED:
+                    raise
+                return None
+
+        return [each for each in await ask_each(describe, group_ids) if each is not None]
 
     async def _describe(self, group_id: str, include_history: bool) -> GroupDescription:
         coordinator = self._coordinator(group_id)
@@ -90,10 +95,7 @@ class Groups:
         (group,) = response.groups
         _raise(group.error_code, group.error_message or f"group {group_id!r}")
         software = await self._software(coordinator, group.group_id) if group.members else {}
-        description = await described(group, _node(coordinator), software)
-        if found.error_code is ErrorCode.TOPIC_AUTHORIZATION_FAILED:
-            return replace(description, group_type=CONSUMER)
-        return description
+        return await described(group, _node(coordinator), software)
 
     async def _as_consumer_group(
         self, coordinator: Coordinator, group_id: GroupId, include_history: bool

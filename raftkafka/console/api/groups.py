@@ -167,12 +167,12 @@ async def list_groups(call: Call[GroupsQuery, None]) -> Groups:
     wanted = query.search.lower()
     found = [each for each in await group_names(context.broker, admin) if wanted in each.lower()]
     page = found[query.offset : query.offset + query.limit]
-    described = {each.group_id: each for each in await admin.describe_consumer_groups(page)}
+    described = await admin.describe_consumer_groups(page, omit_forbidden=True)
     reports = await or_none(asyncio.wait_for(reports_of(context.broker, admin, page[:WITH_LAG_MAX]), _LAG_S))
     lags = await in_slices(lambda: {each.group.group_id: total_lag(each) for each in reports or ()})
     return Groups(
         total=len(found),
-        groups=tuple([_summary(described[name], lags) for name in page if described[name].state != "Dead"]),
+        groups=tuple([_summary(each, lags) for each in described if each.state != "Dead"]),
     )
 
 
