@@ -88,11 +88,13 @@ class OwnBroker:
         """All registered brokers, by id."""
         return (await self._ask(DescribeCluster(), DescribeClusterResponse)).brokers
 
-    async def configs(self, topic: str, names: tuple[str, ...] | None = None) -> tuple[DescribedConfig, ...] | None:
-        """A topic's configs with their synonyms. None if the caller may not see them, or the topic is gone."""
-        if not self.view.offers(AclOperation.DESCRIBE_CONFIGS, AclResourceType.TOPIC, topic):
+    async def configs(
+        self, name: str, names: tuple[str, ...] | None = None, *, kind: ResourceType = ResourceType.TOPIC
+    ) -> tuple[DescribedConfig, ...] | None:
+        """A topic's or group's configs with their synonyms. None if the caller may not see them, or the topic is gone."""
+        if not self.view.offers(AclOperation.DESCRIBE_CONFIGS, AclResourceType[kind.name], name):
             return None
-        asked = DescribeConfigsResource(resource_type=ResourceType.TOPIC, resource_name=topic, configuration_keys=names)
+        asked = DescribeConfigsResource(resource_type=kind, resource_name=name, configuration_keys=names)
         request = DescribeConfigs(resources=(asked,), include_synonyms=True)
         [found] = (await self._ask(request, DescribeConfigsResponse)).resources
         return found.configs if found.error_code is ErrorCode.NONE else None

@@ -36,6 +36,7 @@ class Changes:
     brokers: AbstractSet[NodeId] = frozenset()
     configs: AbstractSet[TopicId] = frozenset()
     broker_configs: bool = False
+    group_configs: bool = False
     client_quotas: bool = False
     acls: bool = False
     credentials: AbstractSet[str] = frozenset()
@@ -57,6 +58,7 @@ class Changes:
             or self.brokers
             or self.configs
             or self.broker_configs
+            or self.group_configs
             or self.client_quotas
             or self.acls
             or self.credentials
@@ -74,6 +76,7 @@ class Changes:
             brokers=self.brokers | later.brokers,
             configs=self.configs | later.configs,
             broker_configs=self.broker_configs or later.broker_configs,
+            group_configs=self.group_configs or later.group_configs,
             client_quotas=self.client_quotas or later.client_quotas,
             acls=self.acls or later.acls,
             credentials=self.credentials | later.credentials,
@@ -106,6 +109,7 @@ class Changes:
                 if topic_id in old.topics and old.topics[topic_id].configs != topic.configs
             },
             broker_configs=old.broker_configs != new.broker_configs,
+            group_configs=_differ(old.group_configs, new.group_configs),
             client_quotas=_differ(old.client_quotas, new.client_quotas),
             acls=_differ(old.acls, new.acls),
             credentials=changed_users(old.credentials, new.credentials),

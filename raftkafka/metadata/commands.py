@@ -213,6 +213,16 @@ class AlterBrokerConfigs:
 
 
 @frozen
+class AlterGroupConfigs:
+    """Atomically sets or removes (None) configs of a group, which need not exist."""
+
+    since_level: ClassVar[int] = 6
+
+    group_id: str
+    configs: Mapping[str, str | None]
+
+
+@frozen
 class AlterClientQuotas:
     """Atomically sets or removes (None) quotas of an entity (`image.QuotaEntity`)."""
 
@@ -372,6 +382,7 @@ Command = (
     | SetDefaults
     | AlterTopicConfigs
     | AlterBrokerConfigs
+    | AlterGroupConfigs
     | AlterClientQuotas
     | AddAcl
     | RemoveAcl

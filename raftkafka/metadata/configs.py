@@ -1,4 +1,4 @@
-"""Applies topic, broker and cluster-wide configs, and their effects on partitions.
+"""Applies topic, group, broker and cluster-wide configs, and their effects on partitions.
 
 Layer 1, pure. Total, like `apply`: invalid configs are refused here too. When eligibility rules change,
 `election.reviewed` reevaluates all affected partitions in the same step (I4).
@@ -10,9 +10,10 @@ from collections.abc import Mapping
 from typing import Final
 
 from raftkafka.metadata import assignments, election
-from raftkafka.metadata.commands import AlterBrokerConfigs, AlterTopicConfigs, SetDefaults
+from raftkafka.metadata.commands import AlterBrokerConfigs, AlterGroupConfigs, AlterTopicConfigs, SetDefaults
 from raftkafka.metadata.draft import Draft
 from raftkafka.metadata.election import MIN_INSYNC_CONFIG, UNCLEAN_CONFIG, Rules
+from raftkafka.metadata.group_configs import GROUPS_MAX, why_too_large
 from raftkafka.metadata.image import ALL_BROKERS, Defaults, Topic
 from raftkafka.metadata.topic_configs import why_invalid, why_not_together
 from raftkafka.metadata.znodes import kafka_znodes
@@ -91,6 +92,18 @@ def alter_broker(draft: Draft, _: RaftIndex, command: AlterBrokerConfigs) -> Err
     elif draft.znodes.get(kafka_znodes.broker_configs_path(node_id)) is None:
         # ZooKeeper tools create the node first and write the configs afterwards.
         kafka_znodes.broker_configured(draft, node_id, after)
+    return ErrorCode.NONE
+
+
+def alter_group(draft: Draft, _: RaftIndex, command: AlterGroupConfigs) -> ErrorCode:
+    before = draft.group_configs.get(command.group_id, _NONE)
+    after = altered(before, command.configs)
+    if not command.group_id or why_too_large(command.group_id, after) is not None:
+        return ErrorCode.INVALID_CONFIG
+    if after and not before and len(draft.group_configs) >= GROUPS_MAX:
+        return ErrorCode.POLICY_VIOLATION
+    if after != before:
+        draft.configure_group(command.group_id, after)
     return ErrorCode.NONE
 
 

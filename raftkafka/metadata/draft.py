@@ -37,6 +37,8 @@ class Draft:
         self.defaults = base.defaults
         self.configured_defaults = base.configured_defaults
         self.broker_configs = base.broker_configs
+        self.group_configs = base.group_configs
+        self._group_configs: dict[str, Mapping[str, str]] | None = None
         self.client_quotas = base.client_quotas
         self.acls = base.acls
         self._acls: AclTable | None = None
@@ -175,6 +177,13 @@ class Draft:
             every[node_id] = MappingProxyType(dict(configs))
         self.broker_configs = MappingProxyType(every)
 
+    def configure_group(self, group_id: str, configs: Mapping[str, str]) -> None:
+        """Replace the configs of a group; an empty mapping removes the entry."""
+        if self._group_configs is None:
+            self._group_configs = _copy(self.group_configs)
+            self.group_configs = MappingProxyType(self._group_configs)
+        _put_last(self._group_configs, group_id, MappingProxyType(dict(configs)) if configs else None)
+
     def set_client_quotas(self, entity: QuotaEntity, quotas: Mapping[str, float]) -> None:
         """Replace the quotas of an entity; an empty mapping removes the entry."""
         if self._client_quotas is None:
@@ -225,6 +234,7 @@ class Draft:
             brokers=frozenset(self._touched_brokers),
             configs=frozenset(self._configured - self._deleted - self._created),
             broker_configs=self.broker_configs is not self._base.broker_configs,
+            group_configs=self.group_configs is not self._base.group_configs,
             client_quotas=self.client_quotas is not self._base.client_quotas,
             acls=self.acls is not self._base.acls,
             credentials=frozenset(self._touched_users),
@@ -272,6 +282,7 @@ class Draft:
             credentials=self.credentials,
             ip_rates=self.ip_rates,
             upkeep=self.upkeep,
+            group_configs=self.group_configs,
         )
 
     def _count_children(self) -> None:

@@ -67,6 +67,7 @@ class QuotaEntity(NamedTuple):
 
 _NO_QUOTAS: Final[Mapping[QuotaEntity, Mapping[str, float]]] = MappingProxyType({})
 _NO_ACLS: Final = AclTable()
+_NO_GROUP_CONFIGS: Final[Mapping[str, Mapping[str, str]]] = MappingProxyType({})
 _NO_RATES: Final[Mapping[str, float]] = MappingProxyType({})
 _NO_CREDENTIALS: Final[Mapping[CredentialKey, ScramCredential]] = MappingProxyType({})
 
@@ -257,6 +258,8 @@ class Image(_Derived):
     ip_rates: Mapping[str, float] = field(default_factory=lambda: _NO_RATES)
     """Connections per second by address; the empty address holds the default."""
     upkeep: Upkeep = NO_UPKEEP
+    group_configs: Mapping[str, Mapping[str, str]] = field(default_factory=lambda: _NO_GROUP_CONFIGS)
+    """The configs that were set, by group id."""
 
     @staticmethod
     def empty() -> Image:

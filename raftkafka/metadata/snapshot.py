@@ -2,9 +2,9 @@
 
 Layer 1, pure. The round trip is exact. `[version, cluster id, feature level, defaults, configured defaults, broker
 configs, client quotas, time, [broker...], next producer id, controller epoch, znodes, [topic...]]` in CBOR; a version
-that is not known stops the node, as an unknown command does. `[[acl...], [credential...]]` follow if there are any, and
-then the upkeep if there is any. A broker ends with its machine if it has named one. The feature levels that allow these
-keep older nodes out.
+that is not known stops the node, as an unknown command does. `[[acl...], [credential...]]`, the upkeep and the group
+configs follow, up to the last of them that is not empty. A broker ends with its machine if it has named one. The feature
+levels that allow these keep older nodes out.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from raftkafka.model.shape import Shape
 VERSION: Final = 1
 SNAPSHOT_BYTES_MAX: Final = 256 << 20
 _FIELDS: Final = 13
-"""Without the rights and the upkeep."""
+"""Without the rights, the upkeep and the group configs."""
 _UPKEEP: Final = Shape(Upkeep, any_number=True)
 _ACL_FIELDS: Final = (
     "resource_type",
@@ -55,9 +55,10 @@ def encode(image: Image) -> bytes:
 
 def pieces(image: Image) -> Iterator[bytes]:
     """The bytes of `encode` in pieces, so that the caller can yield to the event loop in between."""
-    with_upkeep = image.upkeep != NO_UPKEEP
+    with_groups = bool(image.group_configs)
+    with_upkeep = with_groups or image.upkeep != NO_UPKEEP
     with_rights = with_upkeep or bool(image.acls or image.credentials or image.ip_rates)
-    yield _array_header(_FIELDS + with_rights + with_upkeep) + b"".join(
+    yield _array_header(_FIELDS + with_rights + with_upkeep + with_groups) + b"".join(
         map(
             cbor.encode,
             (
@@ -99,6 +100,9 @@ def pieces(image: Image) -> Iterator[bytes]:
         yield cbor.encode(dict(image.ip_rates))
     if with_upkeep:
         yield cbor.encode(_UPKEEP.encode(image.upkeep))
+    if with_groups:
+        groups = image.group_configs
+        yield from _rows(len(groups), ((group_id, dict(own)) for group_id, own in groups.items()))
 
 
 def _rows(count: int, rows: Iterable[object]) -> Iterator[bytes]:
@@ -132,13 +136,16 @@ def decode(data: bytes | memoryview) -> Image:
         fields = stream.length()
         if fields and (version := stream.item()) != VERSION:
             raise UnknownCommandError(f"metadata snapshot version {version} is unknown here: upgrade this node")
-        if not _FIELDS <= fields <= _FIELDS + 2:
+        if not _FIELDS <= fields <= _FIELDS + 3:
             raise ValueError(f"it has {fields} fields")
         image = _image(stream)
         if fields > _FIELDS:
             image = _with_rights(image, stream)
         if fields > _FIELDS + 1:
             image = replace(image, upkeep=_UPKEEP.decode(stream.item()))
+        if fields > _FIELDS + 2:
+            groups = {group_id: MappingProxyType(dict(own)) for group_id, own in stream.items()}
+            image = replace(image, group_configs=MappingProxyType(groups))
         image.topic_index()
     except (ProtocolError, ValueError, TypeError, LookupError, AttributeError) as error:
         raise CorruptionError(f"a metadata snapshot of {len(data)} bytes is malformed: {error}") from error

@@ -6,7 +6,8 @@ operator can later raise it to any level that every registered broker supports (
 
 from __future__ import annotations
 
-from typing import Final
+from collections.abc import Mapping
+from typing import Final, NamedTuple
 
 from raftkafka.model.frozen import frozen
 
@@ -49,6 +50,19 @@ such a group, and hand out partitions that are already owned.
 """
 
 
-def transaction_version(level: int) -> int:
-    """The level of `transaction.version` that is in force at a feature level."""
-    return EPOCH_PER_TRANSACTION if level >= TRANSACTIONS else 0
+class KafkaFeature(NamedTuple):
+    """A feature of Kafka that follows the feature level: it is 0 below the level `since`, and then `highest`."""
+
+    since: int
+    highest: int
+
+    def at(self, level: int) -> int:
+        return self.highest if level >= self.since else 0
+
+
+GROUP_VERSION: Final = "group.version"
+
+KAFKA_FEATURES: Final[Mapping[str, KafkaFeature]] = {
+    TRANSACTION_VERSION: KafkaFeature(since=TRANSACTIONS, highest=EPOCH_PER_TRANSACTION),
+    GROUP_VERSION: KafkaFeature(since=CONSUMER_GROUPS, highest=1),
+}

@@ -123,6 +123,9 @@ class BlockingCluster:
     def create_topic(self, name: str, partitions: int = 1, *, configs: Mapping[str, str] | None = None) -> str:
         return self._call(self._cluster.create_topic(name, partitions, configs=configs))
 
+    def configure_group(self, group: str, configs: Mapping[str, str]) -> None:
+        self._call(self._cluster.configure_group(group, configs))
+
     def fail(
         self,
         api: str | int,

@@ -197,6 +197,10 @@ class Cluster:
         await self._of_contents.create_topics({name: partitions}, configs or {})
         return name
 
+    async def configure_group(self, group: str, configs: Mapping[str, str]) -> None:
+        """Set configs of a group, such as `consumer.session.timeout.ms`. The group need not exist. Raises ApiError."""
+        await self._of_contents.configure_group(group, configs)
+
     async def fail(
         self,
         api: str | int,

@@ -1,4 +1,4 @@
-"""Reads the records and committed offsets of a running cluster, and creates its topics. Layer 6.
+"""Reads the records and committed offsets of a running cluster, creates its topics and configures its groups. Layer 6.
 
 It uses ordinary clients, so the nodes can be in any process. Invariant: reading changes nothing. It joins no group and creates no topic.
 """
@@ -13,7 +13,17 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Final
 
-from raftkafka.client import Admin, ApiError, Consumer, ConsumerRecord, NewTopic, TopicPartition
+from raftkafka.client import (
+    Admin,
+    AlterableConfig,
+    ApiError,
+    ConfigResource,
+    Consumer,
+    ConsumerRecord,
+    NewTopic,
+    ResourceType,
+    TopicPartition,
+)
 from raftkafka.client.connection.pool import Connect
 from raftkafka.model.errors import ErrorCode
 from raftkafka.testing.errors import ClusterError, WaitTimeoutError, check_type
@@ -48,6 +58,12 @@ class Contents:
         async with self.admin() as admin, self._consumer() as consumer:
             for topic in await admin.create_topics(wanted):
                 await consumer.end_offsets(await consumer.partitions_for(topic.name))
+
+    async def configure_group(self, group: str, configs: Mapping[str, str]) -> None:
+        check_type("group", group, str)
+        changes = [AlterableConfig(name=key, value=str(value)) for key, value in configs.items()]
+        async with self.admin() as admin:
+            await admin.alter_configs({ConfigResource(ResourceType.GROUP, group): changes})
 
     async def records(self, topic: str, *, at_least: int, uncommitted: bool, timeout: float) -> list[ConsumerRecord]:
         now = asyncio.get_running_loop().time

@@ -61,6 +61,9 @@ def node_properties(
         "group.initial.rebalance.delay.ms": "0",
         "offsets.topic.num.partitions": "3",
         "transaction.state.log.num.partitions": "3",
+        # Kafka's lower bounds would make a test wait 45 s for the end of a session.
+        "group.consumer.min.session.timeout.ms": "1",
+        "group.consumer.min.heartbeat.interval.ms": "1",
         "cluster.secret.file": str(secret),
     }
     if nodes > 1:

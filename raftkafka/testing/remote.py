@@ -29,6 +29,9 @@ class RemoteCluster:
         _run(self._contents.create_topics({name: partitions}, configs or {}))
         return name
 
+    def configure_group(self, group: str, configs: Mapping[str, str]) -> None:
+        _run(self._contents.configure_group(group, configs))
+
     def records(
         self, topic: str, *, at_least: int = 0, uncommitted: bool = False, timeout: float = WAIT_S
     ) -> list[ConsumerRecord]:

@@ -23,8 +23,10 @@ from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
 from raftkafka.model.slices import sliced_rows
 
 _CLIENT_METRICS: Final = 16
-_GROUP: Final = 32
-_NAMED: Final[dict[int, AclResourceType]] = {ResourceType.TOPIC: AclResourceType.TOPIC, _GROUP: AclResourceType.GROUP}
+_NAMED: Final[dict[int, AclResourceType]] = {
+    ResourceType.TOPIC: AclResourceType.TOPIC,
+    ResourceType.GROUP: AclResourceType.GROUP,
+}
 _KNOWN: Final = frozenset({*_NAMED, ResourceType.BROKER, ResourceType.BROKER_LOGGER, _CLIENT_METRICS})
 _ROWS: Final = ("resources", "resources")
 

@@ -1,15 +1,17 @@
 """The content of DescribeConfigs: every config with its value, source and synonyms.
 
-Layer 3, pure. The precedence is Kafka's: the topic, this broker, all brokers, the file, the default.
+Layer 3, pure. The precedence is Kafka's: the topic or group, this broker, all brokers, the file, the default.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from enum import Enum
+from functools import cache
 from typing import Final
 
 from raftkafka.broker.configs.implied import implied_configs
+from raftkafka.metadata.group_configs import GROUP_CONFIGS, value_in_force
 from raftkafka.metadata.image import ALL_BROKERS, Image
 from raftkafka.metadata.topic_configs import TOPIC_CONFIGS, WITHOUT_EFFECT, TopicConfig
 from raftkafka.model.api.configs import ConfigSource, ConfigSynonym, ConfigType, DescribedConfig, ResourceType
@@ -48,6 +50,22 @@ class ConfigView:
         if own is None and config.broker_keys and behind[0].source >= ConfigSource.STATIC_BROKER_CONFIG:
             # Use the unit of the topic config, whichever broker key supplied the value.
             value = _text(_field(self.settings, BY_NAME[config.broker_keys[0]]))
+        return DescribedConfig(
+            name=name, value=value, source=behind[0].source, config_type=config.kind, synonyms=tuple(behind)
+        )
+
+    def group_config(self, name: str, own: str | None) -> DescribedConfig:
+        """The config `name` of a group that sets it to `own`, or does not set it."""
+        config = GROUP_CONFIGS[name]
+        if config.field:
+            behind = self._behind((config.broker_key,))
+            value = _text(_field(self.settings, BY_NAME[config.broker_key]))
+        else:
+            value = config.default
+            behind = [ConfigSynonym(name=config.broker_key or name, value=value, source=ConfigSource.DEFAULT_CONFIG)]
+        if own is not None:
+            behind = [ConfigSynonym(name=name, value=own, source=ConfigSource.DYNAMIC_GROUP_CONFIG), *behind]
+            value = _text(value_in_force(name, own, self.settings.groups.consumer))
         return DescribedConfig(
             name=name, value=value, source=behind[0].source, config_type=config.kind, synonyms=tuple(behind)
         )
@@ -138,6 +156,25 @@ class TopicConfigs:
         return found
 
 
+class GroupConfigsView:
+    """The configs of the groups in one response, shared like those of `TopicConfigs`."""
+
+    def __init__(self, view: ConfigView, shown: Callable[[DescribedConfig], DescribedConfig]) -> None:
+        self._image = view.image
+        self._config = cache(lambda name, own: shown(view.group_config(name, own)))
+        self._configs = cache(self._made)
+
+    def of(self, group_id: str, wanted: tuple[str, ...] | None) -> Shared[DescribedConfig]:
+        """All configs of a group, or those in `wanted`."""
+        return self._configs(tuple(self._image.group_configs.get(group_id, {}).items()), wanted)
+
+    def _made(self, items: tuple[tuple[str, str], ...], wanted: tuple[str, ...] | None) -> Shared[DescribedConfig]:
+        own, names = dict(items), GROUP_CONFIGS if wanted is None else filter(set(wanted).__contains__, GROUP_CONFIGS)
+        return Shared(
+            [self._config(name, own.get(name)) for name in names if name in own or not GROUP_CONFIGS[name].is_hidden]
+        )
+
+
 def documentation(resource_type: int, name: str) -> str | None:
     """The description of a config; None for an unknown one."""
     if resource_type == ResourceType.TOPIC:
@@ -145,6 +182,8 @@ def documentation(resource_type: int, name: str) -> str | None:
             return "accepted for compatibility; has no effect"
         config = TOPIC_CONFIGS[name]
         return config.meaning or BY_NAME[config.broker_keys[0]].meaning
+    if resource_type == ResourceType.GROUP:
+        return GROUP_CONFIGS[name].meaning
     return BY_NAME[name].meaning if name in BY_NAME else None
 
 

@@ -254,7 +254,7 @@ class Controller:
             case ListPartitionReassignments():
                 return reassignments.decide_list_reassignments(request)
             case IncrementalAlterConfigs():
-                return configs.decide_alter_configs(image, request)
+                return configs.decide_alter_configs(image, request, consumer=settings.groups.consumer)
             case AlterClientQuotas():
                 return quotas.decide_alter_quotas(image, request)
             case CreateAcls():

@@ -9,20 +9,21 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from dataclasses import replace
 from functools import cache, partial
 from typing import Final
 
 from raftkafka.broker.configs.loggers import alter_loggers, describe_loggers
 from raftkafka.broker.configs.store_reload import StoreReload, without_stores
-from raftkafka.broker.configs.view import ConfigView, TopicConfigs, documentation
+from raftkafka.broker.configs.view import ConfigView, GroupConfigsView, TopicConfigs, documentation
 from raftkafka.broker.handlers.forwarding import forward
 from raftkafka.broker.handlers.metadata import APPLY_WAIT_S
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.turns import in_slices
-from raftkafka.metadata.decide.configs import broker_of
+from raftkafka.metadata.decide.configs import broker_of, group_of
 from raftkafka.metadata.image import ALL_BROKERS, Image
 from raftkafka.model.api.configs import (
     AlterableConfig,
@@ -188,25 +189,24 @@ class ConfigsHandler:
 
     def _replacing(self, resource: AlterConfigsResource) -> AlterConfigsResource:
         """The incremental changes that replace all of the resource's configs with these."""
-        image, name = self._store.image, resource.resource_name
-        own: Mapping[str, str] = {}
-        if resource.resource_type == ResourceType.TOPIC:
-            topic = image.topic_by_name(name)
-            own = {} if topic is None else topic.configs
-        elif resource.resource_type == ResourceType.BROKER and (not name or name.isdecimal()):
-            own = image.broker_configs.get(broker_of(name), {})
+        own = _stored(self._store.image, resource) or {}
         given = {each.name for each in resource.configs}
         gone = [AlterableConfig(name=each, operation=AlterOperation.DELETE) for each in own if each not in given]
         return replace(resource, configs=(*resource.configs, *gone))
 
     def list_resources(self, context: RequestContext, request: ListConfigResources) -> ListConfigResourcesResponse:
-        """Lists topics and brokers. Groups and client metrics have no configs here."""
+        """Lists topics, brokers and the groups that have configs. Client metrics have no configs here."""
         wanted = request.resource_types or _LISTED
         if not set(wanted) <= set(_LISTED):
             return ListConfigResourcesResponse(error_code=ErrorCode.UNSUPPORTED_VERSION)
         image = self._store.image
         brokers = [str(node_id) for node_id, broker in sorted(image.brokers.items()) if broker.is_listed]
-        found = {_TOPICS: sorted(image.topic_ids), _BROKERS: brokers, _BROKER_LOGGERS: brokers}
+        found = {
+            _TOPICS: sorted(image.topic_ids),
+            _BROKERS: brokers,
+            _BROKER_LOGGERS: brokers,
+            _GROUPS: sorted(image.group_configs),
+        }
         return ListConfigResourcesResponse(
             resources=tuple(
                 [
@@ -220,6 +220,7 @@ class ConfigsHandler:
     def describe(self, context: RequestContext, request: DescribeConfigs) -> DescribeConfigsResponse:
         view = ConfigView(settings=self._settings, image=self._store.image)
         topics = TopicConfigs(view, partial(_shown, request, ResourceType.TOPIC))
+        groups = GroupConfigsView(view, partial(_shown, request, ResourceType.GROUP))
 
         @cache
         def of_other(kind: int, name: str) -> Shared[DescribedConfig]:
@@ -227,6 +228,8 @@ class ConfigsHandler:
 
         def configs(resource: DescribeConfigsResource) -> tuple[DescribedConfig, ...]:
             name, wanted = resource.resource_name, resource.configuration_keys
+            if resource.resource_type == ResourceType.GROUP:
+                return groups.of(group_of(name), wanted)
             if resource.resource_type != ResourceType.TOPIC:
                 every, keys = of_other(resource.resource_type, name), set(wanted or ())
                 return every if wanted is None else tuple([each for each in every if each.name in keys])
@@ -240,14 +243,14 @@ class ConfigsHandler:
         )
 
     def _configs(self, view: ConfigView, kind: int, name: str) -> Iterable[DescribedConfig]:
-        """The configs of a resource that is not a topic."""
+        """The configs of a resource that is neither a topic nor a group."""
         if kind == ResourceType.BROKER_LOGGER:
             self._check_own_loggers(name)
             return tuple(describe_loggers())
         if kind != ResourceType.BROKER:
             raise ApiError(
                 ErrorCode.INVALID_REQUEST,
-                f"Resources of type {kind} have no configs here: topics, brokers and their loggers do.",
+                f"Resources of type {kind} have no configs here: topics, groups, brokers and their loggers do.",
             )
         node_id = broker_of(name)
         if node_id == ALL_BROKERS:
@@ -284,17 +287,26 @@ def _shown(request: DescribeConfigs, kind: int, config: DescribedConfig) -> Desc
     )
 
 
+def _stored(image: Image, resource: AlterConfigsResource) -> Mapping[str, str] | None:
+    """The configs that are set for a resource; None if there is no such resource."""
+    name = resource.resource_name
+    if resource.resource_type == ResourceType.TOPIC:
+        topic = image.topic_by_name(name)
+        return None if topic is None else topic.configs
+    if resource.resource_type == ResourceType.GROUP:
+        return image.group_configs.get(name, {})
+    if resource.resource_type == ResourceType.BROKER:
+        with suppress(ApiError):
+            return image.broker_configs.get(broker_of(name), {})
+    return None
+
+
 def _shows(image: Image, resource: AlterConfigsResource) -> bool:
     """Whether the image reflects the SET and DELETE operations. List operations are not checked."""
-    if resource.resource_type == ResourceType.TOPIC:
-        topic = image.topic_by_name(resource.resource_name)
-        if topic is None:
-            return True
-        configs = topic.configs
-    else:
-        configs = image.broker_configs.get(broker_of(resource.resource_name), {})
-    return all(
-        configs.get(each.name) == each.value
+    configs = _stored(image, resource)
+    return configs is None or all(
+        configs.get(each.name)
+        == (each.value.strip() if each.value is not None and each.operation == AlterOperation.SET else None)
         for each in resource.configs
         if each.operation in (AlterOperation.SET, AlterOperation.DELETE)
     )

@@ -1,4 +1,4 @@
-"""`rk config`: topic and broker configs, and client quotas. Layer 5."""
+"""`rk config`: topic, group and broker configs, and client quotas. Layer 5."""
 
 from __future__ import annotations
 
@@ -25,6 +25,7 @@ SOURCES: Final = {
     4: "file",
     5: "default",
     6: "logger",
+    8: "group",
 }
 
 
@@ -39,6 +40,7 @@ def _target_options(command: Command) -> Command:
         click.option("--broker-logger", metavar="ID", type=click.IntRange(min=0), help="The log levels of a broker."),
         click.option("--all-brokers", is_flag=True, help="The default of all brokers."),
         click.option("--broker", metavar="ID", type=click.IntRange(min=0), help="A broker."),
+        click.option("--group", metavar="GROUP", help="A consumer group, which need not exist."),
         click.option("--topic", metavar="TOPIC", help="A topic."),
     ):
         command = option(command)
@@ -47,20 +49,20 @@ def _target_options(command: Command) -> Command:
 
 @click.group(no_args_is_help=True)
 def config() -> None:
-    """Describe, set and delete configs of topics and brokers, log levels, and quotas of clients."""
+    """Describe, set and delete configs of topics, groups and brokers, log levels, and quotas of clients."""
 
 
 @config.command()
 @_target_options
-@click.option("--all", "everything", is_flag=True, help="For a topic or broker, also show default values.")
+@click.option("--all", "everything", is_flag=True, help="For a topic, group or broker, also show default values.")
 @bootstrap_option
 @timeout_option
 @json_option
 def describe(everything: bool, bootstrap_server: str, timeout_ms: int, json: bool, **target: Any) -> None:
     """Show configs with their sources, or quotas.
 
-    For a topic or broker, shows the non-default configs, or every config with --all. Without a target, shows all client
-    quotas.
+    For a topic, group or broker, shows the non-default configs, or every config with --all. Without a target, shows all
+    client quotas.
     """
     from raftkafka.cli.config.target import target_of
     from raftkafka.cli.session import run
@@ -116,8 +118,8 @@ def set_(
     assert wanted is not None
     changed = wanted.settings(pairs)
     _alter(wanted, pairs, changed, validate_only, bootstrap_server, timeout_ms, json, word="Set")
-    for name in wanted.without_effect(changed):
-        say(f"{name} is accepted for compatibility with Kafka and changes nothing, so it is not stored")
+    for remark in wanted.remarks(changed):
+        say(remark)
 
 
 @config.command()

@@ -22,12 +22,12 @@ from raftkafka.model.api.quotas import (
 )
 from raftkafka.model.frozen import frozen
 
-_HINT: Final = "--topic, --broker, --all-brokers, --broker-logger, --user, --client-id or --ip"
+_HINT: Final = "--topic, --group, --broker, --all-brokers, --broker-logger, --user, --client-id or --ip"
 
 
 @frozen
 class Target:
-    """A topic, a broker, all brokers, the loggers of a broker; or, with `parts`, a user, a client id, or both."""
+    """A topic, a group, a broker, all brokers, the loggers of a broker; or, with `parts`, a user, a client id, or both."""
 
     type: ResourceType = ResourceType.UNKNOWN
     name: str = ""
@@ -56,6 +56,8 @@ class Target:
             return {"entity": [{"type": part.entity_type, "name": part.entity_name} for part in self.parts]}
         if self.type is ResourceType.TOPIC:
             return {"topic": self.name}
+        if self.type is ResourceType.GROUP:
+            return {"group": self.name}
         return {"broker": int(self.name) if self.name else None}
 
     @property
@@ -84,13 +86,20 @@ class Target:
             quotas.append(QuotaOperation(key=config.name, value=value))
         return quotas
 
-    def without_effect(self, changed: Sequence[AlterableConfig | QuotaOperation]) -> list[str]:
-        """The changed topic configs that are accepted but have no effect."""
-        if self.is_client or self.type != ResourceType.TOPIC:
-            return []
-        from raftkafka.metadata.topic_configs import WITHOUT_EFFECT
+    def remarks(self, changed: Sequence[AlterableConfig | QuotaOperation]) -> list[str]:
+        """A sentence for each changed config that is accepted but has no effect."""
+        names = [each.name for each in changed if isinstance(each, AlterableConfig)]
+        if self.type is ResourceType.TOPIC:
+            from raftkafka.metadata.topic_configs import WITHOUT_EFFECT
 
-        return [each.name for each in changed if isinstance(each, AlterableConfig) and each.name in WITHOUT_EFFECT]
+            text = "is accepted for compatibility with Kafka and changes nothing, so it is not stored"
+            return [f"{name} {text}" for name in names if name in WITHOUT_EFFECT]
+        if self.type is ResourceType.GROUP:
+            from raftkafka.metadata.group_configs import GROUP_CONFIGS
+
+            idle = [name for name in names if name in GROUP_CONFIGS and not GROUP_CONFIGS[name].field]
+            return [f"{name} is stored for compatibility with Kafka and changes nothing" for name in idle]
+        return []
 
     def deletions(self, keys: Sequence[str]) -> list[AlterableConfig] | list[QuotaOperation]:
         for key in keys:
@@ -114,6 +123,7 @@ def target_of(
     client_id: str | None,
     default_client_id: bool,
     needed: bool,
+    group: str | None = None,
     broker_logger: int | None = None,
     ip: str | None = None,
     default_ip: bool = False,
@@ -137,6 +147,7 @@ def target_of(
         raise click.BadParameter("name one target", param_hint=_HINT)
     chosen = [
         *([Target(type=ResourceType.TOPIC, name=topic)] if topic is not None else ()),
+        *([Target(type=ResourceType.GROUP, name=group)] if group is not None else ()),
         *([Target(type=ResourceType.BROKER, name=str(broker))] if broker is not None else ()),
         *([Target(type=ResourceType.BROKER)] if all_brokers else ()),
         *([Target(type=ResourceType.BROKER_LOGGER, name=str(broker_logger))] if broker_logger is not None else ()),

@@ -1,6 +1,6 @@
 """The offline feature-level commands of `kafka-storage.sh` and `kafka-features.sh`. Layer 5.
 
-`metadata.version` is the only feature. Its levels come from `model.features` and are not Kafka release numbers.
+The levels of `metadata.version` come from `model.features` and are not Kafka release numbers. The other features follow it.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from typing import Final
 from raftkafka import __version__
 from raftkafka.cli.scripts.arguments import Parser
 from raftkafka.cli.scripts.options import UsageError
-from raftkafka.model.features import METADATA_VERSION, SUPPORTED
+from raftkafka.model.features import KAFKA_FEATURES, METADATA_VERSION, SUPPORTED
 
 RELEASES: Final = {"0.1.0": 1, "0.2.0": 4, __version__: SUPPORTED.highest}
 """The highest feature level of each release."""
@@ -47,11 +47,15 @@ def show_mapping(release: str | None) -> None:
 def show_dependencies(features: Iterable[str]) -> None:
     """Raises UsageError for an unknown feature or level."""
     for name, level in parsed_levels(features).items():
-        if name != METADATA_VERSION:
+        feature = KAFKA_FEATURES.get(name)
+        if feature is None and name != METADATA_VERSION:
             raise UsageError(f"Unknown feature: {name}")
-        if level not in SUPPORTED:
-            raise UsageError(f"Unknown {METADATA_VERSION} {level}")
-        sys.stdout.write(f"{name}={level} has no dependencies.\n")
+        if level not in (SUPPORTED if feature is None else (0, feature.highest)):
+            raise UsageError(f"Unknown {name} {level}")
+        if feature is not None and level:
+            sys.stdout.write(f"{name}={level} requires:\n    {METADATA_VERSION}={feature.since}\n")
+        else:
+            sys.stdout.write(f"{name}={level} has no dependencies.\n")
 
 
 def parsed_levels(features: Iterable[str]) -> dict[str, int]:

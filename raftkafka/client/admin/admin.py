@@ -47,6 +47,7 @@ if TYPE_CHECKING:
     from raftkafka.model.api.configs import (
         AlterableConfig,
         DescribedConfig,
+        ResourceType,
     )
     from raftkafka.model.api.elections import ElectedPartition
     from raftkafka.model.api.log_dirs import DescribedLogDir
@@ -241,7 +242,7 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
     async def alter_configs(
         self, changes: Mapping[ConfigResource, Sequence[AlterableConfig]], *, validate_only: bool = False
     ) -> None:
-        """Set, delete, append to or subtract from topic and broker configs (KIP-339). Other configs are unchanged.
+        """Set, delete, append to or subtract from topic, group and broker configs (KIP-339). Others are unchanged.
 
         The configs of a BROKER_LOGGER resource are log levels, which last until that broker restarts (KIP-412).
         Setting a broker's `listener.name.NAME.ssl.keystore.location` to its current path reloads the listener's stores.
@@ -309,7 +310,7 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
     async def describe_configs(
         self, resources: Iterable[ConfigResource], *, include_synonyms: bool = False
     ) -> dict[ConfigResource, tuple[DescribedConfig, ...]]:
-        """Return every config of these topics and brokers with its source, and optionally its synonyms.
+        """Return every config of these topics, groups and brokers with its source, and optionally its synonyms.
 
         Raises ApiError: UNKNOWN_TOPIC_OR_PARTITION, BROKER_NOT_AVAILABLE (only a broker knows its own file), ...
         """
@@ -332,6 +333,18 @@ class Admin(GroupAdministration, SecurityAdministration, TransactionAdministrati
         except TimeoutError as error:
             raise ApiError(ErrorCode.REQUEST_TIMED_OUT, "no answer in time") from error
         return {each: found[each] for each in wanted}
+
+    async def list_config_resources(self, types: Iterable[ResourceType] = ()) -> list[ConfigResource]:
+        """Return the resources of these types, or of all types (KIP-1142). A group is listed if it sets a config.
+
+        Raises ApiError.
+        """
+        from raftkafka.client.admin.configs import ConfigResource
+        from raftkafka.model.api.configs import ListConfigResources, ListConfigResourcesResponse, ResourceType
+
+        response = await self._read(ListConfigResources(resource_types=tuple(types)), ListConfigResourcesResponse)
+        _raise(response.error_code, None)
+        return [ConfigResource(ResourceType(each.resource_type), each.resource_name) for each in response.resources]
 
     async def describe_log_dirs(
         self, brokers: Iterable[int] | None = None, *, topics: Iterable[str] | None = None

@@ -25,7 +25,7 @@ from raftkafka.model.settings.tls import store_config
 
 
 class ConfigResource(NamedTuple):
-    """A topic, or a broker or its loggers by id. An empty broker name means the cluster-wide default."""
+    """A topic, a group, or a broker or its loggers by id. An empty broker name means the cluster-wide default."""
 
     type: ResourceType
     name: str
@@ -35,7 +35,7 @@ class ConfigResource(NamedTuple):
             return f"broker {self.name}" if self.name else "the default of all brokers"
         if self.type is ResourceType.BROKER_LOGGER:
             return f"the loggers of broker {self.name}"
-        return f"topic {self.name}"
+        return f"{'group' if self.type is ResourceType.GROUP else 'topic'} {self.name}"
 
     @property
     def node_id(self) -> NodeId | None:

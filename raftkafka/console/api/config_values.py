@@ -1,4 +1,4 @@
-"""Configs as the API shows them, of topics and of brokers. Layer 4."""
+"""Configs as the API shows them, of topics, groups and brokers. Layer 4."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Annotated, Final
 
 from raftkafka.console.api.schema import Says
+from raftkafka.metadata.group_configs import GROUP_CONFIGS
 from raftkafka.metadata.topic_configs import TOPIC_CONFIGS
 from raftkafka.model.api.configs import ConfigSource, DescribedConfig
 from raftkafka.model.frozen import frozen
@@ -51,7 +52,9 @@ def _value(config: DescribedConfig) -> ConfigValue:
 
 
 def documentation(name: str) -> str:
-    """The description of a topic or broker config; "" if it has none."""
+    """The description of a topic, group or broker config; "" if it has none."""
+    if name in GROUP_CONFIGS:
+        return GROUP_CONFIGS[name].meaning
     topic = TOPIC_CONFIGS.get(name)
     key = BY_NAME.get(topic.broker_keys[0] if topic is not None and topic.broker_keys else name)
     return _WITHOUT_BROKER_KEY.get(name, "") if key is None else key.meaning

@@ -19,6 +19,7 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.rights import AclOperation, AclResourceType
 
 PARTITIONS_MAX: Final = 10_000
+_OWN_SOURCES: Final = (ConfigSource.DYNAMIC_TOPIC_CONFIG, ConfigSource.DYNAMIC_GROUP_CONFIG)
 NAME = Annotated[str, Size(1, 249)]
 Configs = Annotated[Mapping[str, str], Size(0, 100)]
 
@@ -81,8 +82,13 @@ async def create_topic(call: Call[NoQuery, CreateTopic]) -> CreatedTopic:
 
 
 async def alter_topic_configs(call: Call[NoQuery, AlterConfigs]) -> None:
+    topic = await call.context.broker.topic(call.path["topic"])
+    await alter_configs(call, ConfigResource(ResourceType.TOPIC, topic.name))
+
+
+async def alter_configs(call: Call[NoQuery, AlterConfigs], resource: ConfigResource) -> None:
+    """Change the configs of a topic or a group, and wait until this node shows the change."""
     context, wanted = call.context, call.body
-    topic = await context.broker.topic(call.path["topic"])
     both = wanted.set.keys() & set(wanted.delete)
     if both or len(set(wanted.delete)) < len(wanted.delete):
         raise bad_request("name each config once: set it or delete it")
@@ -91,11 +97,11 @@ async def alter_topic_configs(call: Call[NoQuery, AlterConfigs]) -> None:
     if not changes:
         raise bad_request("nothing is set and nothing is deleted")
     admin = await context.admin()
-    await admin.alter_configs({ConfigResource(ResourceType.TOPIC, topic.name): changes})
+    await admin.alter_configs({resource: changes})
 
     async def is_shown() -> bool:
-        configs = await context.broker.configs(topic.name)
-        own = {each.name: each.value for each in configs or () if each.source == ConfigSource.DYNAMIC_TOPIC_CONFIG}
+        configs = await context.broker.configs(resource.name, kind=resource.type)
+        own = {each.name: each.synonyms[0].value for each in configs or () if each.source in _OWN_SOURCES}
         return configs is None or all(own.get(each.name) == each.value for each in changes)
 
     await see(is_shown)

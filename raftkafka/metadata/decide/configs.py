@@ -1,4 +1,4 @@
-"""Decisions about configs: IncrementalAlterConfigs (KIP-339) of topics, of brokers, and of all brokers.
+"""Decisions about configs: IncrementalAlterConfigs (KIP-339) of topics, of groups, of brokers, and of all brokers.
 
 Layer 1, pure. Each resource of a request is decided independently and atomically. Codes and messages are Kafka's where
 tools may read them. APPEND and SUBTRACT are resolved here, so that the command carries the final list.
@@ -11,9 +11,10 @@ from collections.abc import Iterable, Mapping
 from itertools import chain
 from typing import Final
 
-from raftkafka.metadata.commands import AlterBrokerConfigs, AlterTopicConfigs
+from raftkafka.metadata.commands import AlterBrokerConfigs, AlterGroupConfigs, AlterTopicConfigs
 from raftkafka.metadata.configs import altered, why_not_for_broker, why_not_for_topic
 from raftkafka.metadata.decide import Decision
+from raftkafka.metadata.group_configs import GROUP_CONFIGS, GROUPS_MAX, why_not_for_group, why_too_large
 from raftkafka.metadata.image import ALL_BROKERS, Image
 from raftkafka.metadata.topic_configs import TOPIC_CONFIGS, is_known, spelled
 from raftkafka.model.api.configs import (
@@ -29,6 +30,7 @@ from raftkafka.model.api.configs import (
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId
 from raftkafka.model.settings import dynamic
+from raftkafka.model.settings.values import ConsumerGroupSettings
 from raftkafka.model.slices import sliced, sliced_sparsely
 from raftkafka.model.topics import why_illegal
 
@@ -39,11 +41,16 @@ _TOPIC_LISTS: Final = frozenset(name for name, config in TOPIC_CONFIGS.items() i
 _TOPIC_DEFAULTS: Final = {name: config.default for name, config in TOPIC_CONFIGS.items()}
 _BROKER_DEFAULTS: Final = {"log.cleanup.policy": "delete"}
 
-_Command = AlterTopicConfigs | AlterBrokerConfigs
+_CONSUMER_DEFAULTS: Final = ConsumerGroupSettings()
+
+_Command = AlterTopicConfigs | AlterBrokerConfigs | AlterGroupConfigs
 
 
-def decide_alter_configs(image: Image, request: IncrementalAlterConfigs) -> Decision:
-    """Change configs, or with `validate_only` say whether that is possible."""
+def decide_alter_configs(
+    image: Image, request: IncrementalAlterConfigs, *, consumer: ConsumerGroupSettings = _CONSUMER_DEFAULTS
+) -> Decision:
+    """Change configs, or with `validate_only` say whether that is possible. `consumer` bounds the configs of groups."""
+    groups = len(image.group_configs)
     commands: list[_Command] = []
     answers: list[AlteredResource] = []
     count = sum(len(each.configs) for each in sliced(request.resources))
@@ -57,7 +64,9 @@ def decide_alter_configs(image: Image, request: IncrementalAlterConfigs) -> Deci
                 )
             if named[resource.resource_type, resource.resource_name] > 1:
                 raise ApiError(ErrorCode.INVALID_REQUEST, "Each resource must appear at most once.")
-            command = _command(image, resource)
+            command = _command(image, resource, consumer)
+            if _adds_group(image, command) and (groups := groups + 1) > GROUPS_MAX:
+                raise ApiError(ErrorCode.POLICY_VIOLATION, f"At most {GROUPS_MAX} groups can have configs.")
             if command.configs:
                 commands.append(command)
         except ApiError as refusal:
@@ -80,15 +89,17 @@ def decide_alter_configs(image: Image, request: IncrementalAlterConfigs) -> Deci
     )
 
 
-def _command(image: Image, resource: AlterConfigsResource) -> _Command:
+def _command(image: Image, resource: AlterConfigsResource, consumer: ConsumerGroupSettings) -> _Command:
     """The command that makes these changes; raises ApiError if they are invalid."""
     if resource.resource_type == ResourceType.TOPIC:
         return _for_topic(image, resource)
     if resource.resource_type == ResourceType.BROKER:
         return _for_broker(image, resource)
+    if resource.resource_type == ResourceType.GROUP:
+        return _for_group(image, resource, consumer)
     raise ApiError(
         ErrorCode.INVALID_REQUEST,
-        f"Resources of type {resource.resource_type} have no configs here: topics and brokers do.",
+        f"Resources of type {resource.resource_type} have no configs here: topics, groups and brokers do.",
     )
 
 
@@ -122,6 +133,36 @@ def _for_broker(image: Image, resource: AlterConfigsResource) -> AlterBrokerConf
     changes = _changes(configs, before, lists=dynamic.LISTS, defaults=defaults)
     _check(why_not_for_broker(altered(before, changes), node_id))
     return AlterBrokerConfigs(node_id=node_id, configs=changes)
+
+
+def _for_group(image: Image, resource: AlterConfigsResource, consumer: ConsumerGroupSettings) -> AlterGroupConfigs:
+    group_id = group_of(resource.resource_name)
+    if image.feature_level < (needed := AlterGroupConfigs.since_level):
+        text = f"Group configs need feature level {needed}, and the cluster has {image.feature_level}"
+        raise ApiError(ErrorCode.UNSUPPORTED_VERSION, f"{text}: run rk cluster upgrade {needed}.")
+    before = image.group_configs.get(group_id, {})
+    # As in Kafka, no config of a group can be changed as a list, and deleting an unknown one succeeds.
+    asked = _changes(resource.configs, before, lists=frozenset(), defaults={})
+    for name, value in sliced(asked.items()):
+        if value is not None and name not in GROUP_CONFIGS:
+            raise ApiError(ErrorCode.INVALID_CONFIG, f"Unknown group config name: {name}")
+    changes = {name: value for name, value in sliced(asked.items()) if value != before.get(name)}
+    _check(why_too_large(group_id, changes))
+    _check(why_not_for_group(altered(before, changes), consumer))
+    return AlterGroupConfigs(group_id=group_id, configs=changes)
+
+
+def _adds_group(image: Image, command: _Command) -> bool:
+    return (
+        isinstance(command, AlterGroupConfigs) and bool(command.configs) and command.group_id not in image.group_configs
+    )
+
+
+def group_of(resource_name: str) -> str:
+    """The group that a resource's name stands for; raises ApiError for the empty name."""
+    if not resource_name:
+        raise ApiError(ErrorCode.INVALID_REQUEST, "A group needs a name: the defaults of groups are broker settings.")
+    return resource_name
 
 
 def broker_of(resource_name: str) -> NodeId:

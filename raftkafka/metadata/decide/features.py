@@ -11,7 +11,7 @@ from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.features import UpdateFeatures, UpdateFeaturesResponse
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.features import METADATA_VERSION, TRANSACTION_VERSION, FeatureRange, transaction_version
+from raftkafka.model.features import KAFKA_FEATURES, METADATA_VERSION, FeatureRange
 
 
 def decide_update_features(image: Image, request: UpdateFeatures, *, known: FeatureRange) -> Decision:
@@ -24,23 +24,33 @@ def decide_update_features(image: Image, request: UpdateFeatures, *, known: Feat
                 error_code=code, error_message=message, level=after.feature_level
             )
         )
-    [update] = request.updates
-    level = update.max_version_level
-    if request.validate_only or update.feature != METADATA_VERSION or level == image.feature_level:
+    level = _wanted(image, request)
+    if request.validate_only or level == image.feature_level:
         return Decision(respond=lambda after: UpdateFeaturesResponse(level=after.feature_level))
     command = SetFeatureLevel(level=level, replaces=image.feature_level)
     return Decision(commands=(command,), respond=lambda after: _updated(after, level))
 
 
+def _wanted(image: Image, request: UpdateFeatures) -> int:
+    """The feature level after the request."""
+    levels = (each.max_version_level for each in request.updates if each.feature == METADATA_VERSION)
+    return next(levels, image.feature_level)
+
+
 def _why_not(image: Image, request: UpdateFeatures, known: FeatureRange) -> tuple[ErrorCode, str] | None:
     names = [each.feature for each in request.updates]
-    if names not in ([METADATA_VERSION], [TRANSACTION_VERSION]):
-        return ErrorCode.INVALID_REQUEST, f"name one feature, {METADATA_VERSION} or {TRANSACTION_VERSION}"
-    level = request.updates[0].max_version_level
-    if names == [TRANSACTION_VERSION]:
-        in_force = transaction_version(image.feature_level)
-        told = f"{TRANSACTION_VERSION} follows {METADATA_VERSION}: it is {in_force} at level {image.feature_level}"
-        return None if level == in_force else (ErrorCode.FEATURE_UPDATE_FAILED, told)
+    if not names or len(set(names)) < len(names) or not set(names) <= {METADATA_VERSION, *KAFKA_FEATURES}:
+        return (
+            ErrorCode.INVALID_REQUEST,
+            f"name one or more of {METADATA_VERSION}, {', '.join(KAFKA_FEATURES)}, each once",
+        )
+    level = _wanted(image, request)
+    for each in request.updates:
+        feature = KAFKA_FEATURES.get(each.feature)
+        if feature is not None and each.max_version_level != feature.at(level):
+            told = f"{each.feature} follows {METADATA_VERSION}: it is {feature.at(level)} at level {level}"
+            later = "" if feature.at(level) else f", and {feature.highest} from level {feature.since}"
+            return ErrorCode.FEATURE_UPDATE_FAILED, told + later
     if level < image.feature_level:
         return (
             ErrorCode.INVALID_REQUEST,

@@ -18,10 +18,11 @@ class ResourceType(IntEnum):
     TOPIC = 2
     BROKER = 4
     BROKER_LOGGER = 8
+    GROUP = 32
 
 
 class ConfigSource(IntEnum):
-    """The origin of a value. Lower numbers take precedence."""
+    """The origin of a value. A group's own value takes precedence, and otherwise the lower number."""
 
     UNKNOWN = 0
     DYNAMIC_TOPIC_CONFIG = 1
@@ -30,6 +31,7 @@ class ConfigSource(IntEnum):
     STATIC_BROKER_CONFIG = 4
     DEFAULT_CONFIG = 5
     DYNAMIC_BROKER_LOGGER_CONFIG = 6
+    DYNAMIC_GROUP_CONFIG = 8
 
 
 class ConfigType(IntEnum):
@@ -122,7 +124,7 @@ class AlterConfigsResponse(Response):
 class DescribeConfigsResource:
     """If `configuration_keys` is None, the response has all configs."""
 
-    resource_type: Annotated[Int8, "2 topic, 4 broker or 8 the loggers of a broker"]
+    resource_type: Annotated[Int8, "2 topic, 4 broker, 8 the loggers of a broker or 32 group"]
     resource_name: Annotated[str, "for a broker, its id, or empty for the cluster-wide default"]
     configuration_keys: tuple[str, ...] | None = None
 
@@ -168,7 +170,7 @@ class ConfigSynonym:
 
     name: str
     value: str | None
-    source: Annotated[Int8, "1 topic, 2 this broker, 3 all brokers, 4 the broker's file, 5 the default"]
+    source: Annotated[Int8, "1 topic, 2 this broker, 3 all brokers, 4 the broker's file, 5 the default, 8 group"]
 
 
 @frozen

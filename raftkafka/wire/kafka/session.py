@@ -18,13 +18,7 @@ from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchResponse
 from raftkafka.model.api.produce import ProduceResponse
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslAuthenticateResponse
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
-from raftkafka.model.features import (
-    EPOCH_PER_TRANSACTION,
-    METADATA_VERSION,
-    SUPPORTED,
-    TRANSACTION_VERSION,
-    transaction_version,
-)
+from raftkafka.model.features import KAFKA_FEATURES, METADATA_VERSION, SUPPORTED
 from raftkafka.model.ids import NodeId
 from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer, copied
 from raftkafka.wire.kafka import fetch, heartbeat_frames, produce, produce_frames
@@ -289,9 +283,8 @@ def _features(level: int, version: int) -> dict[int, bytes]:
         return out.done()
 
     in_force = {METADATA_VERSION: (level, level)}
-    if (transactions := transaction_version(level)) > 0:
-        in_force[TRANSACTION_VERSION] = (transactions, transactions)
+    in_force |= {name: (each.highest, each.highest) for name, each in KAFKA_FEATURES.items() if each.at(level)}
     known = {METADATA_VERSION: (SUPPORTED.lowest, SUPPORTED.highest)}
     if version >= LEVEL_ZERO_FROM:
-        known[TRANSACTION_VERSION] = (0, EPOCH_PER_TRANSACTION)
+        known |= {name: (0, each.highest) for name, each in KAFKA_FEATURES.items()}
     return {0: levels(known)} | ({1: level.to_bytes(8, "big"), 2: levels(in_force)} if level else {})

@@ -1,4 +1,4 @@
-"""`kafka-configs.sh`: describe and alter configs of topics and brokers, and quotas of users and client ids. Layer 5."""
+"""`kafka-configs.sh`: describe and alter configs of topics, groups and brokers, and client quotas. Layer 5."""
 
 from __future__ import annotations
 
@@ -24,6 +24,7 @@ _NAMED: Final = {
     "broker": "brokers",
     "broker-logger": "broker-loggers",
     "ip": "ips",
+    "group": "groups",
 }
 _LOGGERS: Final = "broker-loggers"
 _DEFAULTS: Final = {
@@ -37,20 +38,19 @@ _QUOTA_TITLES: Final = {"user": "user-principal", "client-id": "client-id", "ip"
 _ELSEWHERE: Final[dict[str, tuple[str | None, str]]] = {
     "bootstrap-controller": ("controllers", "every node is a broker and answers --bootstrap-server"),
     "client-metrics": ("name", "clients send no metrics to the brokers"),
-    "group": ("group", "groups have no configs; configure their members"),
     "zk-tls-config-file": ("path", "with --zookeeper this tool does not use TLS"),
 }
 """Unsupported Kafka options, each with its argument and the reason."""
 
 TOOL: Final = tool(
     "kafka-configs.sh",
-    "Shows and changes topic and broker configs, log levels, client quotas and SCRAM credentials.",
+    "Shows and changes topic, group and broker configs, log levels, client quotas and SCRAM credentials.",
     BOOTSTRAP_SERVER,
     COMMAND_CONFIG,
     Option("zookeeper", "DEPRECATED: the ZooKeeper port of nodes that have zookeeper.listener.", "hosts"),
     Option("alter", "Set or delete configs."),
     Option("describe", "Show the configs that are set."),
-    Option("all", "Also show the default values of a topic or broker."),
+    Option("all", "Also show the default values of a topic, group or broker."),
     Option("add-config", "Set these configs: 'k1=v1,k2=[v1,v2],k3=v3'.", "k=v,..."),
     Option("add-config-file", "Set the configs in this properties file.", "path"),
     Option("delete-config", "Delete these configs: 'k1,k2'.", "k,..."),
@@ -58,12 +58,13 @@ TOOL: Final = tool(
     Option("ip-defaults", "Select the default for addresses."),
     Option(
         "entity-type",
-        "topics, clients, users, brokers, broker-loggers or ips; users and clients can be combined.",
+        "topics, clients, users, brokers, broker-loggers, ips or groups; users and clients can be combined.",
         "type",
     ),
-    Option("entity-name", "Select this topic, client id, user or broker id.", "name"),
+    Option("entity-name", "Select this topic, group, client id, user or broker id.", "name"),
     Option("entity-default", "Select the default for the entity type."),
     Option("topic", "Select this topic.", "topic"),
+    Option("group", "Select this group.", "group"),
     Option("client", "Select this client id.", "client"),
     Option("user", "Select this user.", "user"),
     Option("broker", "Select this broker id.", "id"),
@@ -159,15 +160,15 @@ def _checked(parsed: Parsed) -> _Entity:
         raise UsageError("Only 'users' and 'clients' entity types may be specified together")
     if len(entity.names) > len(entity.types):
         raise UsageError("More entity names specified than entity types")
-    if entity.types == ("topics",) and "" in entity.names:
-        raise UsageError("There is no default entity of topics: the defaults are configs of the brokers")
     kind = entity.types[0]
+    if kind in ("topics", "groups") and "" in entity.names:
+        raise UsageError(f"There is no default entity of {kind}: the defaults are configs of the brokers")
     if kind in ("brokers", _LOGGERS) and any(name and not name.isdecimal() for name in entity.names):
         raise UsageError(f"The entity name for {kind} must be a valid integer broker id, but it is: {entity.names[0]}")
     if kind == _LOGGERS and not any(entity.names):
         raise UsageError(f"An entity name must be specified for {_LOGGERS}: each broker has its own")
-    if kind == _LOGGERS and parsed.has("zookeeper"):
-        raise UsageError(f"{_LOGGERS} are not stored in ZooKeeper: use --bootstrap-server")
+    if kind in (_LOGGERS, "groups") and parsed.has("zookeeper"):
+        raise UsageError(f"{kind} are not stored in ZooKeeper: use --bootstrap-server")
     if parsed.has("alter"):
         if len(entity.names) != len(entity.types):
             raise UsageError("An entity name or default entity must be specified with --alter for every entity type")
@@ -223,7 +224,7 @@ def _changes(parsed: Parsed) -> dict[str, str | None]:
     return changes
 
 
-# Topics and brokers
+# Topics, groups and brokers
 
 
 async def _describe(admin: Admin, entity: _Entity, *, everything: bool) -> None:
@@ -238,6 +239,8 @@ async def _describe(admin: Admin, entity: _Entity, *, everything: bool) -> None:
     names = list(entity.names)
     if not names and kind == "topics":
         names = await admin.list_topics(include_internal=True)
+    elif not names and kind == "groups":
+        names = await _groups(admin)
     elif not names:
         names = [*(str(each.node_id) for each in (await admin.describe_cluster()).brokers), ""]
     for name in names:
@@ -247,6 +250,20 @@ async def _describe(admin: Admin, entity: _Entity, *, everything: bool) -> None:
             sys.stdout.write(f"Default configs for {kind} in the cluster are:\n")
         for each in await _configs(admin, kind, name, everything=everything):
             sys.stdout.write(_line(each) + "\n")
+
+
+async def _groups(admin: Admin) -> list[str]:
+    """The groups that exist or have configs. The latter need a right to the cluster, which the caller may lack."""
+    from raftkafka.model.api.configs import ResourceType
+    from raftkafka.model.errors import ApiError, ErrorCode
+
+    names = {each.group_id for each in await admin.list_consumer_groups()}
+    try:
+        names.update(each.name for each in await admin.list_config_resources([ResourceType.GROUP]))
+    except ApiError as error:
+        if error.code is not ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+            raise
+    return sorted(names)
 
 
 def _line(config: DescribedConfig) -> str:
@@ -267,7 +284,12 @@ def _resource(kind: str, name: str) -> ConfigResource:
     from raftkafka.client.admin.configs import ConfigResource
     from raftkafka.model.api.configs import ResourceType
 
-    types = {"topics": ResourceType.TOPIC, "brokers": ResourceType.BROKER, _LOGGERS: ResourceType.BROKER_LOGGER}
+    types = {
+        "topics": ResourceType.TOPIC,
+        "groups": ResourceType.GROUP,
+        "brokers": ResourceType.BROKER,
+        _LOGGERS: ResourceType.BROKER_LOGGER,
+    }
     return ConfigResource(types[kind], name)
 
 
@@ -277,6 +299,8 @@ async def _configs(admin: Admin, kind: str, name: str, *, everything: bool) -> l
 
     if kind == "topics":
         own = ConfigSource.DYNAMIC_TOPIC_CONFIG
+    elif kind == "groups":
+        own = ConfigSource.DYNAMIC_GROUP_CONFIG
     elif kind == _LOGGERS:
         own = ConfigSource.DYNAMIC_BROKER_LOGGER_CONFIG
     else:

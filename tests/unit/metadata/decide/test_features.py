@@ -70,7 +70,18 @@ def test_the_version_of_transactions_follows(cluster, level, in_force):
         assert (answer.error_code, after.feature_level) == (code, level)
 
 
-def test_there_is_one_feature(cluster):
+def test_the_version_of_groups_follows_and_may_be_named_with_the_level(cluster):
+    image = knowing(replace(cluster.image, feature_level=5), b1=6, b2=6, b3=6)
+    groups = FeatureUpdate(feature="group.version", max_version_level=1)
+    answer, _ = decided(image, UpdateFeatures(updates=(groups,)))
+    assert answer.error_code is ErrorCode.FEATURE_UPDATE_FAILED
+    assert answer.error_message == "group.version follows metadata.version: it is 0 at level 5, and 1 from level 6"
+    both = UpdateFeatures(updates=(groups, *update(6).updates))
+    decision = decide_update_features(image, both, known=FeatureRange(lowest=1, highest=6))
+    assert decision.commands == (SetFeatureLevel(level=6, replaces=5),)
+
+
+def test_unknown_features_are_refused(cluster):
     other = UpdateFeatures(updates=(FeatureUpdate(feature="kraft.version", max_version_level=1),))
     for request in (other, UpdateFeatures(updates=())):
         assert decided(cluster.image, request)[0].error_code is ErrorCode.INVALID_REQUEST

@@ -20,4 +20,5 @@ def test_level_zero_is_offered_only_from_version_4(version, transactions):
     response = MESSAGES["ApiVersionsResponse"].decode(frame[8:], version=version)
     ranges = {each.name: (each.min_version, each.max_version) for each in response.supported_features}
     assert ranges.pop("transaction.version", None) == transactions
+    assert ranges.pop("group.version", None) == (transactions and (0, 1))
     assert [lowest for lowest, _ in ranges.values()] == [1]

@@ -34,14 +34,14 @@ function meaning(name, value) {
 
 /** Translates Kafka's source names, to show whether a value is set here or inherited. */
 function sourceName({ source }) {
-  const text = { DYNAMIC_TOPIC_CONFIG: "source.topic", DEFAULT_CONFIG: "source.default", STATIC_BROKER_CONFIG: "source.file" }[source];
+  const text = { DYNAMIC_TOPIC_CONFIG: "source.topic", DYNAMIC_GROUP_CONFIG: "source.group", DEFAULT_CONFIG: "source.default", STATIC_BROKER_CONFIG: "source.file" }[source];
   return text ? t(text) : String(source ?? "–").toLowerCase().replaceAll("_", " ");
 }
 
 /** Calls `save({set, delete})` with the key and its new value, or with the key to reset. */
 export function editConfig(row, save) {
   const value = field(t("value"), { value: row.value ?? "", mono: true });
-  const isOwn = row.source === "DYNAMIC_TOPIC_CONFIG" || /topic/i.test(row.source ?? "");
+  const isOwn = /topic|group/i.test(row.source ?? "");
   openDialog({
     title: row.name,
     body: [row.documentation ? h("p.muted", {}, row.documentation) : null, value, row.default === null || row.default === undefined ? null : h("p.small.muted", {}, t("configs.default", { value: row.default === "" ? "\"\"" : row.default }))],

@@ -31,6 +31,8 @@ export default {
   "permitted.no_topics": "There are no topics that you may see.",
   "permitted.no_groups": "There are no consumer groups that you may see.",
   "topic.configs.denied": "The settings need the right DESCRIBE_CONFIGS on this topic.",
+  "group.configs.denied": "The settings need the right DESCRIBE_CONFIGS on this group.",
+  "group.configs.note": "for group.protocol=consumer",
   "broker.configs.none": "No settings to show. They need a running broker and the right DESCRIBE_CONFIGS on the cluster.",
 
   "nav.label": "Pages",
@@ -84,6 +86,7 @@ export default {
   "value": "Value",
   "source": "Source",
   "source.topic": "set here",
+  "source.group": "set here",
   "source.default": "default",
   "source.file": "server.properties",
   "state": "State",

@@ -31,6 +31,8 @@ export default {
   "permitted.no_topics": "조회할 수 있는 토픽이 없습니다.",
   "permitted.no_groups": "조회할 수 있는 컨슈머 그룹이 없습니다.",
   "topic.configs.denied": "설정을 보려면 이 토픽의 DESCRIBE_CONFIGS 권한이 필요합니다.",
+  "group.configs.denied": "설정을 보려면 이 그룹의 DESCRIBE_CONFIGS 권한이 필요합니다.",
+  "group.configs.note": "group.protocol=consumer에 적용",
   "broker.configs.none": "표시할 설정이 없습니다. 설정을 보려면 브로커가 실행 중이어야 하고 클러스터의 DESCRIBE_CONFIGS 권한이 필요합니다.",
 
   "nav.label": "메뉴",
@@ -84,6 +86,7 @@ export default {
   "value": "값",
   "source": "설정 위치",
   "source.topic": "토픽 설정",
+  "source.group": "그룹 설정",
   "source.default": "기본값",
   "source.file": "server.properties",
   "state": "상태",

@@ -7,6 +7,7 @@ import { Chart } from "../components/chart.js";
 import { Table } from "../components/table.js";
 import { confirmByName } from "../components/dialog.js";
 import { go } from "../router.js";
+import { groupConfigs } from "../components/group_configs.js";
 import { groupState } from "./groups.js";
 import { keepFresh } from "../fresh.js";
 import { number, short } from "../format.js";
@@ -36,6 +37,7 @@ export async function open({ root, params, signal, title }) {
     offsets.setRows(group.offsets);
     drawn = drawLag(chart, drawn, lag.samples, signal);
   }, { every_ms: SAMPLES_MS });
+  const configs = await groupConfigs(id, signal);
   put(root, head(id, {
     trail: [[t("nav.groups"), "/groups"]],
     actions: [
@@ -49,7 +51,7 @@ export async function open({ root, params, signal, title }) {
         },
       }), { kind: "danger" }),
     ],
-  }), line, tiles, card(t("group.lag"), chart), card(t("members"), members.element, { inside: false }), card(t("offsets"), offsets.element, { inside: false }));
+  }), line, tiles, card(t("group.lag"), chart), card(t("members"), members.element, { inside: false }), card(t("offsets"), offsets.element, { inside: false }), configs);
 }
 
 function tilesOf(group) {

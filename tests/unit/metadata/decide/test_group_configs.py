@@ -1,0 +1,122 @@
+"""Group configs: decided, applied, kept in snapshots, and read by the coordinator."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from raftkafka.broker.groups.configs import GroupConfigs
+from raftkafka.metadata import snapshot
+from raftkafka.metadata.apply import apply
+from raftkafka.metadata.changes import Changes
+from raftkafka.metadata.commands import AlterGroupConfigs, SetFeatureLevel
+from raftkafka.metadata.decide.configs import decide_alter_configs
+from raftkafka.metadata.group_configs import (
+    GROUP_CONFIGS,
+    GROUP_ID_CHARS_MAX,
+    GROUPS_MAX,
+    VALUE_CHARS_MAX,
+    why_not_for_group,
+)
+from raftkafka.model.api.configs import (
+    AlterableConfig,
+    AlterConfigsResource,
+    AlterOperation,
+    IncrementalAlterConfigs,
+    ResourceType,
+)
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.features import CONSUMER_GROUPS
+from raftkafka.model.settings.values import ConsumerGroupSettings
+from tests.group_configs.questions import RECORDED, VALUES
+
+SESSION, HEARTBEAT = "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"
+
+
+@pytest.fixture
+def upgraded(cluster):
+    cluster.apply(SetFeatureLevel(level=CONSUMER_GROUPS, replaces=1))
+    return cluster
+
+
+def alter(cluster, groups, **fields):
+    """The error code of each group. None deletes a config."""
+    resources = [
+        AlterConfigsResource(
+            resource_type=ResourceType.GROUP,
+            resource_name=group,
+            configs=tuple(
+                AlterableConfig(name=name, value=value, operation=AlterOperation(value is None))
+                for name, value in configs.items()
+            ),
+        )
+        for group, configs in groups.items()
+    ]
+    decision = decide_alter_configs(cluster.image, IncrementalAlterConfigs(resources=tuple(resources), **fields))
+    if decision.commands:
+        cluster.apply(*decision.commands)
+    return [each.error_code for each in decision.respond(cluster.image).resources]
+
+
+def test_every_config_takes_the_values_that_kafka_takes():
+    settings = ConsumerGroupSettings(session_timeout_ms=50_000, min_session_timeout_ms=4_000)
+    ours = {
+        f"values of {name}": [each for each in VALUES if not why_not_for_group({name: each.strip()}, settings)]
+        for name in GROUP_CONFIGS
+    }
+    assert ours == {key: each for key, each in json.loads(RECORDED.read_bytes()).items() if key.startswith("values")}
+
+
+@pytest.mark.parametrize("validate_only", [False, True])
+def test_a_lower_feature_level_refuses_group_configs(cluster, validate_only):
+    assert alter(cluster, {"g": {SESSION: "50000"}}, validate_only=validate_only) == [ErrorCode.UNSUPPORTED_VERSION]
+
+
+def test_a_refused_group_is_unchanged_and_the_others_change(upgraded):
+    groups = {
+        "a": {SESSION: " 50000 "},
+        "b": {SESSION: "50000", HEARTBEAT: "1"},
+        "c": {"errors.deadletterqueue.topic.name": "x" * (VALUE_CHARS_MAX + 1)},
+        "d": {SESSION: "50000", "unknown": "1"},
+        "e" * (GROUP_ID_CHARS_MAX + 1): {SESSION: "50000"},
+    }
+    assert alter(upgraded, groups) == [ErrorCode.NONE, *[ErrorCode.INVALID_CONFIG] * 4]
+    assert upgraded.image.group_configs == {"a": {SESSION: "50000"}}
+    assert alter(upgraded, {"a": {SESSION: None, "unknown": None}}) == [ErrorCode.NONE]
+    assert upgraded.image.group_configs == {}
+
+
+def test_the_number_of_groups_is_limited(upgraded):
+    upgraded.apply(*[AlterGroupConfigs(group_id=str(at), configs={SESSION: "50000"}) for at in range(GROUPS_MAX - 1)])
+    codes = alter(upgraded, {"last": {SESSION: "50000"}, "more": {SESSION: "50000"}, "0": {SESSION: "50001"}})
+    assert codes == [ErrorCode.NONE, ErrorCode.POLICY_VIOLATION, ErrorCode.NONE]
+    command = AlterGroupConfigs(group_id="more", configs={SESSION: "50000"})
+    assert apply(upgraded.image, 1_000, command).error is ErrorCode.POLICY_VIOLATION
+
+
+def test_a_snapshot_and_the_changes_carry_group_configs(upgraded):
+    before = upgraded.image
+    applied = apply(before, 1_000, AlterGroupConfigs(group_id="é", configs={SESSION: "50000"}))
+    assert snapshot.decode(snapshot.encode(applied.image)) == applied.image != before
+    assert applied.changes == Changes.between(before, applied.image) == Changes(group_configs=True)
+    assert Changes().merged(applied.changes)
+
+
+def test_the_coordinator_follows_changes_within_its_own_bounds(upgraded):
+    settings = ConsumerGroupSettings(max_session_timeout_ms=55_000, max_size=3)
+    configs = GroupConfigs(settings)
+    alter(upgraded, {"g": {SESSION: "60000", "share.session.timeout.ms": "46000"}})
+    found = configs.of(upgraded.image, "g")
+    assert (found.session_timeout_ms, found.heartbeat_interval_ms, found.max_size) == (55_000, None, 3)
+    alter(upgraded, {"other": {SESSION: "50000"}})
+    assert configs.of(upgraded.image, "g") is found
+    alter(upgraded, {"g": {SESSION: None, HEARTBEAT: "6000", "consumer.assignment.interval.ms": "0"}})
+    found = configs.of(upgraded.image, "g")
+    assert (found.session_timeout_ms, found.heartbeat_interval_ms, found.assignment_interval_ms) == (45_000, 6_000, 0)
+    assert configs.of(upgraded.image, "unknown") == settings
+
+
+def test_a_heartbeat_interval_of_a_whole_session_is_ignored(cluster):
+    configs = GroupConfigs(ConsumerGroupSettings(session_timeout_ms=3_000, heartbeat_interval_ms=3_000))
+    assert configs.of(cluster.image, "g").heartbeat_interval_ms is None
