@@ -1,0 +1,35 @@
+"""Group configs with Apache Kafka as the judge: its broker gives the recorded answers, and its tools work on raftkafka."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+
+import pytest
+
+from tests.conformance import apache_kafka
+from tests.group_configs.questions import RECORDED, SETTINGS, answers_at
+from tests.integration.test_scripts_cluster import run
+
+pytestmark = pytest.mark.skipif(apache_kafka.MISSING is not None, reason=str(apache_kafka.MISSING))
+
+
+def test_the_recorded_answers_are_kafkas(tmp_path):
+    kafka = apache_kafka.ApacheKafka(tmp_path / "kafka", more=SETTINGS)
+    with kafka.running():
+        assert asyncio.run(answers_at(kafka.bootstrap, is_kafka=True)) == json.loads(RECORDED.read_bytes())
+
+
+async def test_kafkas_tools_print_what_ours_print(single):
+    async def kafkas(tool: str, arguments: str) -> str:
+        words = ("--bootstrap-server", single.bootstrap, *arguments.split())
+        return await asyncio.to_thread(apache_kafka.run, f"org.apache.kafka.tools.{tool}", *words)
+
+    for arguments in (
+        "--alter --group g --add-config consumer.session.timeout.ms=46000,share.auto.offset.reset=earliest",
+        "--describe --entity-type groups",
+        "--describe --all --entity-type groups --entity-name unknown",
+    ):
+        assert await kafkas("ConfigCommand", arguments) == await run(f"kafka-configs.sh S {arguments}", single)
+    upgrade = "upgrade --feature group.version=1"
+    assert await kafkas("FeatureCommand", upgrade) == await run(f"kafka-features.sh S {upgrade}", single)
