@@ -19,7 +19,11 @@ def test_apis_and_features_of_an_answer() -> None:
     level = SUPPORTED.highest
     served = decoded(_api_versions_response(4, ErrorCode.NONE, level))
     assert served.apis == VERSIONS
-    assert served.supported == {METADATA_VERSION: (SUPPORTED.lowest, SUPPORTED.highest), TRANSACTION_VERSION: (0, 2), GROUP_VERSION: (0, 1)}
+    assert served.supported == {
+        METADATA_VERSION: (SUPPORTED.lowest, SUPPORTED.highest),
+        TRANSACTION_VERSION: (0, 2),
+        GROUP_VERSION: (0, 1),
+    }
     assert served.finalized == {METADATA_VERSION: (level, level), TRANSACTION_VERSION: (2, 2), GROUP_VERSION: (1, 1)}
     assert served.epoch == level
 
