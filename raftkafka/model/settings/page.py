@@ -61,6 +61,9 @@ Unlike Kafka, a node rejects these settings:
 | `broker.id=-1` | Ids are not generated. |
 | `message.max.bytes` above `socket.request.max.bytes` | Producers would fail. |
 | `replica.fetch.wait.max.ms` above `replica.lag.time.max.ms` | Followers would fall out of sync. |
+
+Unlike Kafka, a node starts with invalid or contradictory `group.consumer.*` settings, and with assignors or group protocols that it lacks. It reports and
+ignores these values.
 """
 
 _TOPICS_AND_ERRORS: Final = """
@@ -69,6 +72,26 @@ _TOPICS_AND_ERRORS: Final = """
 Topics accept Kafka's configs, except `remote.storage.enable=true`. Some are accepted but ignored: `remote.storage.enable=false`,
 `message.downconversion.enable`, `message.format.version`, and compression levels such as `compression.zstd.level`.
 
+## Group configs
+
+A group with `group.protocol=consumer` gets its timeouts from the broker. These configs override them for one group:
+
+| config | broker setting | default bounds |
+|---|---|---|
+| `consumer.session.timeout.ms` | `group.consumer.session.timeout.ms` | 45,000 to 60,000 |
+| `consumer.heartbeat.interval.ms` | `group.consumer.heartbeat.interval.ms` | 5,000 to 15,000 |
+| `consumer.assignment.interval.ms` | `group.consumer.assignment.interval.ms` | 0 to 15,000 |
+
+Change them with [`rk config`](cli.md#configs-and-quotas), `kafka-configs.sh --entity-type groups`, an admin client or the console. A change applies from each
+member's next heartbeat. The group need not exist, and deleting it keeps its configs. Group configs need [feature level](compatibility.md#rolling-upgrades) 6.
+
+The settings `group.consumer.min.*` and `group.consumer.max.*` change the bounds, which always include the broker's own value. Give all nodes the same bounds:
+the controller refuses a value outside its bounds with INVALID_CONFIG, and a coordinator moves a stored value into its own. The session timeout must be longer
+than the heartbeat interval, which counts as 5,000 if it is not set.
+
+Kafka's other group configs (`share.*`, `streams.*`, `errors.deadletterqueue.*` and `consumer.assignor.offload.enable`) are checked against Kafka's default
+bounds and stored, but have no effect. At most 10,000 groups can have configs. Their ids are limited to 512 characters, and values to 255.
+
 ## What DescribeConfigs shows
 
 A broker describes its settings and the keys in its file. It also describes Kafka's keys whose
@@ -76,7 +99,8 @@ value follows from how the node works, such as `log.cleaner.enable=true`, `num.i
 features that do not exist here, such as share groups, are left out.
 
 `log.retention.ms` and `log.roll.ms` always show the value in force. As in Kafka, `log.retention.hours` and `log.roll.hours`
-show 168 unless the file sets them.
+show 168 unless the file sets them. If the heartbeat and assignment intervals of consumer groups are not set, they show
+Kafka's defaults of 5000 and 1000, although the coordinator chooses shorter ones when it can.
 
 ## Startup errors
 
