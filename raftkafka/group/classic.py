@@ -26,6 +26,7 @@ from raftkafka.group.effects import (
     Store,
     Ticket,
 )
+from raftkafka.group.history import event, new_history, said
 from raftkafka.group.members import NEVER, Member, Members
 from raftkafka.group.records import StoredGroup
 from raftkafka.group.subscriptions import Subscriptions
@@ -46,13 +47,6 @@ NEW_MEMBER_JOIN_TIMEOUT_S: Final = 300.0
 PENDING_MAX: Final = 10_000
 """Maximum members that have received an id but not yet joined with it."""
 
-HISTORY_MAX: Final = 50
-REASON_MAX_CHARS: Final = 255
-"""Maximum length of a client-supplied reason."""
-
-EVENT_MAX_CHARS: Final = 1_024
-"""Maximum length of a history entry, which could otherwise name thousands of departing members."""
-
 _E: Final = ErrorCode
 _S: Final = GroupState
 _CAN_REBALANCE: Final = (_S.STABLE, _S.COMPLETING_REBALANCE, _S.EMPTY)
@@ -70,7 +64,7 @@ class ClassicMembership:
         self.members = Members()
         self.state_since_ms: TimestampMs = NO_TIMESTAMP
         self.subscriptions = Subscriptions()
-        self.history: deque[GroupEvent] = deque(maxlen=HISTORY_MAX)
+        self.history = new_history()
         self._rebalances = 0
         self._limits = limits
         self._pending: dict[MemberId, float] = {}
@@ -110,7 +104,29 @@ class ClassicMembership:
             self._heard(member, now)
         self._read_subscriptions()
         self._note("loaded from the log by a new coordinator", now)
+        if stored.leader is None:
+            self._elect_after_downgrade(now)
         return self
+
+    @classmethod
+    def taking_over(
+        cls, limits: GroupLimits, generation: GenerationId, members: list[Member], history: deque[GroupEvent], now: Now
+    ) -> ClassicMembership:
+        """The group that the classic members of a consumer group form. They have a protocol in common."""
+        self = cls(limits)
+        self.state, self.generation, self.history = _S.STABLE, generation, history
+        self.protocol_type = consumer_protocol.PROTOCOL_TYPE
+        for member in members:
+            self.members.add(member)
+            self._heard(member, now)
+        self.protocol = self.members.elect_protocol()
+        self._read_subscriptions()
+        self._elect_after_downgrade(now)
+        return self
+
+    def _elect_after_downgrade(self, now: Now) -> None:
+        self.leader = self.members.first
+        self._prepare_rebalance("the consumer group has become a classic group", now)
 
     # Requests
 
@@ -186,14 +202,14 @@ class ClassicMembership:
             member_id = found
         elif self._pending.pop(member_id, None) is not None:
             if self.state in (_S.STABLE, _S.COMPLETING_REBALANCE):
-                self._prepare_rebalance(f"{member_id} leaves before it has joined: {_said(reason)}", now)
+                self._prepare_rebalance(f"{member_id} leaves before it has joined: {said(reason)}", now)
             self._complete_join_when_all_are_here(now)
             return _E.NONE, self._drained()
         else:
             error = self.why_not(member_id, group_instance_id)
             if error is not _E.NONE:
                 return error, []
-        self._remove(member_id, f"member {member_id} leaves: {_said(reason)}", now)
+        self._remove(member_id, f"member {member_id} leaves: {said(reason)}", now)
         self._complete_join_when_all_are_here(now)
         return _E.NONE, self._drained()
 
@@ -378,7 +394,7 @@ class ClassicMembership:
         self._update(member, request, ticket)
         if self.state in _CAN_REBALANCE:
             why = "as its leader" if leads and same else "with other metadata"
-            self._prepare_rebalance(f"member {member_id} joins again {why}: {_said(request.reason)}", now)
+            self._prepare_rebalance(f"member {member_id} joins again {why}: {said(request.reason)}", now)
 
     def _add(self, request: JoinGroup, ticket: Ticket, client: Client, member_id: MemberId, now: Now) -> None:
         self._pending.pop(member_id, None)
@@ -403,7 +419,7 @@ class ClassicMembership:
             self.leader = member_id
         self._newcomer = True
         if self.state in _CAN_REBALANCE:
-            self._prepare_rebalance(f"member {member_id} joins: {_said(request.reason)}", now)
+            self._prepare_rebalance(f"member {member_id} joins: {said(request.reason)}", now)
 
     def _update(self, member: Member, request: JoinGroup, ticket: Ticket) -> None:
         self.members.set_protocols(member, request.protocols)
@@ -434,7 +450,7 @@ class ClassicMembership:
             hidden_behind = old if self.leader == new and not client.can_skip_assignment else None
             self._store(ReplacementOf(generation=self.generation, member_id=new, hidden_behind=hidden_behind))
         elif self.state in (_S.STABLE, _S.COMPLETING_REBALANCE):
-            self._prepare_rebalance(f"static member {instance} is back as {new}: {_said(request.reason)}", now)
+            self._prepare_rebalance(f"static member {instance} is back as {new}: {said(request.reason)}", now)
 
     def _replaced(self, replacement: ReplacementOf, error: ErrorCode, now: Now) -> None:
         member_id = replacement.member_id
@@ -650,17 +666,8 @@ class ClassicMembership:
         self._note(reason, now)
 
     def _note(self, reason: str, now: Now) -> None:
-        if len(reason) > EVENT_MAX_CHARS:
-            reason = f"{reason[: EVENT_MAX_CHARS - 3]}..."
-        self.history.append(
-            GroupEvent(
-                time_ms=now.wall_ms,
-                generation_id=self.generation,
-                group_state=self.state.value,
-                members=len(self.members),
-                reason=reason,
-            )
-        )
+        found = event(reason, generation=self.generation, state=self.state, members=len(self.members), now=now)
+        self.history.append(found)
 
     def _read_subscriptions(self) -> None:
         self.subscriptions = Subscriptions()
@@ -678,7 +685,3 @@ def _members(count: int) -> str:
 
 def _rebalance_timeout_ms(request: JoinGroup) -> int:
     return request.session_timeout_ms if request.rebalance_timeout_ms < 0 else request.rebalance_timeout_ms
-
-
-def _said(reason: str | None) -> str:
-    return "not specified" if not reason else reason[:REASON_MAX_CHARS]

@@ -19,10 +19,13 @@ Ticket = NewType("Ticket", int)
 
 
 class GroupState(Enum):
-    """Kafka's states of a classic group; the values are what clients read.
+    """Kafka's states of a group; the values are what clients read.
 
     EMPTY: no members, maybe offsets. PREPARING_REBALANCE: members are joining. COMPLETING_REBALANCE: the generation is decided and waits for
     its leader's assignment. STABLE: assigned. DEAD: about to be deleted.
+
+    A consumer group rebalances in two other states. ASSIGNING: its target is outdated. RECONCILING: a member has not
+    reached its target.
     """
 
     EMPTY = "Empty"
@@ -30,6 +33,8 @@ class GroupState(Enum):
     COMPLETING_REBALANCE = "CompletingRebalance"
     STABLE = "Stable"
     DEAD = "Dead"
+    ASSIGNING = "Assigning"
+    RECONCILING = "Reconciling"
 
 
 @frozen

@@ -10,6 +10,7 @@ from collections.abc import Iterable
 
 from raftkafka.group import consumer_protocol
 from raftkafka.group.classic import ClassicMembership
+from raftkafka.group.consumer.membership import ConsumerMembership
 from raftkafka.group.effects import GroupLimits, GroupState, Now
 from raftkafka.group.offsets import NO_TOPICS, CommittedOffsets, Place
 from raftkafka.group.records import CommittedOffset, GroupLogRecord, GroupRecord, OffsetRecord
@@ -40,15 +41,25 @@ class DeleteDecision:
 
 
 class Group:
+    """The membership changes its kind in a migration, and the offsets stay. The driver keeps in `written` how far its
+    journal must be committed for the log to have the membership.
+    """
+
     def __init__(self, group_id: GroupId, limits: GroupLimits) -> None:
         self.group_id = group_id
-        self.membership = ClassicMembership(limits)
+        self.membership: ClassicMembership | ConsumerMembership = ClassicMembership(limits)
+        self.written = 0
         self.offsets = CommittedOffsets()
 
     @property
     def is_nothing(self) -> bool:
         """Whether the group has no state to keep: no members, pending members or offsets."""
         return self.membership.is_idle and not self.offsets
+
+    @property
+    def version(self) -> object:
+        """Differs after any change of the members or their subscriptions."""
+        return self.membership, self.membership.state, self.membership.generation
 
     # Offsets
 
@@ -74,7 +85,7 @@ class Group:
     def decide_delete_offsets(self, request: OffsetDelete) -> DeleteDecision:
         """KIP-496: while the group has members, only offsets of unsubscribed topics can be deleted.
 
-        May pause. The decision holds as long as the group's state and generation stay the same.
+        May pause. The decision holds as long as `version` stays the same.
         """
         membership = self.membership
         membership.subscriptions.read()
@@ -123,12 +134,12 @@ class Group:
         The second result holds when the call returns. The offsets must be checked again before they are removed.
         """
         membership, offsets = self.membership, self.offsets
-        before = membership.state, membership.generation, offsets.appends
+        before = self.version, offsets.appends
         places = offsets.places
         over: list[Place] = []
         for start in sliced(range(0, len(places), _PLACES_PER_STEP)):
             over += self.expired(retention_ms=retention_ms, now=now, among=places[start : start + _PLACES_PER_STEP])
-        is_unchanged = before == (membership.state, membership.generation, offsets.appends)
+        is_unchanged = before == (self.version, offsets.appends)
         return over, is_unchanged and membership.is_idle and len(over) == len(places)
 
     def tombstones(self, places: Iterable[Place]) -> list[OffsetRecord]:
@@ -147,7 +158,10 @@ class Group:
 
     def deletion(self) -> tuple[GroupLogRecord, ...]:
         """Tombstones for the group and all its offsets, including those in flight. May pause."""
-        return (*self.tombstones(sliced(self.offsets.places)), GroupRecord(group_id=self.group_id, value=None))
+        offsets = self.tombstones(sliced(self.offsets.places))
+        if isinstance(self.membership, ConsumerMembership):
+            return (*offsets, *self.membership.tombstones())
+        return (*offsets, GroupRecord(group_id=self.group_id, value=None))
 
     def listed(self) -> ListedGroup:
         membership = self.membership
@@ -155,11 +169,16 @@ class Group:
             group_id=self.group_id,
             protocol_type=membership.protocol_type or "",
             group_state=membership.state.value,
+            group_type="consumer" if isinstance(membership, ConsumerMembership) else "classic",
         )
 
     def described(self, *, include_history: bool) -> DescribedGroup:
-        """As in Kafka, members of a rebalancing group are shown without metadata, because no protocol is selected."""
+        """As in Kafka, members of a rebalancing group are shown without metadata, because no protocol is selected.
+        A consumer group is shown as one that does not exist.
+        """
         membership = self.membership
+        if isinstance(membership, ConsumerMembership):
+            return DescribedGroup(group_id=self.group_id, group_state=GroupState.DEAD.value)
         stable = membership.state is GroupState.STABLE
         protocol = (membership.protocol or "") if stable else ""
         return DescribedGroup(

@@ -1,13 +1,19 @@
 """Rebuilds groups by replaying a partition of `__consumer_offsets`.
 
-Layer 1, pure. The last record of each key wins; a tombstone deletes the key.
+Layer 1, pure. The last record of each key wins; a tombstone deletes the key. A group that has both a classic record
+and a group epoch has the kind of the later one, because compaction may have removed the tombstone between them.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from raftkafka.group.classic import ClassicMembership
+from raftkafka.group.consumer import codec
+from raftkafka.group.consumer.loading import Key, restored
+from raftkafka.group.consumer.values import ConsumerRecord, Kind, Value
 from raftkafka.group.effects import GroupLimits, Now
-from raftkafka.group.records import OffsetRecord, StoredGroup, decode, is_topic_tombstone
+from raftkafka.group.records import GroupLogRecord, GroupRecord, OffsetRecord, StoredGroup, decode, is_topic_tombstone
 from raftkafka.group.table import GroupTable
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.ids import GroupId
@@ -15,9 +21,17 @@ from raftkafka.model.slices import sliced
 
 
 class LoadedGroups:
-    """Fed with records in the order of the log. `unreadable` counts those that are unrecognized or damaged."""
+    """Fed with records in the order of the log. `unreadable` counts those that are unrecognized or damaged.
 
-    def __init__(self, limits: GroupLimits) -> None:
+    `session_timeout_of` returns the session timeout of a consumer group, in milliseconds. Without it, the records of
+    such groups are skipped. `leftovers` are the tombstones of the keys that no group uses.
+    """
+
+    def __init__(self, limits: GroupLimits, session_timeout_of: Callable[[GroupId], int] | None = None) -> None:
+        self.leftovers: list[GroupLogRecord] = []
+        self._session_timeout_of = session_timeout_of
+        self._consumers: dict[GroupId, dict[Key, bytes]] = {}
+        self._is_classic: dict[GroupId, bool] = {}
         self.unreadable = 0
         self.offsets = 0
         self._stored: dict[GroupId, StoredGroup] = {}
@@ -27,6 +41,8 @@ class LoadedGroups:
         """`producer_id` identifies the record's transaction; -1 if it has none."""
         try:
             record = decode(key or b"", value)
+            if record is None and self._session_timeout_of is not None:
+                self._feed_consumer(codec.decode_key(key or b""), value)
         except ProtocolError:
             self.unreadable += 1
             return
@@ -38,8 +54,22 @@ class LoadedGroups:
             self._table.commit(self._table.made(record.group_id), (record,), producer_id)
         elif record.value is not None:
             self._stored[record.group_id] = record.value
+            self._is_classic[record.group_id] = True
         else:
             self._stored.pop(record.group_id, None)
+
+    def _feed_consumer(self, key: ConsumerRecord | None, value: bytes | None) -> None:
+        """Most values are replaced by later ones, so they are decoded only at the end."""
+        if key is None:
+            return
+        if value is not None:
+            self._consumers.setdefault(key.group_id, {})[key.kind, key.subject] = value
+            if key.kind is Kind.EPOCH:
+                self._is_classic[key.group_id] = False
+        elif (values := self._consumers.get(key.group_id)) is not None:
+            values.pop((key.kind, key.subject), None)
+            if not values:
+                del self._consumers[key.group_id]
 
     def end_transaction(self, producer_id: int, *, commits: bool) -> None:
         self._table.end_transaction(producer_id, commits=commits)
@@ -47,10 +77,35 @@ class LoadedGroups:
     def groups(self, now: Now) -> GroupTable:
         """All loaded groups, with fresh sessions for their members. May pause."""
         table = self._table
+        consumers = {each for each, raw in sliced(self._consumers.items()) if self._restore(each, raw, now)}
         for group_id, stored in sliced(self._stored.items()):
             table.made(group_id).membership = ClassicMembership.restored(table.limits, stored, now)
         for group in sliced(table):
-            if self._stored.pop(group.group_id, None) is None and not group.offsets:
+            if self._stored.pop(group.group_id, None) is None and not group.offsets and group.group_id not in consumers:
                 table.forget(group)
             self.offsets += len(group.offsets)
         return table
+
+    def _restore(self, group_id: GroupId, raw: dict[Key, bytes], now: Now) -> bool:
+        """Returns whether the group is a consumer group."""
+        assert self._session_timeout_of is not None
+        used: set[Key] = set()
+        if (Kind.EPOCH, None) in raw and not (group_id in self._stored and self._is_classic[group_id]):
+            values = {key: self._decoded(key[0], value) for key, value in sliced(raw.items())}
+            membership, used = restored(group_id, values, self._session_timeout_of(group_id), now)
+            self._table.made(group_id).membership = membership
+            if self._stored.pop(group_id, None) is not None:
+                self.leftovers.append(GroupRecord(group_id=group_id, value=None))
+        self.leftovers += [
+            ConsumerRecord(kind=kind, group_id=group_id, subject=subject)
+            for kind, subject in sliced(raw)
+            if (kind, subject) not in used
+        ]
+        return bool(used)
+
+    def _decoded(self, kind: Kind, raw: bytes) -> Value | None:
+        try:
+            return codec.decode_value(kind, raw)
+        except ProtocolError:
+            self.unreadable += 1
+            return None

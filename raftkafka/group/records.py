@@ -3,13 +3,15 @@
 Layer 1, pure. Keys and values are those that Kafka 3.9 writes (OffsetCommitKey 1, OffsetCommitValue 3, GroupMetadataKey
 2, GroupMetadataValue 3, in group-coordinator/src/main/resources/common/message); older versions are read, too, and so
 is version 4 of both values, the first flexible one. Its tagged fields (the topic id) are skipped. A record without a
-value is a tombstone. Keys of other kinds (those of KIP-848 begin at 3) are ignored.
+value is a tombstone. `consumer.codec` has the records of consumer groups, whose keys begin at 3.
 """
 
 from __future__ import annotations
 
 from typing import Final
 
+from raftkafka.group.consumer import codec
+from raftkafka.group.consumer.values import ConsumerRecord
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import (
@@ -63,7 +65,9 @@ class StoredMember:
 
 @frozen
 class StoredGroup:
-    """A generation as it was assigned, or an empty group."""
+    """A generation as it was assigned, or an empty group. Members without a leader come from a downgrade, and must
+    rebalance.
+    """
 
     protocol_type: str
     generation: GenerationId
@@ -91,7 +95,7 @@ class GroupRecord:
     value: StoredGroup | None
 
 
-GroupLogRecord = OffsetRecord | GroupRecord
+GroupLogRecord = OffsetRecord | GroupRecord | ConsumerRecord
 
 _ALL_PARTITIONS: Final = PartitionIndex(-(1 << 31))
 
@@ -120,13 +124,15 @@ def encode(record: GroupLogRecord) -> tuple[bytes, bytes | None]:
         key.string(record.topic)
         key.int32(record.partition)
         return key.done(), None if record.value is None else _encode_offset(record.value)
+    if isinstance(record, ConsumerRecord):
+        return codec.encode(record)
     key = Writer(GROUP_KEY_VERSION)
     key.string(record.group_id)
     return key.done(), None if record.value is None else _encode_group(record.value)
 
 
-def decode(key: bytes, value: bytes | None) -> GroupLogRecord | None:
-    """The record; None for one of a kind that is not known here.
+def decode(key: bytes, value: bytes | None) -> OffsetRecord | GroupRecord | None:
+    """The record of an offset or a classic group; None for any other.
 
     Raises:
         ProtocolError: it is malformed, or its value has a version that is not known here.

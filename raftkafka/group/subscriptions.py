@@ -19,8 +19,8 @@ class Subscriptions:
 
     __slots__ = ("_unread", "topics")
 
-    def __init__(self, metadata: Iterable[bytes] | None = None) -> None:
-        """`metadata` is that of the members; None if they do not use the consumer protocol."""
+    def __init__(self, metadata: Iterable[bytes | frozenset[str]] | None = None) -> None:
+        """`metadata` is that of classic members, or topic names. It is None if the members are not consumers."""
         self._unread = None if metadata is None else tuple(metadata)
         self.topics: frozenset[str] | None = None
 
@@ -32,6 +32,6 @@ class Subscriptions:
         # Another protocol may use the consumer protocol's name.
         with suppress(ProtocolError):
             for each in sliced(dict.fromkeys(sliced(self._unread))):  # hashing reads every byte
-                topics.update(decode_subscription(each).topics)
+                topics.update(decode_subscription(each).topics if isinstance(each, bytes) else each)
             self.topics = frozenset(topics)
         self._unread = None

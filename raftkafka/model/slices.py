@@ -14,7 +14,7 @@ from itertools import chain
 from typing import Any, Final, TypeVar
 
 _T = TypeVar("_T")
-_Row = TypeVar("_Row", bound=tuple[Any, ...])
+_Row = TypeVar("_Row", bound=tuple[Any, ...] | str)
 
 FEW_ROWS: Final = 16
 SORTED_AT_ONCE: Final = 4_096

@@ -18,7 +18,7 @@ from raftkafka.adapters.raft.patience import Patience
 from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.fetch import request as fetch_request
-from raftkafka.broker.groups.shard import GroupShard
+from raftkafka.broker.groups.classic_groups import ClassicGroups
 from raftkafka.broker.logs.found_logs import FoundLogs
 from raftkafka.broker.membership.registration import Registration
 from raftkafka.broker.partitions.commits import PendingProduce
@@ -451,13 +451,13 @@ def assign_before_it_is_stored() -> contextlib.AbstractContextManager[None]:
     """Members receive an assignment before it is stored, so the next coordinator may not know it."""
 
     def make(original: Any) -> Any:
-        def store(self: GroupShard, group: Any, store: Any) -> None:
-            self._perform(group, group.membership.stored(store.purpose, ErrorCode.NONE, now=self._now()))
+        def store(self: ClassicGroups, group: Any, store: Any) -> None:
+            self._perform(group, group.membership.stored(store.purpose, ErrorCode.NONE, now=self._parts.now()))
             original(self, group, store)
 
         return store
 
-    return _replaced(GroupShard, "_store", make)
+    return _replaced(ClassicGroups, "_store", make)
 
 
 def take_a_lost_log_for_a_new_one() -> contextlib.AbstractContextManager[None]:

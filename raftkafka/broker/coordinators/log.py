@@ -78,6 +78,10 @@ class CoordinatorLog(Generic[R]):
     def batch_max_bytes(self) -> int:
         return self.partition.log.config.message_max_bytes
 
+    @property
+    def append_max_bytes(self) -> int:
+        return min(self.batch_max_bytes, self.partition.log.config.segment_bytes)
+
     def when_committed(self, settle: Settle) -> None:
         """Call `settle` when everything that is in the log now is committed, or this leadership is over."""
         end = self.partition.log.log_end_offset
@@ -108,6 +112,25 @@ class CoordinatorLog(Generic[R]):
         """Encode records for `append` in advance, with pauses."""
         return self._rows(sliced(records))
 
+    def encoded_whole(self, records: Sequence[R]) -> Encoded:
+        """As `encoded`, for `append_whole`."""
+        now_ms = self._clock.now_ms()
+        return [(*self._encode(each), now_ms, ()) for each in sliced(records)]
+
+    def append_whole(self, rows: Encoded) -> None:
+        """Append one batch, even if it exceeds `max.message.bytes`: no client has chosen its size.
+
+        Raises:
+            ApiError: nothing was appended.
+        """
+        self._check_lease()
+        batch = memoryview(encode_records(rows))
+        self.partition.append(batch, epoch=self.epoch, needs_isr=True, now_ms=self._clock.now_ms(), is_checked=True)
+
+    def _check_lease(self) -> None:
+        if not self._has_lease():
+            raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker has lost touch with the controller")
+
     def append(
         self,
         records: Sequence[R],
@@ -121,8 +144,7 @@ class CoordinatorLog(Generic[R]):
         """
         try:
             rows = self._rows(records) if rows is None else rows
-            if not self._has_lease():
-                raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker has lost touch with the controller")
+            self._check_lease()
             if not rows:
                 raise ApiError(ErrorCode.MESSAGE_TOO_LARGE, "the records do not fit in one batch")
             now_ms = self._clock.now_ms()

@@ -12,6 +12,10 @@ from itertools import islice
 
 from raftkafka.broker.coordinators.internal_topic import InternalTopic
 from raftkafka.broker.coordinators.log import CoordinatorLog
+from raftkafka.broker.groups.catalog import TopicCatalog
+from raftkafka.broker.groups.configs import GroupConfigs
+from raftkafka.broker.groups.pace import HeartbeatPace
+from raftkafka.broker.groups.parts import NodeParts
 from raftkafka.broker.groups.shard import GroupShard
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
@@ -48,9 +52,15 @@ class GroupCoordinator:
         self._settings = settings
         self._clock = clock
         self._has_lease = has_lease
-        self._new_uuid = new_uuid
+        self.parts = NodeParts(
+            settings=settings,
+            clock=clock,
+            new_uuid=new_uuid,
+            catalog=TopicCatalog(store.image),
+            configs=GroupConfigs(settings.consumer),
+            pace=HeartbeatPace(),
+        )
         self._shards: dict[TopicIdPartition, GroupShard] = {}
-        self._image = store.image
         self._commits_before = 0
         self._rebalances_before = 0
         store.subscribe(self._on_change)
@@ -83,15 +93,15 @@ class GroupCoordinator:
                 has_lease=self._has_lease,
                 encode=encode,
             )
-            shard = GroupShard(
-                log=log,
-                settings=self._settings,
-                clock=self._clock,
-                new_uuid=self._new_uuid,
-                topic_exists=lambda name: name in self._image.topic_ids,
-            )
+            shard = GroupShard(self.parts, log)
             self._shards[key] = shard
             shard.start()
+
+    def serving(self, group_id: GroupId) -> GroupShard | None:
+        """As `shard_of`, with None in place of an error."""
+        key = self.topic.partition_of(group_id)
+        shard = None if key is None else self._shards.get(key)
+        return shard if shard is not None and shard.is_loaded and shard.log.is_led else None
 
     def shard_of(self, group_id: GroupId) -> GroupShard:
         """The shard that coordinates the group.
@@ -168,7 +178,8 @@ class GroupCoordinator:
         shard.close()
 
     def _on_change(self, image: Image, changes: Changes) -> None:
-        before, self._image = self._image, image
+        before = self.parts.catalog.image
+        self.parts.catalog.follow(image, changes)
         gone = {before.topics[topic_id].name for topic_id in changes.topics_deleted if topic_id in before.topics}
         if gone:
             for shard in self:

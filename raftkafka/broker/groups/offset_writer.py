@@ -17,6 +17,7 @@ from typing import Final
 from raftkafka.broker.backlog import Backlog
 from raftkafka.broker.coordinators.log import CoordinatorLog, Encoded, Settle
 from raftkafka.broker.coordinators.timers import awaited
+from raftkafka.broker.groups.journal import Journal
 from raftkafka.group.effects import GroupState, Now
 from raftkafka.group.group import Group
 from raftkafka.group.offsets import Place
@@ -44,12 +45,14 @@ class OffsetWriter:
         self,
         *,
         log: CoordinatorLog[GroupLogRecord],
+        journal: Journal,
         groups: GroupTable,
         settings: GroupSettings,
         now: Callable[[], Now],
     ) -> None:
         self.commits = 0
         self._log = log
+        self._journal = journal
         self._groups = groups
         self._retention_ms = settings.offsets_retention_ms
         self._timeout_s = settings.offsets_commit_timeout_ms / 1000
@@ -102,11 +105,10 @@ class OffsetWriter:
             group = self._groups.get(request.group_id)
             if group is None:
                 return OffsetDeleteResponse(error_code=ErrorCode.GROUP_ID_NOT_FOUND)
-            membership = group.membership
-            before = membership.state, membership.generation
+            before = group.version
             decision = group.decide_delete_offsets(request)
             batches = self._encoded(decision.records)
-            if not self._closed and group in self._groups and before == (membership.state, membership.generation):
+            if not self._closed and group in self._groups and before == group.version:
                 break
         if not batches:
             return OffsetDeleteResponse(error_code=decision.error_code, topics=decision.topics)
@@ -140,7 +142,7 @@ class OffsetWriter:
         except asyncio.CancelledError:
             settled(ErrorCode.COORDINATOR_NOT_AVAILABLE)
             raise
-        self._append(group, batches, settled)
+        self._journal.in_turn(lambda code: self._append(group, batches, settled) if code is _NONE else settled(code))
 
     # Background jobs
 

@@ -1,7 +1,7 @@
 """Coordinates the groups of one partition of `__consumer_offsets` while this broker leads it.
 
-Layer 3. Drives the pure groups: supplies the time, appends their records and delivers their responses. Requests are
-served only after the log is loaded up to the high watermark (I11), and only while that leadership lasts.
+Layer 3. Loads the groups, and passes each request to the driver for the group's kind. Requests are served only after the
+log is loaded up to the high watermark (I11), and only while that leadership lasts.
 """
 
 from __future__ import annotations
@@ -9,29 +9,26 @@ from __future__ import annotations
 import asyncio
 import logging
 from asyncio.tasks import sleep
-from collections.abc import Callable, Iterable, Iterator
-from typing import Any, Final
+from collections.abc import Iterator
+from typing import Final
 
 from raftkafka.broker import background
 from raftkafka.broker.coordinators.log import CoordinatorLog, Encoded
-from raftkafka.broker.coordinators.timers import Timers, awaited
+from raftkafka.broker.coordinators.timers import awaited
+from raftkafka.broker.groups.classic_groups import ClassicGroups
+from raftkafka.broker.groups.consumer_groups import ConsumerGroups, Soon
 from raftkafka.broker.groups.offset_writer import OffsetWriter
+from raftkafka.broker.groups.parts import NodeParts, ShardParts
 from raftkafka.broker.turns import in_slices
+from raftkafka.group.classic import ClassicMembership
 from raftkafka.group.commits import CommitPlan
-from raftkafka.group.effects import (
-    Answer,
-    AssignmentOf,
-    Client,
-    Effect,
-    GroupLimits,
-    GroupState,
-    Now,
-    Store,
-    Ticket,
-)
+from raftkafka.group.consumer import classic_members, descriptions
+from raftkafka.group.consumer.commits import why_not_commit, why_not_fetch
+from raftkafka.group.consumer.membership import ConsumerMembership
+from raftkafka.group.effects import Client
 from raftkafka.group.group import Group
 from raftkafka.group.loading import LoadedGroups
-from raftkafka.group.records import GroupLogRecord, GroupRecord
+from raftkafka.group.records import GroupLogRecord
 from raftkafka.group.table import GroupTable
 from raftkafka.model.api.committed_offsets import (
     OffsetCommit,
@@ -39,12 +36,14 @@ from raftkafka.model.api.committed_offsets import (
     OffsetFetchGroup,
     OffsetFetchGroupResponse,
 )
+from raftkafka.model.api.consumer_groups import DescribedConsumerGroup
 from raftkafka.model.api.group_members import (
     Heartbeat,
     JoinGroup,
     JoinGroupResponse,
     LeaveGroup,
     LeaveGroupResponse,
+    LeavingMember,
     LeftMember,
     SyncGroup,
     SyncGroupResponse,
@@ -52,66 +51,44 @@ from raftkafka.model.api.group_members import (
 from raftkafka.model.api.groups import DescribedGroup
 from raftkafka.model.api.member_software import MemberSoftware
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
+from raftkafka.model.features import CONSUMER_GROUPS
 from raftkafka.model.ids import NO_MEMBER, GroupId, MemberId
-from raftkafka.model.settings.values import GroupSettings
+from raftkafka.model.kafka_types import STRING_MAX_BYTES
 from raftkafka.model.slices import sliced
-from raftkafka.ports.clock import Clock
 
 _log = logging.getLogger("raftkafka.groups")
 
 LOAD_RETRY_S: Final = 1.0
 
-SCAN_GAP_S: Final = 0.0001
-"""For each member of a group, the least time between two searches for expired sessions. Otherwise members that expire
-one after another would each cost a search.
-"""
-
-GROUPS_MAX: Final = 100_000
-"""Maximum groups per partition. Requests for further groups get a retriable error."""
+MEMBER_SUFFIX_BYTES: Final = 37
+"""A classic member's id is its instance id or client id, a dash and a UUID."""
 
 _NONE: Final = ErrorCode.NONE
 
 
 class GroupShard:
-    """`offsets` exists once the shard is loaded. `rebalances` counts the generations that it has started."""
+    """`offsets` exists once the shard is loaded. The methods for members raise ApiError for some refusals."""
 
     offsets: OffsetWriter
 
-    def __init__(
-        self,
-        *,
-        log: CoordinatorLog[GroupLogRecord],
-        settings: GroupSettings,
-        clock: Clock,
-        new_uuid: Callable[[], str],
-        topic_exists: Callable[[str], bool],
-    ) -> None:
+    def __init__(self, node: NodeParts, log: CoordinatorLog[GroupLogRecord]) -> None:
         self.log = log
         self.is_loaded = False
-        self.rebalances = 0
-        self._settings = settings
-        self._clock = clock
-        self._new_uuid = new_uuid
-        self._topic_exists = topic_exists
-        self._loop = asyncio.get_running_loop()
-        self._limits = GroupLimits(
-            min_session_timeout_ms=settings.min_session_timeout_ms,
-            max_session_timeout_ms=settings.max_session_timeout_ms,
-            initial_rebalance_delay_ms=settings.initial_rebalance_delay_ms,
-            max_size=settings.max_size,
-        )
-        self._groups = GroupTable(self._limits)
+        self.parts = ShardParts(node, log, self._time_is_up)
+        self.classic = ClassicGroups(self.parts)
+        self.consumers = ConsumerGroups(self.parts, self.classic)
+        self._topics = node.catalog
         self._ended_meanwhile: list[tuple[int, bool]] = []
         """Transactions whose markers were committed during loading. The load may have stopped before those markers."""
         self._deleted_meanwhile: set[str] = set()
-        self._timers: Timers[GroupId] = Timers(self._time_is_up)
-        self._waiting: dict[Ticket, asyncio.Future[Any]] = {}
-        self._tickets = 0
-        self._closed = False
         self._loading: asyncio.Task[None] | None = None
 
+    @property
+    def rebalances(self) -> int:
+        return self.parts.rebalances
+
     def __iter__(self) -> Iterator[Group]:
-        return iter(self._groups)
+        return iter(self.parts.groups)
 
     # Loading and closing
 
@@ -123,27 +100,29 @@ class GroupShard:
 
     def close(self) -> None:
         """Stop coordinating. The log itself fails the requests that wait for a commit."""
-        self._closed = True
+        self.parts.close()
         if self._loading is not None:
             self._loading.cancel()
-        self._timers.stop()
         if self.is_loaded:
             self.offsets.close()
         self.log.outcomes.add(self._unload)
 
     def _unload(self) -> None:
-        for group in sliced(self._groups):
-            self._perform(group, group.membership.abandon(ErrorCode.NOT_COORDINATOR))
-        self._groups.release()
+        for group in sliced(self.parts.groups):
+            if isinstance(group.membership, ClassicMembership):
+                self.classic.abandon(group, group.membership, ErrorCode.NOT_COORDINATOR)
+        self.parts.groups.release()
 
     def _begin_loading(self, code: ErrorCode) -> None:
-        if code is _NONE and not self._closed:
+        if code is _NONE and not self.parts.closed:
             self._loading = background.start(self._load(), name=f"loading of {self.log.partition}")
 
     async def _load(self) -> None:
-        began = self._loop.time()
+        parts, began = self.parts, self.parts.loop_time()
+        # Below this level, only the log of an adopted cluster has such records, and their members are gone.
+        has_consumer_groups = self._topics.image.feature_level >= CONSUMER_GROUPS
         while True:
-            loaded = LoadedGroups(self._limits)
+            loaded = LoadedGroups(parts.limits, self._session_timeout_of if has_consumer_groups else None)
             try:
                 await self.log.load(loaded)
                 break
@@ -154,11 +133,11 @@ class GroupShard:
             except ApiError as error:
                 _log.error("%s: the groups cannot be read: %s", self.log.partition, error)
                 await sleep(LOAD_RETRY_S)
-        table = await in_slices(loaded.groups, self._now())
-        self.log.outcomes.add(self._begin_serving, table)
+        table = await in_slices(loaded.groups, parts.now())
+        self.log.outcomes.add(self._begin_serving, table, loaded.leftovers)
         if loaded.unreadable:
             _log.error("%s: skipped %d records that are not group records", self.log.partition, loaded.unreadable)
-        took_ms = (self._loop.time() - began) * 1000
+        took_ms = (parts.loop_time() - began) * 1000
         _log.debug(
             "%s: coordinator of %d groups with %d offsets, read in %.0f ms",
             self.log.partition,
@@ -167,20 +146,28 @@ class GroupShard:
             took_ms,
         )
 
-    def _begin_serving(self, table: GroupTable) -> None:
+    def _session_timeout_of(self, group_id: GroupId) -> int:
+        return self.parts.settings_of(group_id).session_timeout_ms
+
+    def _begin_serving(self, table: GroupTable, leftovers: list[GroupLogRecord]) -> None:
+        parts = self.parts
         for producer_id, commits in self._ended_meanwhile:
             table.end_transaction(producer_id, commits=commits)
         self._ended_meanwhile.clear()
         # These topics may have been deleted while there was no coordinator.
-        gone = [topic for topic in sliced(table.topics) if not self._topic_exists(topic)]
-        if self._closed:
+        gone = [topic for topic in sliced(table.topics) if self._topics.shape(topic) is None]
+        if parts.closed:
             return
-        self._groups = table
-        self.offsets = OffsetWriter(log=self.log, groups=table, settings=self._settings, now=self._now)
+        parts.groups = table
+        if leftovers:
+            parts.journal.write(leftovers)
+        self.offsets = OffsetWriter(
+            log=self.log, journal=parts.journal, groups=table, settings=parts.node.settings, now=parts.now
+        )
         self.is_loaded = True
         self.topics_deleted(self._deleted_meanwhile.union(gone))
         for group in sliced(table):
-            self._arm(group)
+            parts.changed(group)
 
     def topics_deleted(self, names: set[str]) -> None:
         if self.is_loaded:
@@ -194,126 +181,166 @@ class GroupShard:
 
     def _end_transaction(self, producer_id: int, *, commits: bool) -> None:
         if self.is_loaded:
-            self._groups.end_transaction(producer_id, commits=commits)
+            self.parts.groups.end_transaction(producer_id, commits=commits)
         else:
             self._ended_meanwhile.append((producer_id, commits))
 
-    # Members
+    def _time_is_up(self, group_id: GroupId) -> None:
+        if (group := self.parts.groups.get(group_id)) is None:
+            return
+        if isinstance(membership := group.membership, ClassicMembership):
+            self.classic.expire(group, membership)
+        else:
+            self.consumers.expire(group, membership)
 
-    def join(self, request: JoinGroup, client: Client) -> asyncio.Future[JoinGroupResponse]:
-        ticket, answer = self._wait_for_answer()
-        group = self._groups.get(request.group_id)
-        if group is None:
-            refusal = self._why_no_new_group(request)
-            if refusal is not _NONE:
-                answer.set_result(JoinGroupResponse(error_code=refusal, member_id=request.member_id))
-                del self._waiting[ticket]
-                return answer
-            group = self._groups.made(request.group_id)
+    # Members with the classic protocol
+
+    def join(self, request: JoinGroup, client: Client) -> Soon[JoinGroupResponse]:
+        parts = self.parts
+        if not parts.limits.allows_session(request.session_timeout_ms):
+            raise ApiError(ErrorCode.INVALID_SESSION_TIMEOUT, "the session timeout is out of range")
+        group = parts.groups.get(request.group_id)
+        is_vacant = group is None or (isinstance(group.membership, ConsumerMembership) and group.membership.is_idle)
+        if is_vacant and request.member_id != NO_MEMBER:
+            raise ApiError(ErrorCode.UNKNOWN_MEMBER_ID, "the group has no members")
+        group = parts.group(request.group_id)
+        if is_vacant and isinstance(group.membership, ConsumerMembership):
+            self.consumers.make_classic(group, group.membership)
         name = client.client_id if request.group_instance_id is None else request.group_instance_id
-        effects = group.membership.join(
-            request, ticket, client=client, new_member_id=MemberId(f"{name}-{self._new_uuid()}"), now=self._now()
-        )
-        self._perform(group, effects)
-        return answer
+        new_member_id = MemberId(f"{_fitting(name)}-{parts.node.new_uuid()}")
+        if isinstance(membership := group.membership, ClassicMembership):
+            return self.classic.join(group, membership, request, client, new_member_id)
+        return self.consumers.join(group, membership, request, client, new_member_id)
 
-    def _why_no_new_group(self, request: JoinGroup) -> ErrorCode:
-        if not self._limits.allows_session(request.session_timeout_ms):
-            return ErrorCode.INVALID_SESSION_TIMEOUT
-        if request.member_id != NO_MEMBER:
-            return ErrorCode.UNKNOWN_MEMBER_ID
-        return ErrorCode.COORDINATOR_NOT_AVAILABLE if len(self._groups) >= GROUPS_MAX else _NONE
-
-    def sync(self, request: SyncGroup) -> asyncio.Future[SyncGroupResponse]:
-        ticket, answer = self._wait_for_answer()
-        group = self._groups.get(request.group_id)
-        if group is None:
-            answer.set_result(SyncGroupResponse(error_code=ErrorCode.UNKNOWN_MEMBER_ID))
-            del self._waiting[ticket]
-            return answer
-        self._perform(group, group.membership.sync(request, ticket, now=self._now()))
-        return answer
+    def sync(self, request: SyncGroup) -> Soon[SyncGroupResponse]:
+        if (group := self.parts.groups.get(request.group_id)) is None:
+            return SyncGroupResponse(error_code=ErrorCode.UNKNOWN_MEMBER_ID)
+        if isinstance(membership := group.membership, ClassicMembership):
+            return self.classic.sync(group, membership, request)
+        return self.consumers.sync(group, membership, request)
 
     def heartbeat(self, request: Heartbeat) -> ErrorCode:
-        group = self._groups.get(request.group_id)
-        if group is None:
+        if (group := self.parts.groups.get(request.group_id)) is None:
             return ErrorCode.UNKNOWN_MEMBER_ID
+        if isinstance(membership := group.membership, ConsumerMembership):
+            return self.consumers.classic_heartbeat(group, membership, request)
         # A heartbeat only extends deadlines, so the existing timer fires early and is set again.
-        return group.membership.heartbeat(
-            request.member_id, request.group_instance_id, request.generation_id, now=self._now()
+        return membership.heartbeat(
+            request.member_id, request.group_instance_id, request.generation_id, now=self.parts.now()
         )
 
-    def leave(self, request: LeaveGroup) -> LeaveGroupResponse | asyncio.Future[LeaveGroupResponse]:
+    def leave(self, request: LeaveGroup) -> Soon[LeaveGroupResponse]:
         """When the last member leaves, the response waits until the empty group is committed. Otherwise the next
         coordinator could restore that member, and the member's successor would wait for its session to expire.
         """
-        group = self._groups.get(request.group_id)
+        group = self.parts.groups.get(request.group_id)
         had_members = group is not None and bool(group.membership.members)
-        left: list[LeftMember] = []
-        for each in sliced(request.members):
-            if self._closed:
-                return LeaveGroupResponse(error_code=ErrorCode.NOT_COORDINATOR)
-            error = ErrorCode.UNKNOWN_MEMBER_ID
-            if group is not None:
-                error, effects = group.membership.leave(
-                    each.member_id, each.group_instance_id, each.reason, now=self._now()
-                )
-                self._perform(group, effects)
-            left.append(
-                LeftMember(member_id=each.member_id, group_instance_id=each.group_instance_id, error_code=error)
+        left = [
+            LeftMember(
+                member_id=each.member_id, group_instance_id=each.group_instance_id, error_code=self._leave(group, each)
             )
+            for each in sliced(request.members)
+        ]
         response = LeaveGroupResponse(members=tuple(left))
+        if group is not None and isinstance(group.membership, ConsumerMembership):
+            self.consumers.after_departures(group, group.membership)
+            return self.consumers.once_committed(group, response, lambda code: LeaveGroupResponse(error_code=code))
         if not had_members or group is None or group.membership.members:
             return response
         # The members have left even if the commit fails, and clients do not retry.
-        answer, settle = awaited(lambda _: response, timeout_s=self._commit_timeout_s)
-        self.log.when_committed(settle)
+        answer, settle = awaited(lambda _: response, timeout_s=self.parts.commit_timeout_s)
+        self.parts.journal.in_turn(lambda _: self.log.when_committed(settle))
         return answer
+
+    def _leave(self, group: Group | None, leaving: LeavingMember) -> ErrorCode:
+        self.parts.check_open()
+        if group is None:
+            return ErrorCode.UNKNOWN_MEMBER_ID
+        if isinstance(membership := group.membership, ClassicMembership):
+            return self.classic.leave(group, membership, leaving)
+        try:
+            classic_members.leave(membership, leaving, self.parts.now())
+        except ApiError as error:
+            return error.code
+        self.parts.changed(group)
+        return _NONE
 
     # Offsets
 
     def commit(
-        self, request: OffsetCommit, plan: CommitPlan, rows: Encoded, producer: tuple[int, int] | None = None
-    ) -> OffsetCommitResponse | asyncio.Future[OffsetCommitResponse]:
+        self,
+        request: OffsetCommit,
+        plan: CommitPlan,
+        rows: Encoded,
+        producer: tuple[int, int] | None = None,
+        *,
+        knows_epochs: bool = True,
+    ) -> Soon[OffsetCommitResponse]:
         """`rows` are the plan's records. With a `producer` (id and epoch), they take effect when its transaction
-        commits.
+        commits. For `knows_epochs`, see `why_not_commit`.
         """
-        group = self._groups.get(request.group_id)
-        if group is None:
-            if request.generation_id >= 0:
-                return plan.refused(ErrorCode.ILLEGAL_GENERATION)
-            if len(self._groups) >= GROUPS_MAX:
-                return plan.refused(ErrorCode.COORDINATOR_NOT_AVAILABLE)
-            group = self._groups.made(request.group_id)
-        error = group.membership.may_commit(
-            request.member_id,
-            request.group_instance_id,
-            request.generation_id,
-            now=self._now(),
-            in_transaction=producer is not None,
-        )
+        if request.generation_id >= 0 and self.parts.groups.get(request.group_id) is None:
+            return plan.refused(ErrorCode.ILLEGAL_GENERATION)
+        try:
+            group = self.parts.group(request.group_id)
+        except ApiError as refusal:
+            return plan.refused(refusal.code)
+        in_transaction = producer is not None
+        if isinstance(membership := group.membership, ConsumerMembership):
+            error = why_not_commit(
+                membership,
+                request,
+                plan.records,
+                self._topics,
+                in_transaction=in_transaction,
+                knows_epochs=knows_epochs,
+            )
+        else:
+            error = membership.may_commit(
+                request.member_id,
+                request.group_instance_id,
+                request.generation_id,
+                now=self.parts.now(),
+                in_transaction=in_transaction,
+            )
         if error is not _NONE:
             return plan.refused(error)
         if not plan.records:
             return plan.stored(_NONE)
-        answer, settle = awaited(plan.stored, timeout_s=self._commit_timeout_s)
+        answer, settle = awaited(plan.stored, timeout_s=self.parts.commit_timeout_s)
         self.offsets.commit(group, plan.records, rows, producer, settle)
         return answer
 
     def fetch(self, wanted: OffsetFetchGroup, *, require_stable: bool = False) -> OffsetFetchGroupResponse:
-        group = self._groups.get(wanted.group_id)
-        return (group or Group(wanted.group_id, self._limits)).fetch(wanted, require_stable=require_stable)
+        group = self.parts.groups.get(wanted.group_id) or Group(wanted.group_id, self.parts.limits)
+        if isinstance(group.membership, ConsumerMembership) and (code := why_not_fetch(group.membership, wanted)):
+            return OffsetFetchGroupResponse(group_id=wanted.group_id, error_code=code)
+        return group.fetch(wanted, require_stable=require_stable)
 
-    # Groups
+    # Descriptions
 
-    def described(self, group_id: GroupId, *, include_history: bool) -> DescribedGroup:
-        group = self._groups.get(group_id)
+    def described(self, group_id: GroupId, *, include_history: bool, of_any_kind: bool = False) -> DescribedGroup:
+        """With `of_any_kind`, a consumer group is described as if it were a classic one. May pause."""
+        group = self.parts.groups.get(group_id)
         if group is None:
             return DescribedGroup(group_id=group_id, group_state="Dead")
+        if of_any_kind and isinstance(membership := group.membership, ConsumerMembership):
+            assignors = self.parts.settings_of(group_id).assignors
+            return descriptions.described_as_classic(
+                membership, self._topics, assignors, include_history=include_history
+            )
         return group.described(include_history=include_history)
 
+    def described_consumers(self, group_id: GroupId, *, include_history: bool) -> tuple[Group, DescribedConsumerGroup]:
+        """May pause. Raises ApiError."""
+        group, membership = self.consumers.existing(group_id)
+        assignors, now = self.parts.settings_of(group_id).assignors, self.parts.now()
+        return group, descriptions.described(
+            membership, self._topics, assignors, include_history=include_history, now=now
+        )
+
     def software(self, group_id: GroupId) -> tuple[MemberSoftware, ...]:
-        group = self._groups.get(group_id)
+        group = self.parts.groups.get(group_id)
         members = () if group is None else group.membership.members
         return tuple(
             [
@@ -322,73 +349,7 @@ class GroupShard:
             ]
         )
 
-    # Effects of the groups
 
-    def _perform(self, group: Group, effects: Iterable[Effect]) -> None:
-        self.rebalances += group.membership.take_rebalances()
-        for effect in effects:
-            if isinstance(effect, Answer):
-                self._resolve(effect)
-            else:
-                self._store(group, effect)
-        self._arm(group)
-
-    def _resolve(self, answer: Answer) -> None:
-        future = self._waiting.pop(answer.ticket, None)
-        if future is not None and not future.done():
-            future.set_result(answer.response)
-
-    def _store(self, group: Group, store: Store) -> None:
-        settled = False
-
-        def settle(code: ErrorCode) -> None:
-            nonlocal settled
-            if settled or self._closed:
-                return
-            settled = True
-            if code is ErrorCode.INVALID_COMMIT_OFFSET_SIZE:
-                code = ErrorCode.UNKNOWN_SERVER_ERROR
-            timer.cancel()
-            membership = group.membership
-            self._perform(group, membership.stored(store.purpose, code, now=self._now()))
-            if isinstance(store.purpose, AssignmentOf) and membership.state is GroupState.STABLE:
-                _log.info(
-                    "%s: generation %d of %d members is assigned by %s",
-                    group.group_id,
-                    membership.generation,
-                    len(membership.members),
-                    membership.leader,
-                    extra={"group": group.group_id},
-                )
-
-        # On timeout the rebalance restarts, and its record follows this one.
-        timer = self._loop.call_later(self._commit_timeout_s, lambda: settle(ErrorCode.COORDINATOR_NOT_AVAILABLE))
-        # Encoding cannot pause, and the subscriptions of a large group may be a hundred times as large as a batch.
-        least_bytes = sum([len(each.subscription) + len(each.assignment) for each in store.value.members])
-        rows: Encoded | None = [] if least_bytes > self.log.batch_max_bytes else None
-        self.log.append([GroupRecord(group_id=group.group_id, value=store.value)], settle, rows=rows)
-
-    # Timers and waiting requests
-
-    def _arm(self, group: Group) -> None:
-        self._timers.set(group.group_id, group.membership.due_s)
-
-    def _time_is_up(self, group_id: GroupId) -> None:
-        group = self._groups.get(group_id)
-        if group is not None:
-            now = self._now()
-            self._perform(group, group.membership.expire(now, gap_s=SCAN_GAP_S * len(group.membership.members)))
-
-    def _wait_for_answer(self) -> tuple[Ticket, asyncio.Future[Any]]:
-        self._tickets += 1
-        ticket = Ticket(self._tickets)
-        answer: asyncio.Future[Any] = self._loop.create_future()
-        self._waiting[ticket] = answer
-        return ticket, answer
-
-    @property
-    def _commit_timeout_s(self) -> float:
-        return self._settings.offsets_commit_timeout_ms / 1000
-
-    def _now(self) -> Now:
-        return Now(loop_s=self._loop.time(), wall_ms=self._clock.now_ms())
+def _fitting(name: str) -> str:
+    """As much of the name as fits into a record's member id."""
+    return name.encode()[: STRING_MAX_BYTES - MEMBER_SUFFIX_BYTES].decode(errors="ignore")

@@ -46,6 +46,9 @@ from raftkafka.model.slices import sliced
 ANSWER_MAX_CHARS: Final = 8 << 20
 """Maximum characters of metadata and names in an OffsetFetch response: at most 32 MB, the limit of a frame header."""
 
+COMMIT_KNOWS_EPOCHS_FROM: Final = 9
+"""The first version of Kafka's OffsetCommit for members with the consumer protocol (KIP-848)."""
+
 _NONE = ErrorCode.NONE
 _FOR_GROUP_CLIENTS: Final = {
     ErrorCode.NOT_ENOUGH_REPLICAS: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
@@ -63,6 +66,7 @@ class CommittedOffsetsHandler:
     def commit(
         self, context: RequestContext, request: OffsetCommit
     ) -> OffsetCommitResponse | Awaitable[OffsetCommitResponse]:
+        knows_epochs = not 0 <= context.kafka_version < COMMIT_KNOWS_EPOCHS_FROM
         try:
             check_group_id(request.group_id, may_be_empty=True)
             plan, rows, _ = self._prepared(request)
@@ -71,7 +75,7 @@ class CommittedOffsetsHandler:
             shard = self._coordinator.shard_of(request.group_id)
         except ApiError as error:
             return refused_commit(request, error.code)
-        return shard.commit(request, plan, rows)
+        return shard.commit(request, plan, rows, knows_epochs=knows_epochs)
 
     def _prepared(self, request: OffsetCommit) -> tuple[CommitPlan, Encoded, Image]:
         """The commit's plan, its encoded records, and the image that they rest on. May pause.

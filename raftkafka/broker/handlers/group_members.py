@@ -6,6 +6,7 @@ import asyncio
 from typing import Final
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
+from raftkafka.broker.groups.shard import MEMBER_SUFFIX_BYTES
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.group.effects import Client
 from raftkafka.model.api.group_members import (
@@ -28,8 +29,6 @@ JOIN_EXPECTS_ID_FROM: Final = 4
 JOIN_SKIPS_ASSIGNMENT_FROM: Final = 9
 SYNC_NAMES_PROTOCOL_FROM: Final = 5
 """From this version on, Kafka's SyncGroup must say which protocol the member has used (KIP-559)."""
-MEMBER_SUFFIX_BYTES: Final = 37
-"""A static member's id is its instance id, a dash and a UUID."""
 
 
 class MembershipHandler:
@@ -42,17 +41,9 @@ class MembershipHandler:
         try:
             check_group_id(request.group_id)
             _check_names(request)
-            shard = self._coordinator.shard_of(request.group_id)
+            return self._coordinator.shard_of(request.group_id).join(request, client_of(context))
         except ApiError as error:
             return JoinGroupResponse(error_code=error.code, member_id=request.member_id)
-        client = Client(
-            client_id=context.client_id,
-            client_host=_host(context),
-            software=context.software,
-            expects_id=not 0 <= context.kafka_version < JOIN_EXPECTS_ID_FROM,
-            can_skip_assignment=not 0 <= context.kafka_version < JOIN_SKIPS_ASSIGNMENT_FROM,
-        )
-        return shard.join(request, client)
 
     def sync(
         self, context: RequestContext, request: SyncGroup
@@ -99,9 +90,21 @@ def _check_names(request: JoinGroup) -> None:
     """Any name is legal that fits into a record."""
     if len((request.group_instance_id or "").encode()) > STRING_MAX_BYTES - MEMBER_SUFFIX_BYTES:
         raise ApiError(ErrorCode.INVALID_REQUEST, "group.instance.id is too long")
+    if len(request.member_id.encode()) > STRING_MAX_BYTES:
+        raise ApiError(ErrorCode.UNKNOWN_MEMBER_ID, "no member has so long an id")
     names = (request.protocol_type, *(each.name for each in request.protocols))
     if any(len(name.encode()) > STRING_MAX_BYTES for name in names):
         raise ApiError(ErrorCode.INVALID_REQUEST, "the name of a protocol is too long")
+
+
+def client_of(context: RequestContext) -> Client:
+    return Client(
+        client_id=context.client_id,
+        client_host=_host(context),
+        software=context.software,
+        expects_id=not 0 <= context.kafka_version < JOIN_EXPECTS_ID_FROM,
+        can_skip_assignment=not 0 <= context.kafka_version < JOIN_SKIPS_ASSIGNMENT_FROM,
+    )
 
 
 def _host(context: RequestContext) -> str:

@@ -103,20 +103,22 @@ class GroupsHandler:
 
     def describe(self, context: RequestContext, request: DescribeGroups) -> DescribeGroupsResponse:
         groups: list[DescribedGroup] = []
-        left_bytes = ANSWER_MAX_BYTES
+        left_bytes, is_native = ANSWER_MAX_BYTES, context.kafka_version < 0
         for group_id in sliced(request.groups):
             if left_bytes <= 0:
                 groups.append(DescribedGroup(group_id=group_id, error_code=ErrorCode.MESSAGE_TOO_LARGE))
                 continue
-            described = self._describe(group_id, request.include_history)
+            described = self._describe(group_id, request.include_history, is_native)
             groups.append(described)
             left_bytes -= _size_of(described)
         return DescribeGroupsResponse(groups=tuple(groups))
 
-    def _describe(self, group_id: GroupId, include_history: bool) -> DescribedGroup:
+    def _describe(self, group_id: GroupId, include_history: bool, is_native: bool) -> DescribedGroup:
+        """Native clients of earlier releases know no other way to see a consumer group."""
         try:
             check_group_id(group_id, may_be_empty=True)
-            return self._coordinator.shard_of(group_id).described(group_id, include_history=include_history)
+            shard = self._coordinator.shard_of(group_id)
+            return shard.described(group_id, include_history=include_history, of_any_kind=is_native)
         except ApiError as error:
             return DescribedGroup(group_id=group_id, error_code=error.code, error_message=error.message)
 

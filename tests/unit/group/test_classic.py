@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.group.classic import EVENT_MAX_CHARS, HISTORY_MAX, ClassicMembership
+from raftkafka.group.classic import ClassicMembership
 from raftkafka.group.effects import GroupLimits, GroupState, Now
+from raftkafka.group.history import EVENT_MAX_CHARS, HISTORY_MAX
 from raftkafka.group.members import Members
 from raftkafka.model.errors import ErrorCode
 from tests.unit.group.driver import LIMITS, Driver, protocols

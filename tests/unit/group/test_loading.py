@@ -32,7 +32,9 @@ def offset(group: str, value: int | None, topic: str = "t") -> OffsetRecord:
 
 
 def group(name: str, generation: int | None, *members: StoredMember) -> GroupRecord:
-    stored = StoredGroup(protocol_type="consumer", generation=generation or 0, protocol="range", members=members)
+    stored = StoredGroup(
+        protocol_type="consumer", generation=generation or 0, protocol="range", leader="m", members=members
+    )
     return GroupRecord(group_id=name, value=None if generation is None else stored)
 
 

@@ -117,7 +117,8 @@ class Broker:
             protocols=(JoinGroupProtocol(name="range", metadata=metadata),),
             **changes,
         )
-        return self.members.join(CONTEXT, request)
+        answer = self.members.join(CONTEXT, request)
+        return answer if asyncio.isfuture(answer) else asyncio.ensure_future(asyncio.sleep(0, answer))
 
     async def formed(self, group: str = "g", **changes) -> str:
         asked = await self.join(group=group, **changes)
@@ -519,7 +520,7 @@ async def test_lists_are_filtered_by_state_and_type(broker):
 
 
 async def test_groups_are_bounded(broker, monkeypatch):
-    monkeypatch.setattr("raftkafka.broker.groups.shard.GROUPS_MAX", 1)
+    monkeypatch.setattr("raftkafka.broker.groups.parts.GROUPS_MAX", 1)
     assert await broker.committed(1, group="a") is E.NONE
     assert await broker.committed(1, group="b") is E.COORDINATOR_NOT_AVAILABLE
     assert (await broker.join(group="b")).error_code is E.COORDINATOR_NOT_AVAILABLE
@@ -528,13 +529,13 @@ async def test_groups_are_bounded(broker, monkeypatch):
 
 @pytest.mark.parametrize("group_id", ["", "ü" * 20_000])
 async def test_group_ids_have_limits(broker, group_id):
-    assert broker.join(group=group_id).error_code is E.INVALID_GROUP_ID
+    assert (await broker.join(group=group_id)).error_code is E.INVALID_GROUP_ID
     beat = Heartbeat(group_id=group_id, generation_id=1, member_id="m")
     assert broker.members.heartbeat(CONTEXT, beat).error_code is E.INVALID_GROUP_ID
 
 
 async def test_any_instance_id_is_legal_that_fits_into_a_record(broker):
-    assert broker.join(group_instance_id="x" * 32_767).error_code is E.INVALID_REQUEST
+    assert (await broker.join(group_instance_id="x" * 32_767)).error_code is E.INVALID_REQUEST
     assert (await broker.join(group_instance_id="host:1/ü")).error_code is E.NONE
 
 

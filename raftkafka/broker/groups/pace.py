@@ -1,0 +1,29 @@
+"""Chooses how often the members of consumer groups send heartbeats (ADR 45).
+
+Layer 3. A member learns of a new target only from a heartbeat, so their interval decides how long a rebalance takes.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from raftkafka.model.settings.values import ConsumerGroupSettings
+
+INTERVAL_MIN_MS: Final = 500
+"""librdkafka uses the interval as the timeout of its next heartbeat, so it must cover a commit on a busy cluster."""
+INTERVAL_MAX_MS: Final = 5_000
+HEARTBEATS_PER_S: Final = 1_000
+"""What a node spends on short intervals."""
+
+
+class HeartbeatPace:
+    """One per node. The shards keep `members` up to date."""
+
+    def __init__(self) -> None:
+        self.members = 0
+
+    def interval_ms(self, settings: ConsumerGroupSettings) -> int:
+        if settings.heartbeat_interval_ms is not None:
+            return settings.heartbeat_interval_ms
+        affordable_ms = max(INTERVAL_MIN_MS, self.members * 1000 // HEARTBEATS_PER_S)
+        return min(affordable_ms, INTERVAL_MAX_MS, max(1, settings.session_timeout_ms // 3))

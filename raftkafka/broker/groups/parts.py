@@ -1,0 +1,108 @@
+"""What the drivers of one shard share. Layer 3."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Final
+
+from raftkafka.broker.coordinators.log import CoordinatorLog
+from raftkafka.broker.coordinators.timers import Timers
+from raftkafka.broker.groups.catalog import TopicCatalog
+from raftkafka.broker.groups.configs import GroupConfigs
+from raftkafka.broker.groups.journal import Journal
+from raftkafka.broker.groups.pace import HeartbeatPace
+from raftkafka.group.consumer.membership import ConsumerMembership
+from raftkafka.group.effects import GroupLimits, Now
+from raftkafka.group.group import Group
+from raftkafka.group.records import GroupLogRecord
+from raftkafka.group.table import GroupTable
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.frozen import frozen
+from raftkafka.model.ids import GroupId
+from raftkafka.model.settings.values import ConsumerGroupSettings, GroupSettings
+from raftkafka.ports.clock import Clock
+
+SCAN_GAP_S: Final = 0.0001
+"""For each member of a group, the least time between two searches for expired sessions. Otherwise members that expire
+one after another would each cost a search.
+"""
+
+GROUPS_MAX: Final = 100_000
+"""Maximum groups per partition. Requests for further groups get a retriable error."""
+
+
+@frozen
+class NodeParts:
+    """What all shards of a node share."""
+
+    settings: GroupSettings
+    clock: Clock
+    new_uuid: Callable[[], str]
+    catalog: TopicCatalog
+    configs: GroupConfigs
+    pace: HeartbeatPace
+
+
+class ShardParts:
+    """`rebalances` counts the generations and targets since the shard was loaded."""
+
+    def __init__(
+        self, node: NodeParts, log: CoordinatorLog[GroupLogRecord], time_is_up: Callable[[GroupId], None]
+    ) -> None:
+        settings = node.settings
+        self.node = node
+        self.log = log
+        self.limits = GroupLimits(
+            min_session_timeout_ms=settings.min_session_timeout_ms,
+            max_session_timeout_ms=settings.max_session_timeout_ms,
+            initial_rebalance_delay_ms=settings.initial_rebalance_delay_ms,
+            max_size=settings.max_size,
+        )
+        self.groups = GroupTable(self.limits)
+        self.commit_timeout_s = settings.offsets_commit_timeout_ms / 1000
+        self.journal = Journal(log, timeout_s=self.commit_timeout_s)
+        self.loop_time = asyncio.get_running_loop().time
+        self.rebalances = 0
+        self.closed = False
+        self._timers: Timers[GroupId] = Timers(time_is_up)
+        self._consumers: dict[GroupId, int] = {}
+
+    def now(self) -> Now:
+        return Now(loop_s=self.loop_time(), wall_ms=self.node.clock.now_ms())
+
+    def settings_of(self, group_id: GroupId) -> ConsumerGroupSettings:
+        return self.node.configs.of(self.node.catalog.image, group_id)
+
+    def check_open(self) -> None:
+        """Raises ApiError if the shard has closed during a pause."""
+        if self.closed:
+            raise ApiError(ErrorCode.NOT_COORDINATOR, "this broker no longer coordinates the group")
+
+    def group(self, group_id: GroupId) -> Group:
+        """The group, which is created if necessary. Raises ApiError."""
+        if self.groups.get(group_id) is None and len(self.groups) >= GROUPS_MAX:
+            raise ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, "this coordinator has too many groups")
+        return self.groups.made(group_id)
+
+    def changed(self, group: Group) -> None:
+        """Follows each step of a membership, before any pause: queues its records and sets its timer."""
+        if self.closed:
+            return
+        membership, consumers = group.membership, 0
+        if isinstance(membership, ConsumerMembership):
+            consumers = len(membership.members)
+            if records := membership.take_records():
+                group.written = self.journal.write(records)
+        self.node.pace.members += consumers - self._consumers.pop(group.group_id, 0)
+        if consumers:
+            self._consumers[group.group_id] = consumers
+        self.rebalances += membership.take_rebalances()
+        self._timers.set(group.group_id, membership.due_s)
+
+    def close(self) -> None:
+        self.closed = True
+        self._timers.stop()
+        self.journal.close()
+        self.node.pace.members -= sum(self._consumers.values())
+        self._consumers.clear()

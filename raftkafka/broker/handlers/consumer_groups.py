@@ -1,0 +1,105 @@
+"""ConsumerGroupHeartbeat and ConsumerGroupDescribe (KIP-848), served by the group coordinator. Layer 3."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+
+from raftkafka.broker.groups.coordinator import GroupCoordinator
+from raftkafka.broker.handlers.group_members import check_group_id, client_of
+from raftkafka.broker.handlers.groups import ANSWER_MAX_BYTES
+from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.broker.turns import in_slices
+from raftkafka.group.consumer.heartbeats import check_fields
+from raftkafka.model.api.consumer_groups import (
+    ConsumerGroupDescribe,
+    ConsumerGroupDescribeResponse,
+    ConsumerGroupHeartbeat,
+    ConsumerGroupHeartbeatResponse,
+    DescribedConsumerGroup,
+)
+from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.features import CONSUMER_GROUPS
+from raftkafka.model.ids import GroupId
+from raftkafka.model.slices import sliced
+
+_Described = DescribedConsumerGroup | asyncio.Future[DescribedConsumerGroup]
+
+
+class ConsumerGroupsHandler:
+    def __init__(self, *, coordinator: GroupCoordinator) -> None:
+        self._coordinator = coordinator
+        self._node = coordinator.parts
+
+    def heartbeat(
+        self, context: RequestContext, request: ConsumerGroupHeartbeat
+    ) -> ConsumerGroupHeartbeatResponse | asyncio.Future[ConsumerGroupHeartbeatResponse]:
+        try:
+            self._check_supported()
+            settings = self._node.configs.of(self._node.catalog.image, request.group_id)
+            shard = self._coordinator.serving(request.group_id)
+            if shard is not None and (renewed := shard.consumers.renew(request, settings)) is not None:
+                return renewed
+            check_fields(request, settings, makes_own_id=context.kafka_version != 0)
+            shard = self._coordinator.shard_of(request.group_id)
+            return shard.consumers.heartbeat(request, client_of(context), context.may_describe, settings)
+        except ApiError as error:
+            return ConsumerGroupHeartbeatResponse(error_code=error.code, error_message=error.message)
+
+    def _check_supported(self) -> None:
+        image = self._node.catalog.image
+        if not image.cluster_id:
+            raise ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, "this broker is starting")
+        if image.feature_level < CONSUMER_GROUPS:
+            raise ApiError(
+                ErrorCode.UNSUPPORTED_VERSION,
+                f"the consumer protocol needs feature level {CONSUMER_GROUPS}, the cluster has {image.feature_level}: "
+                "run rk cluster upgrade, or set group.protocol=classic",
+            )
+        if not self._node.settings.consumer.is_enabled:
+            raise ApiError(ErrorCode.UNSUPPORTED_VERSION, "group.coordinator.rebalance.protocols lacks consumer")
+
+    async def describe(self, context: RequestContext, request: ConsumerGroupDescribe) -> ConsumerGroupDescribeResponse:
+        found = await in_slices(self._describe_all, request)
+        groups = [each if isinstance(each, DescribedConsumerGroup) else await each for each in found]
+        return ConsumerGroupDescribeResponse(groups=tuple(groups))
+
+    def _describe_all(self, request: ConsumerGroupDescribe) -> list[_Described]:
+        found: list[_Described] = []
+        left_bytes = ANSWER_MAX_BYTES
+        for group_id in sliced(request.group_ids):
+            if left_bytes <= 0:
+                found.append(DescribedConsumerGroup(group_id=group_id, error_code=ErrorCode.MESSAGE_TOO_LARGE))
+                continue
+            try:
+                self._check_supported()
+                check_group_id(group_id)
+                shard = self._coordinator.shard_of(group_id)
+                group, described = shard.described_consumers(group_id, include_history=request.include_history)
+            except ApiError as error:
+                found.append(_refused(group_id, error.code, error.message))
+                continue
+            left_bytes -= _size_of(described)
+            # An epoch that is not committed could go back (G2).
+            found.append(shard.consumers.once_committed(group, described, partial(_refused, group_id)))
+        return found
+
+
+def _refused(group_id: GroupId, code: ErrorCode, message: str | None = None) -> DescribedConsumerGroup:
+    return DescribedConsumerGroup(group_id=group_id, error_code=code, error_message=message)
+
+
+def _size_of(group: DescribedConsumerGroup) -> int:
+    """The approximate size of the group in a response, in bytes."""
+    size = len(group.group_id) + sum([len(each.reason) + 32 for each in group.history])
+    for member in sliced(group.members):
+        size += len(member.member_id) + len(member.client_id) + len(member.subscribed_topic_regex or "") + 64
+        size += sum(map(len, member.subscribed_topic_names))
+        size += 2 * sum([len(each.topic_name) + 16 + 4 * len(each.partitions) for each in member.target_assignment])
+    return size
+
+
+def routes(services: Services) -> Routes:
+    handler = ConsumerGroupsHandler(coordinator=services.groups)
+    return {ConsumerGroupHeartbeat: handler.heartbeat, ConsumerGroupDescribe: handler.describe}

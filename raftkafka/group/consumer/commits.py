@@ -1,0 +1,69 @@
+"""Who may commit and fetch the offsets of a consumer group.
+
+Layer 1, pure. Invariant (G3): a commit with an epoch from before the partition's last grant is refused.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final
+
+from raftkafka.group.consumer.membership import ConsumerMembership
+from raftkafka.group.consumer.partitions import Topics
+from raftkafka.group.consumer.values import Holding
+from raftkafka.group.records import OffsetRecord
+from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetFetchGroup
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.ids import NO_GENERATION, NO_MEMBER
+
+_E: Final = ErrorCode
+
+
+def why_not_commit(
+    group: ConsumerMembership,
+    request: OffsetCommit,
+    records: Iterable[OffsetRecord],
+    topics: Topics,
+    *,
+    in_transaction: bool,
+    knows_epochs: bool,
+) -> ErrorCode:
+    """`knows_epochs` is false for a version of OffsetCommit that is older than this protocol."""
+    epoch = request.generation_id
+    if group.is_dead:
+        return _E.COORDINATOR_NOT_AVAILABLE
+    is_anonymous = epoch == NO_GENERATION and request.member_id == NO_MEMBER and request.group_instance_id is None
+    if (epoch < 0 and not group.members) or (in_transaction and is_anonymous):
+        return _E.NONE
+    member = group.members.get(request.member_id)
+    if member is None:
+        return _E.UNKNOWN_MEMBER_ID
+    if not (knows_epochs or in_transaction or member.is_classic):
+        return _E.UNSUPPORTED_VERSION
+    holding = member.holding
+    if epoch == holding.epoch:
+        return _E.NONE
+    # An epoch may rise while a commit is on its way. That is harmless for partitions that the member has kept.
+    if epoch < holding.epoch and all(_held_since(holding, each, topics) <= epoch for each in records):
+        return _E.NONE
+    return _E.ILLEGAL_GENERATION if member.is_classic or in_transaction else _E.STALE_MEMBER_EPOCH
+
+
+def _held_since(holding: Holding, record: OffsetRecord, topics: Topics) -> int:
+    """The epoch of the grant; the member's own epoch if it does not hold the partition."""
+    if (shape := topics.shape(record.topic)) is not None:
+        for grants in (holding.assigned, holding.revoking):
+            if (epoch := grants.get(shape.topic_id, {}).get(record.partition)) is not None:
+                return epoch
+    return holding.epoch
+
+
+def why_not_fetch(group: ConsumerMembership, wanted: OffsetFetchGroup) -> ErrorCode:
+    if wanted.member_id is None and wanted.member_epoch < 0:
+        return _E.NONE
+    member = group.members.get(wanted.member_id or NO_MEMBER)
+    if member is None:
+        return _E.UNKNOWN_MEMBER_ID
+    if wanted.member_epoch == member.holding.epoch:
+        return _E.NONE
+    return _E.ILLEGAL_GENERATION if member.is_classic else _E.STALE_MEMBER_EPOCH

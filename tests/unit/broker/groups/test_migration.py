@@ -1,0 +1,104 @@
+"""A group changes between the classic and the consumer protocol while it has members."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.settings.values import ConsumerGroupSettings
+from tests.unit.broker.groups.consumers import ALL, Classic, Consumer, Coordinator, joined, settle
+
+E = ErrorCode
+
+
+@pytest.fixture
+async def node(world) -> Coordinator:
+    return await Coordinator.of(world)
+
+
+async def mixed(node: Coordinator) -> tuple[Classic, Consumer]:
+    await (old := Classic(node)).rejoin()
+    await (new := Consumer(node, "new")).join()
+    assert await old.beat() is E.REBALANCE_IN_PROGRESS
+    await old.rejoin()
+    await new.beat()
+    assert (len(old.assigned), new.assigned) == (2, set())
+    await old.rejoin()
+    await settle(new)
+    assert (await old.beat(), new.assigned) == (E.NONE, ALL - old.assigned)
+    return old, new
+
+
+@pytest.mark.parametrize("fails_over", [False, True])
+async def test_a_group_migrates_up_and_down_with_its_offsets(node, fails_over):
+    old, new = await mixed(node)
+    assert await new.commit(min(new.assigned)) is E.NONE
+    if fails_over:
+        await node.reopen()
+    assert (node.kind(), (await node.described()).group_state) == ("consumer", "Stable")
+    await new.beat(member_epoch=-1)
+    if fails_over:
+        await node.reopen()
+    assert (node.kind(), await old.beat()) == ("classic", E.REBALANCE_IN_PROGRESS)
+    await old.rejoin()
+    await node.reopen()
+    assert (node.state(), old.assigned, node.shown()) == ("Stable", ALL, {"foo": 7})
+
+
+async def test_the_group_is_downgraded_when_the_last_new_member_expires(node):
+    old, _ = await mixed(node)
+    for _ in range(10):
+        await asyncio.sleep(5)
+        code = await old.beat()
+    assert (node.kind(), code) == ("classic", E.REBALANCE_IN_PROGRESS)
+
+
+async def test_a_partition_that_a_cooperative_member_is_giving_up_is_not_free(node):
+    await (old := Classic(node)).rejoin()
+    await old.rejoin(claims={0, 1})
+    await (new := Consumer(node, "new")).join()
+    assert new.assigned == set()
+    await old.rejoin()
+    await settle(new)
+    assert (old.assigned, new.assigned) == ({0, 1}, {2, 3})
+
+
+async def test_static_members_replace_each_other_across_the_protocols(node):
+    await (old := Classic(node, "i")).rejoin()
+    await (new := Consumer(node, "new", instance_id="i")).join()
+    assert (node.kind(), new.assigned, new.epoch) == ("consumer", ALL, old.generation)
+    assert await old.beat() is E.UNKNOWN_MEMBER_ID
+    await (back := Classic(node, "i")).join()
+    assert node.kind() == "classic"
+    await back.rejoin()
+    assert back.assigned == ALL
+
+
+async def test_an_empty_group_changes_its_kind_and_keeps_its_offsets(node):
+    await node.committed(5)
+    (new,) = await joined(node, "new")
+    await new.beat(member_epoch=-1)
+    await node.reopen()
+    assert (node.kind(), node.shown()) == ("consumer", {"t": 5})
+    await Classic(node).rejoin()
+    await node.reopen()
+    assert (node.kind(), node.shown()) == ("classic", {"t": 5})
+
+
+@pytest.mark.parametrize(("policy", "user_data"), [("downgrade", None), ("bidirectional", b"tasks")])
+async def test_a_refused_upgrade_changes_nothing(make_world, policy, user_data):
+    node = await Coordinator.of(make_world(groups={"consumer": ConsumerGroupSettings(migration_policy=policy)}))
+    await (old := Classic(node)).rejoin(user_data=user_data)
+    assert (await Consumer(node, "new").join()).error_code is E.GROUP_ID_NOT_FOUND
+    assert (node.kind(), await old.beat()) == ("classic", E.NONE)
+
+
+async def test_classic_members_go_on_alone_if_the_policy_forbids_a_downgrade(make_world):
+    node = await Coordinator.of(make_world(groups={"consumer": ConsumerGroupSettings(migration_policy="upgrade")}))
+    old, new = await mixed(node)
+    await new.beat(member_epoch=-1)
+    assert E.REBALANCE_IN_PROGRESS in (await old.beat(), await old.beat())
+    await old.rejoin()
+    assert (node.kind(), old.assigned) == ("consumer", ALL)
