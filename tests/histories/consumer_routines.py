@@ -24,7 +24,8 @@ def _work(dice: Dice, group: str, member: str) -> Iterator[Step]:
     stale = {"is_behind": dice.chance(0.3)}
     match dice.choices(("none", "commit", "fetch", "transaction", "tool"), (5, 3, 1, 1, 1.5))[0]:
         case "commit":
-            yield _by(dice, OffsetCommit, group, member, **stale)
+            version = {"version": dice.versions["OffsetCommit"][-1]} if dice.chance(0.7) else {}  # epochs need 9
+            yield _by(dice, OffsetCommit, group, member, **stale, **version)
         case "fetch":
             yield OffsetFetch.drawn(dice, group=group, member=member, **stale)
         case "transaction":
