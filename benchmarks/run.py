@@ -37,6 +37,7 @@ SCENARIOS: Final = (
     "backlog",
     "compaction",
     "consumers",
+    "groups",
     "watches",
     "scrape",
     "stalls",

@@ -61,6 +61,8 @@ class ProbedProcess(NodeProcess):
             "auto.leader.rebalance.enable": "false",
             "group.initial.rebalance.delay.ms": 0,
             "group.min.session.timeout.ms": 1,
+            "group.consumer.min.session.timeout.ms": 1,
+            "group.consumer.min.heartbeat.interval.ms": 1,
             "connections.max.idle.ms": 3_600_000,
         }
         self.properties.write_text("".join(f"{key}={value}\n" for key, value in (lines | settings).items()))

@@ -6,6 +6,7 @@ from typing import Final
 
 from benchmarks.stalls.rows import (
     admin,
+    consumer_groups,
     groups,
     http,
     jobs,
@@ -18,9 +19,6 @@ from benchmarks.stalls.rows import (
     zookeeper,
 )
 
-_ROWS: Final = [
-    row
-    for module in (records, admin, groups, transactions, zookeeper, nodes, http, jobs, topics, replication, upkeep)
-    for row in module.ROWS
-]
+_APIS: Final = (records, admin, groups, consumer_groups, transactions, zookeeper, nodes, http)
+_ROWS: Final = [row for module in (*_APIS, jobs, topics, replication, upkeep) for row in module.ROWS]
 ROWS: Final = sorted(_ROWS, key=lambda row: "wide" in row.needs)

@@ -87,7 +87,6 @@ ROWS = [
     *_refused("CreateDelegationToken", 38, {}, _NO_TOKENS),
     *_refused("RenewDelegationToken", 39, {}, _NO_TOKENS),
     *_refused("ExpireDelegationToken", 40, {}, _NO_TOKENS),
-    *_refused("ConsumerGroupHeartbeat", 68, {"group_id": "s"}, ErrorCode.UNSUPPORTED_VERSION),
     *ask(DescribeAcls, lambda s: DescribeAcls(filter=AclFilter())),
     *ask(
         DeleteAcls,

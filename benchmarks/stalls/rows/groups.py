@@ -11,6 +11,7 @@ from benchmarks.stalls.row import all_but_one, ask, in_protocols
 from benchmarks.stalls.rows.records import values
 from benchmarks.stalls.rows.topics import WIDE, by_topic, within_limit
 from benchmarks.stalls.scene import PATIENCE_MS, Scene
+from raftkafka.group.consumer_protocol import Assignment, encode_assignment
 from raftkafka.model.api.committed_offsets import (
     OffsetCommit,
     OffsetDelete,
@@ -94,9 +95,19 @@ async def _rebalance(scene: Scene, protocol: str = "kafka") -> list[dict[str, An
     return [{"group_id": group, "generation_id": at["generation_id"], "member_id": at["member_id"]} for at in joined]
 
 
-async def _sync(scene: Scene, protocol: str = "kafka") -> list[dict[str, Any]]:
+async def classic_group(scene: Scene, protocol: str = "kafka") -> list[dict[str, Any]]:
+    """Measure how the members of a new group get their assignments. Returns the fields that name each member."""
     leader, *others = members = await _rebalance(scene)
-    shares = tuple([SyncGroupAssignment(member_id=each["member_id"], assignment=bytes(200)) for each in members])
+    partitions = [(name, at) for name, count in [*scene.topics.items()][:10] for at in range(count)]
+    encoded = [
+        encode_assignment(Assignment(partitions=tuple(partitions[at :: len(members)]))) for at in range(len(members))
+    ]
+    shares = tuple(
+        [
+            SyncGroupAssignment(member_id=each["member_id"], assignment=share)
+            for each, share in zip(members, encoded, strict=True)
+        ]
+    )
     kind = {"protocol_type": "consumer", "protocol_name": "range"}
     requests = [*[SyncGroup(**each, **kind) for each in others], SyncGroup(**leader, **kind, assignments=shares)]
     links = await scene.links(protocol, scene.crowd)
@@ -106,17 +117,17 @@ async def _sync(scene: Scene, protocol: str = "kafka") -> list[dict[str, Any]]:
 
 
 async def _heartbeats(scene: Scene) -> list[Heartbeat]:
-    return [Heartbeat(**each) for each in await _sync(scene)]
+    return [Heartbeat(**each) for each in await classic_group(scene)]
 
 
 async def _leave(scene: Scene) -> LeaveGroup:
-    members = await _sync(scene)
+    members = await classic_group(scene)
     leaving = tuple([LeavingMember(member_id=each["member_id"]) for each in members])
     return LeaveGroup(group_id=members[0]["group_id"], members=leaving)
 
 
 async def _software(scene: Scene) -> DescribeMemberSoftware:
-    return DescribeMemberSoftware(group_id=(await _sync(scene))[0]["group_id"])
+    return DescribeMemberSoftware(group_id=(await classic_group(scene))[0]["group_id"])
 
 
 def _crowd(scene: Scene) -> int:
@@ -141,7 +152,7 @@ ROWS = [
     ),
     *ask(OffsetDelete, _delete_offsets),
     *in_protocols(JoinGroup, _rebalance),
-    *in_protocols(SyncGroup, _sync),
+    *in_protocols(SyncGroup, classic_group),
     *ask(Heartbeat, _heartbeats, items=_crowd),
     *ask(DescribeMemberSoftware, _software, items=_crowd),
     *ask(LeaveGroup, _leave, items=_crowd),
