@@ -197,7 +197,7 @@ def _ranges(members: list[bytes]) -> list[tuple[int, int]]:
 
 
 def _compiled(text: str, memory_bytes: int, regex: str) -> Any:
-    import re2
+    import re2  # type: ignore[import-untyped]
 
     options = re2.Options()
     options.log_errors, options.never_capture, options.max_mem = False, True, memory_bytes
