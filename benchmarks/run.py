@@ -47,9 +47,20 @@ SCENARIOS: Final = (
     "compression",
     "tls",
     "transactions",
+    "rebalance",
     "fixture",
 )
-ON_DEMAND: Final = ("large_cluster", "starved", "ceiling", "kafka", "compression", "tls", "transactions", "fixture")
+ON_DEMAND: Final = (
+    "large_cluster",
+    "starved",
+    "ceiling",
+    "kafka",
+    "compression",
+    "tls",
+    "transactions",
+    "rebalance",
+    "fixture",
+)
 """The first two take many minutes. The others need Java and the jars from `make conformance`."""
 
 

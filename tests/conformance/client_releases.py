@@ -160,8 +160,9 @@ def sample() -> None:
     """The programs of `clients/README.md` that take an action, with one to three releases of each client."""
     _fetch_java(JAVA_SAMPLE)
     _compile_java("KafkaClient", JAVA_SAMPLE[0])
+    _compile_java("Members", JAVA_SAMPLE[-1])
     if _has_go():
-        _run("go", "build", "-o", f"{BUILT}/", "./copier", "./franz", "./sarama", cwd=PROGRAMS / "go")
+        _run("go", "build", "-o", f"{BUILT}/", "./copier", "./franz", "./members", "./sarama", cwd=PROGRAMS / "go")
     if shutil.which("npm"):
         shutil.copytree(PROGRAMS / "node", BUILT / "node", dirs_exist_ok=True)
         _run("npm", "install", "--silent", "--prefix", BUILT / "node")

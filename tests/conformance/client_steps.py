@@ -33,6 +33,11 @@ TRIES_ON_APACHE_KAFKA: Final = 3
 """Kafka can lose a race with a client that does not retry. A step counts as passing there if it passes once."""
 
 _DIGITS: Final = "0 1 2 3 4 5 6 7 8 9"
+_CONSUMER_PROTOCOL: Final = {
+    "consumer-protocol": "a b c d e f g h i j k l more",
+    "consumer-protocol-offsets": "5 4 4",
+    "consumer-protocol-rebalance": "1 2",
+}
 _KAFKA_SETTINGS: Final = {"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "1"}
 
 
@@ -83,9 +88,18 @@ def expected(client: Client, start_ms: int) -> dict[str, str]:
         "transaction-offsets": "7",
         "fencing": "fenced",
         "auto-create": _DIGITS,
+        **(_CONSUMER_PROTOCOL if _since(client, java=(3, 7), confluent=(2, 12)) else {}),
+        **({"consumer-protocol-describe": "stable 1 2"} if _since(client, java=(3, 8), confluent=(2, 12)) else {}),
         **({"dial-leader": _DIGITS} if client.name.startswith("kafka-go") else {}),
         **({"default-group": "4 4 4"} if client.name.startswith("sarama") else {}),
     }
+
+
+def _since(client: Client, *, java: tuple[int, int], confluent: tuple[int, int]) -> bool:
+    """Whether the client is one of these two, in the given release or a later one."""
+    name, version = client.name.split()
+    first = {"kafka-clients": java, "confluent-kafka": confluent}.get(name)
+    return first is not None and tuple(map(int, version.split("."))) >= first
 
 
 def run_steps(client: Client, broker: Broker) -> Outcome:

@@ -21,6 +21,8 @@ SETTINGS: Final = {
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
     "transaction.state.log.num.partitions": "5",
     "offsets.topic.num.partitions": "5",
+    "group.consumer.min.session.timeout.ms": "6000",
+    "group.consumer.session.timeout.ms": "6000",
 }
 _INTERNAL: Final = ("__consumer_offsets", "__transaction_state")
 _FAILURES_MAX: Final = 3

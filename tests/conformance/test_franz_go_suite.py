@@ -15,8 +15,8 @@ import pytest
 from tests.kafka_clients import PROGRAMS, compiled
 
 MODULE: Final = "github.com/twmb/franz-go"
-NEEDS_MORE: Final = "848|Share|Scram|OAuth|SASL|TLS"
-"""Tests of features that the node does not advertise: the new group protocol, share groups and authentication."""
+NEEDS_MORE: Final = "Share|Scram|OAuth|SASL|TLS"
+"""Tests of features that the node does not advertise: share groups and authentication."""
 RECORDS: Final = 20_000
 
 

@@ -51,11 +51,13 @@ async def test_message_copiers(cluster: Cluster, tmp_path: Path, mode: tuple[str
 @pytest.mark.parametrize(
     "client", [python("librdkafka", "copier.py"), compiled("franz-go", "copier")], ids=lambda each: each.name
 )
-async def test_clients_copy(client: Client, cluster: Cluster, tmp_path: Path) -> None:
+@pytest.mark.parametrize("protocol", ["classic", "consumer"])
+async def test_clients_copy(client: Client, protocol: str, cluster: Cluster, tmp_path: Path) -> None:
     if client.missing:
         pytest.skip(client.missing)
     copiers = [
-        [*client.command, cluster.bootstrap, f"copier-{number}", GROUP, SOURCE, COPY] for number in range(PARTITIONS)
+        [*client.command, cluster.bootstrap, f"copier-{number}", GROUP, SOURCE, COPY, protocol]
+        for number in range(PARTITIONS)
     ]
     # librdkafka may wait for the old group coordinator to return instead of looking for the new one.
     await survives_kills(cluster, tmp_path, *copiers, meanwhile=client.name != "librdkafka")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import closing
 
 import confluent_kafka
 import pytest
@@ -10,6 +11,7 @@ from kazoo.client import KazooClient
 
 from raftkafka.client import Admin, Consumer
 from tests import kafka_clients
+from tests.clusters import eventually
 from tests.kafka_clients import CONFLUENT, KAFKA_PYTHON
 
 
@@ -35,14 +37,47 @@ async def test_F1_topics_stay_without_delete_topic_enable(new_cluster):
     assert (await cluster.topic("orders")).partitions
 
 
-def test_features_that_are_missing_are_refused_at_once(shared_single):
-    """librdkafka retries forever unless it gets the right error code."""
+async def test_members_with_the_consumer_protocol_share_a_topic_and_resume(shared_single):
+    await shared_single.create_topic("orders", partitions=2)
     settings = {"bootstrap.servers": shared_single.bootstrap}
-    consumer = confluent_kafka.Consumer({**settings, "group.id": "g", "group.protocol": "consumer"})
-    consumer.subscribe(["orders"])
-    refused = consumer.poll(60)
-    assert "API version not supported" in refused.error().str()
-    consumer.close()
+    producer = confluent_kafka.Producer(settings)
+    settings |= {"group.id": "g", "group.protocol": "consumer", "auto.offset.reset": "earliest"}
+    settings |= {"enable.auto.commit": False, "fetch.wait.max.ms": 10}
+    read = []
+
+    async def have_read(count: int, shares: list[int], *members: confluent_kafka.Consumer) -> bool:
+        for member in members:
+            if (message := member.poll(0)) is not None:
+                read.append(message.value())
+                member.commit(message, asynchronous=False)
+        return len(read) >= count and [len(member.assignment()) for member in members] == shares
+
+    def write(value: bytes) -> None:
+        for partition in range(2):
+            producer.produce("orders", value, partition=partition)
+        assert producer.flush(60) == 0
+
+    with closing(confluent_kafka.Consumer(settings)) as first, closing(confluent_kafka.Consumer(settings)) as second:
+        first.subscribe(["orders"])
+        write(b"early")
+        await eventually(lambda: have_read(2, [2], first), "the first member has read both partitions")
+        second.subscribe(["^ord.*"])
+        await eventually(lambda: have_read(2, [1, 1], first, second), "each member has a partition")
+        write(b"late")
+        await eventually(lambda: have_read(4, [1, 1], first, second), "both have read on")
+    assert read == [b"early", b"early", b"late", b"late"]
+
+
+@pytest.mark.long
+async def test_a_disabled_consumer_protocol_is_refused_at_once(new_cluster):
+    """librdkafka retries forever unless it gets the right error code."""
+    cluster = new_cluster(1, {"group.coordinator.rebalance.protocols": "classic"})
+    cluster.start()
+    await cluster.ready()
+    settings = {"bootstrap.servers": cluster.bootstrap, "group.id": "g", "group.protocol": "consumer"}
+    with closing(confluent_kafka.Consumer(settings)) as consumer:
+        consumer.subscribe(["orders"])
+        assert "API version not supported" in consumer.poll(60).error().str()
 
 
 async def test_clients_of_all_protocols_see_the_same(new_cluster):

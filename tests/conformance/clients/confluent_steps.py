@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition, libversion
 from confluent_kafka import admin as administration
 from confluent_kafka.admin import AdminClient, ConfigResource, NewPartitions, NewTopic
 from steps import CODECS, NAME, RETENTION, SERVERS, START_MS, end, records, shown, step, until, words
@@ -134,16 +134,16 @@ def watermarks():
         return words(consumer.get_watermark_offsets(TopicPartition(NAME, 1)))
 
 
-def as_member(count):
-    with new_consumer(GROUP) as consumer:
+def as_member(count, group=GROUP, **settings):
+    with new_consumer(group, **settings) as consumer:
         consumer.subscribe([GROUP])
         found = values(poll(consumer, count))
         consumer.commit(asynchronous=False)
         return found
 
 
-def committed(name, count):
-    with new_consumer(name) as consumer:
+def committed(name, count, group=None, **settings):
+    with new_consumer(group or name, **settings) as consumer:
         return words(each.offset for each in consumer.committed([TopicPartition(name, at) for at in range(count)]))
 
 
@@ -167,6 +167,31 @@ def state():
 def delete_group():
     result(ADMIN.delete_consumer_groups([GROUP]))
     return listed()
+
+
+def consumer_protocol():
+    group, settings = f"{NAME}-new", {"group.protocol": "consumer"}
+    step("consumer-protocol", lambda: as_member(13, group, **settings))
+    step("consumer-protocol-offsets", lambda: committed(GROUP, 3, group, **settings))
+    with new_consumer(group, **settings) as first, new_consumer(group, **settings) as second:
+
+        def shares():
+            for each in (first, second):
+                each.poll(0.02)
+            return words(sorted(len(each.assignment()) for each in (first, second)))
+
+        def rebalance():
+            first.subscribe([GROUP])
+            until("0 3", shares)
+            second.subscribe([GROUP])
+            return until("1 2", shares)
+
+        def described():
+            found = result(ADMIN.describe_consumer_groups([group]))
+            return words([found.state.name, *sorted(len(each.assignment.topic_partitions) for each in found.members)])
+
+        step("consumer-protocol-rebalance", rebalance)
+        step("consumer-protocol-describe", until, "STABLE 1 2", described)
 
 
 def transactional():
@@ -232,6 +257,8 @@ step("group-resume", resume)
 step("list-groups", listed)
 step("describe-group", until, "Empty", state)
 step("delete-group", delete_group, present=hasattr(ADMIN, "delete_consumer_groups"))
+if libversion()[1] >= 0x020C0000:  # 2.12
+    consumer_protocol()
 step("transactions", transactions)
 step("read-committed", lambda: values(read(TRANSACTIONS, 0, 3, **{"isolation.level": "read_committed"})))
 step("read-uncommitted", lambda: values(read(TRANSACTIONS, 0, 5, **{"isolation.level": "read_uncommitted"})))

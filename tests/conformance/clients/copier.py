@@ -13,7 +13,7 @@ PATIENCE_S = 60.0
 BATCH = 100
 
 
-def main(servers: str, transactional_id: str, group: str, source: str, copies: str) -> None:
+def main(servers: str, transactional_id: str, group: str, source: str, copies: str, protocol: str) -> None:
     running = [True]
     signal.signal(signal.SIGTERM, lambda *_: running.clear())
     producer = Producer(
@@ -23,8 +23,8 @@ def main(servers: str, transactional_id: str, group: str, source: str, copies: s
         {
             "bootstrap.servers": servers,
             "group.id": group,
-            "session.timeout.ms": 6_000,
-            "heartbeat.interval.ms": 1_000,
+            "group.protocol": protocol,
+            **({"session.timeout.ms": 6_000, "heartbeat.interval.ms": 1_000} if protocol == "classic" else {}),
             "auto.offset.reset": "earliest",
             "enable.auto.commit": False,
             "isolation.level": "read_committed",

@@ -31,6 +31,9 @@ public class Steps {
         topics(name + "-admin");
         records();
         groups(name + "-group");
+        if (has("clients/consumer/GroupProtocol")) {
+            consumerProtocol(name + "-group", name + "-new");
+        }
         transactions(name + "-transactions");
         step("auto-create", () -> {
             try (Producer<String, String> producer = producer()) {
@@ -54,6 +57,10 @@ public class Steps {
             boolean absent = cause instanceof IncompatibleClassChangeError || cause instanceof NoClassDefFoundError;
             System.out.println(step + (absent ? " absent " : " failed ") + cause.toString().replace('\n', ' '));
         }
+    }
+
+    static boolean has(String type) {
+        return Steps.class.getResource("/org/apache/kafka/" + type + ".class") != null;
     }
 
     /** Another node may not have applied a change yet. */
@@ -254,6 +261,46 @@ public class Steps {
             admin.deleteConsumerGroups(List.of(name)).all().get();
             return listed.call();
         });
+    }
+
+    /** From 3.7 on. Releases before 4.0 send version 0 of the heartbeat, in which the broker chooses the member id. */
+    static void consumerProtocol(String topic, String group) throws Exception {
+        Callable<Consumer<String, String>> member = () -> {
+            Consumer<String, String> consumer = consumer("group.id", group, "group.protocol", "consumer");
+            consumer.subscribe(List.of(topic));
+            return consumer;
+        };
+        List<Consumer<String, String>> members = new ArrayList<>();
+        Callable<Object> shares = () -> {
+            members.forEach(each -> each.poll(Duration.ofMillis(20)));
+            return words(members.stream().map(each -> each.assignment().size()).sorted());
+        };
+        step("consumer-protocol", () -> {
+            try (Consumer<String, String> consumer = member.call()) {
+                String found = values(poll(consumer, 13));
+                consumer.commitSync();
+                return found;
+            }
+        });
+        step("consumer-protocol-offsets", () -> {
+            members.add(member.call());
+            until("3", shares);
+            var found = members.get(0).committed(members.get(0).assignment());
+            return words(IntStream.range(0, 3).mapToObj(at -> found.get(new TopicPartition(topic, at)).offset()));
+        });
+        step("consumer-protocol-rebalance", () -> {
+            members.add(member.call());
+            return until("1 2", shares);
+        });
+        // The admin client of 3.7 knows only classic groups.
+        if (has("common/GroupType")) {
+            step("consumer-protocol-describe", () -> until("Stable 1 2", () -> {
+                ConsumerGroupDescription found = admin.describeConsumerGroups(List.of(group)).all().get().get(group);
+                var counts = found.members().stream().map(each -> each.assignment().topicPartitions().size());
+                return found.state() + " " + words(counts.sorted());
+            }));
+        }
+        members.forEach(Consumer::close);
     }
 
     static void begin(Producer<String, String> producer, String name, long offset, String... values) throws Exception {

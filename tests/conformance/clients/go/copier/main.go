@@ -25,13 +25,17 @@ func main() {
 	servers, id, group, source, copies := os.Args[1], os.Args[2], os.Args[3], os.Args[4], os.Args[5]
 	running, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	session, err := kgo.NewGroupTransactSession(
+	options := []kgo.Opt{
 		kgo.SeedBrokers(strings.Split(servers, ",")...), kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Second),
 		kgo.ConsumerGroup(group), kgo.SessionTimeout(6*time.Second), kgo.HeartbeatInterval(time.Second),
 		kgo.ConsumeTopics(source), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.RequireStableFetchOffsets(),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
-	)
+	}
+	if os.Args[6] == "consumer" {
+		options = append(options, kgo.ServerSideBalancer())
+	}
+	session, err := kgo.NewGroupTransactSession(options...)
 	check(err)
 	defer session.Close()
 	for running.Err() == nil {
