@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import os
+import re
 import shutil
 import stat
 import subprocess
+from collections import Counter
 from pathlib import Path
 from typing import Final
 
@@ -18,6 +20,7 @@ MODULE: Final = "github.com/twmb/franz-go"
 NEEDS_MORE: Final = "Share|Scram|OAuth|SASL|TLS"
 """Tests of features that the node does not advertise: share groups and authentication."""
 RECORDS: Final = 20_000
+OF_CONSUMER_PROTOCOL: Final = 10
 
 
 @pytest.mark.timeout(900)
@@ -36,7 +39,7 @@ async def test_its_own_tests_pass(new_cluster, tmp_path: Path):
     for path in (source, *source.rglob("*")):
         path.chmod(path.stat().st_mode | stat.S_IWUSR)
     process = await asyncio.create_subprocess_exec(
-        *("go", "test", "./pkg/kgo", "-count=1", "-timeout", "600s", "-skip", NEEDS_MORE),
+        *("go", "test", "./pkg/kgo", "-v", "-count=1", "-timeout", "600s", "-skip", NEEDS_MORE),
         cwd=source,
         env={
             **os.environ,
@@ -50,4 +53,9 @@ async def test_its_own_tests_pass(new_cluster, tmp_path: Path):
         stderr=asyncio.subprocess.STDOUT,
     )
     said, _ = await process.communicate()
-    assert process.returncode == 0, said.decode(errors="replace")[-5_000:]
+    text = said.decode(errors="replace")
+    outcomes = {name: verdict for verdict, name in re.findall(r"--- (PASS|FAIL|SKIP): (\S+)", text)}
+    print(Counter(outcomes.values()))
+    assert process.returncode == 0, ([name for name, each in outcomes.items() if each == "FAIL"], text[-5_000:])
+    # The suite skips the tests of the consumer protocol unless the node announces it.
+    assert [verdict for name, verdict in outcomes.items() if "848" in name] == ["PASS"] * OF_CONSUMER_PROTOCOL
