@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
 from struct import Struct
 from typing import Any, Final
 
@@ -16,6 +17,7 @@ from raftkafka.client.connection.pool import Channel, Connect
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.committed_offsets import OffsetFetch, OffsetFetchResponse
+from raftkafka.model.api.consumer_groups import ConsumerGroupHeartbeat
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.api.group_members import LeaveGroup
 from raftkafka.model.api.groups import FindCoordinator, FindCoordinatorResponse
@@ -166,6 +168,8 @@ class _Session:
             return FindCoordinatorResponse(coordinators=told["coordinators"])
         elif isinstance(request, OffsetFetch):
             return OffsetFetchResponse(groups=told["groups"])
+        elif isinstance(request, ConsumerGroupHeartbeat) and told.assignment is not None:
+            told = replace(told, assignment=told.assignment["topic_partitions"])
         response: Response = told
         return response
 

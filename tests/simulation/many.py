@@ -21,6 +21,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from tests.simulation.consumer_groups import scenario as groups
 from tests.simulation.run import FAULTS_S, Outcome, replay_command, report, simulate
 from tests.simulation.upkeep import scenario as upkeep
 
@@ -32,7 +33,8 @@ TELL_EVERY = 50
 ORDINARY = "cluster"
 TRANSACTIONS = "transactions"
 UPKEEP = "upkeep"
-SCENARIOS = (ORDINARY, TRANSACTIONS, UPKEEP)
+GROUPS = "groups"
+SCENARIOS = (ORDINARY, TRANSACTIONS, UPKEEP, GROUPS)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -112,6 +114,8 @@ def simulate_one(scenario: str, seed: int, *, faults_s: float | None = None, **c
         chosen["faults_s"] = faults_s
     if scenario == UPKEEP:
         return upkeep.simulate(seed, **chosen)
+    if scenario == GROUPS:
+        return groups.simulate(seed, **chosen)
     if scenario == TRANSACTIONS:
         from tests.simulation.transactions.scenario import simulate as simulate_transactions
 
@@ -179,7 +183,7 @@ def _tell(totals: Totals, real_s: float) -> None:
 def _faults_s(plan: Plan) -> float:
     if plan.faults_s is not None:
         return plan.faults_s
-    return upkeep.FAULTS_S if plan.scenario == UPKEEP else FAULTS_S
+    return {UPKEEP: upkeep.FAULTS_S, GROUPS: groups.FAULTS_S}.get(plan.scenario, FAULTS_S)
 
 
 def as_report(plan: Plan, totals: Totals, real_s: float) -> dict[str, object]:
