@@ -84,10 +84,12 @@ class Narrator:
         """Copy the causes of rebalances from the groups' histories: no request shows that a session has expired."""
         now_ms = self._services.clock.now_ms()
         for group in [group for shard in self._services.groups for group in shard if group.membership.history]:
-            for event in reversed(group.membership.history):
+            history = list(group.membership.history)
+            for event, before in zip(reversed(history), [*reversed(history[:-1]), None], strict=True):
                 if event is self._last_told.get(group.group_id):
                     break
-                if event.group_state == "PreparingRebalance":
+                is_new_epoch = before is None or before.generation_id != event.generation_id
+                if event.group_state == "PreparingRebalance" or (event.group_state == "Assigning" and is_new_epoch):
                     reason = event.reason.removesuffix(": not specified")
                     ago_s = (now_ms - event.time_ms) / 1000
                     self._story.tell(f"group {group.group_id}", f"rebalances: {reason}", ago_s=ago_s)

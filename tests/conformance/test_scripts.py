@@ -3,17 +3,23 @@
 from __future__ import annotations
 
 import asyncio
+import json
+import re
 import subprocess
 import sys
 from collections.abc import AsyncIterator
+from contextlib import closing
 from pathlib import Path
 
+import confluent_kafka
 import pytest
 
-from raftkafka.client import Admin
+from raftkafka.client import Admin, Consumer, Producer, TopicPartition
+from tests.captures import wait_until
 from tests.cluster_fixtures import ClusterFactory, SharedClusters
 from tests.clusters import Cluster
 from tests.conformance.apache_kafka import JARS, JAVA, MISSING
+from tests.stuck_group import LONG_SESSIONS, stuck_group
 
 pytestmark = [pytest.mark.skipif(MISSING is not None, reason=MISSING or ""), pytest.mark.timeout(300)]
 
@@ -58,6 +64,89 @@ async def test_same_output_and_exit_code(script: str, tool: str, line: str, node
     ours = await asyncio.to_thread(output, SCRIPTS / script, *words)
     theirs = await asyncio.to_thread(output, JAVA, "-Xmx256m", "-cp", f"{JARS}/*", f"{TOOLS}.{tool}", *words)
     assert ours == theirs
+
+
+_ABOUT_GROUPS = """
+--list
+--list --type --state
+--list --type consumer --state reconciling,Stable
+--describe --all-groups
+--describe --all-groups --offsets --verbose
+--describe --all-groups --members
+--describe --all-groups --members --verbose
+--describe --all-groups --state
+--describe --all-groups --state --verbose
+--reset-offsets --group emptied --topic orders:0 --to-earliest --execute
+--reset-offsets --group stuck --topic orders --to-earliest --execute
+--delete-offsets --group emptied --topic orders:0
+--validate-regex \\pN+[[:alpha:]]
+"""
+
+
+async def test_same_output_about_groups_of_every_kind(new_cluster: ClusterFactory) -> None:
+    node = new_cluster(1, {**LONG_SESSIONS, "group.initial.rebalance.delay.ms": "0"})
+    node.start()
+    await node.ready()
+    await node.create_topic("orders", partitions=3)
+    async with Producer(node.bootstrap) as producer:
+        await producer.send("orders", b"one", partition=0)
+    options = {"auto_offset_reset": "earliest", "enable_auto_commit": False}
+    async with Consumer(node.bootstrap, group_id="emptied", group_protocol="consumer", **options) as consumer:
+        consumer.subscribe(["orders"])
+        assert await consumer.poll(60_000)
+        await consumer.commit({TopicPartition("orders", 0): 1, TopicPartition("orders", 1): 0})
+    groups = [
+        ("kafka-consumer-groups.sh", "consumer.group.ConsumerGroupCommand", line)
+        for line in _ABOUT_GROUPS.strip().splitlines()
+    ]
+    listings = [
+        ("kafka-groups.sh", "GroupsCommand", f"--list {only}")
+        for only in ("", "--group-type classic --protocol consumer", "--consumer", "--share")
+    ]
+    async with (
+        stuck_group(node.bootstrap, "stuck", "orders"),
+        stuck_group(node.bootstrap, "a-group-with-members-of-both-protocols", "orders", mixed=True),
+        Consumer(node.bootstrap, group_id="old", **options) as classic,
+    ):
+        classic.subscribe(["orders"])
+        assert await classic.poll(60_000)
+        await classic.commit()
+        for script, tool, line in listings + groups:
+            words = ["--bootstrap-server", node.bootstrap, *line.split()]
+            ours, _ = await asyncio.to_thread(output, SCRIPTS / script, *words)
+            java = (JAVA, "-Xmx256m", "-XX:TieredStopAtLevel=1", "-cp", f"{JARS}/*", f"{TOOLS}.{tool}")
+            theirs, _ = await asyncio.to_thread(output, *java, *words)
+            order = sorted if "--list" in line else list  # Kafka lists in the order of a hash table
+            assert order(ours.split("\n")) == order(theirs.split("\n")), line
+
+
+async def test_kafkas_dump_decodes_the_records_of_consumer_groups(new_cluster: ClusterFactory) -> None:
+    node = new_cluster(1, {**LONG_SESSIONS, "offsets.topic.num.partitions": "1"})
+    node.start()
+    await node.ready()
+    await node.create_topic("orders", partitions=3)
+    options = {"bootstrap.servers": node.bootstrap, "group.id": "matching", "group.protocol": "consumer"}
+    async with stuck_group(node.bootstrap, "g", "orders", mixed=True):
+        with closing(confluent_kafka.Consumer(options)) as consumer:
+            consumer.subscribe(["^ord.*"])
+            await asyncio.to_thread(wait_until, lambda: consumer.poll(0.1) or consumer.assignment())
+    [segment] = node.partition_dir(1, "__consumer_offsets").glob("*.log")
+    java = (JAVA, "-Xmx256m", "-cp", f"{JARS}/*", f"{TOOLS}.DumpLogSegments")
+    dump, code = await asyncio.to_thread(output, *java, "--offsets-decoder", "--files", segment)
+    lines = [line for line in dump.splitlines() if line.startswith("| offset")]
+    found = [re.search(r" key: (\{.*?\}\}) payload: (\{.*\}|<DELETE>)$", line) for line in lines]
+    assert (code, all(found)) == (0, True), dump
+    values = {}
+    for key, value in [(json.loads(each[1]), json.loads(each[2])) for each in found if each[2] != "<DELETE>"]:
+        values[int(key["type"]), key["data"].get("groupId"), key["data"].get("memberId", "")[:3]] = value["data"]
+    assert {kind for kind, _, _ in values} >= {1, 3, 5, 6, 7, 8, 16}
+    assert values[3, "g", ""]["epoch"] == values[6, "g", ""]["assignmentEpoch"] == values[8, "g", "eag"]["memberEpoch"]
+    assert (values[5, "g", "eag"]["instanceId"], values[5, "g", "eag"]["subscribedTopicNames"]) == ("pod-1", ["orders"])
+    assert values[5, "g", "old"]["classicMemberMetadata"]["supportedProtocols"][0]["name"] == "range"
+    [kept], [revoking] = (values[8, "g", "slo"][each] for each in ("assignedPartitions", "partitionsPendingRevocation"))
+    assert sorted(kept["partitions"] + revoking["partitions"]) == [0, 1, 2]
+    assert values[7, "g", "slo"]["topicPartitions"][0]["partitions"] == kept["partitions"]
+    assert values[16, "matching", ""]["topics"] == ["orders"]
 
 
 async def test_both_tools_unregister_a_stopped_broker(new_cluster: ClusterFactory) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from raftkafka.client import Admin, Consumer, Producer, TopicPartition
 from tests.clusters import eventually
 from tests.console.browser import Visitor
+from tests.stuck_group import stuck_group
 
 RECORDS = 10
 
@@ -112,3 +113,22 @@ async def test_a_topic_names_the_groups_that_read_it(visitor: Visitor) -> None:
     await visitor.open("/topics/shared?tab=groups")
     row = visitor.row("Groups", "sharers")
     assert (await row.inner_text()).split() == ["sharers", "0", "2"]
+
+
+async def test_a_group_with_the_consumer_protocol_shows_who_waits_for_whom(visitor: Visitor) -> None:
+    await visitor.cluster.create_topic("held", partitions=2)
+    async with Admin(visitor.cluster.bootstrap) as admin:
+        await commit(visitor, "stuck", "held", 0)
+        [group] = await admin.describe_consumer_groups(["stuck"])
+        async with stuck_group(visitor.cluster.place(group.coordinator).address, "stuck", "held"):
+            await visitor.open("/groups")
+            row = visitor.row("Consumer groups", "stuck")
+            assert "Reconciling" in await row.inner_text()
+            await row.click()
+            await visitor.shows("/groups/stuck")
+            holdups = visitor.page.get_by_role("grid", name="Partitions not yet released")
+            text = await holdups.locator(".grid-body > .grid-row").inner_text()
+            assert text.index("app · slow") < text.index("told to release them") < text.index("app · pod-1")
+            assert "Target" in await visitor.page.get_by_role("grid", name="Members").inner_text()
+            await admin.remove_members_from_consumer_group("stuck", None)
+            await holdups.wait_for(state="detached")

@@ -54,7 +54,7 @@ TOOL: Final = tool(
     Option("offsets", "With --describe: show partitions and lag (the default)."),
     Option("state", "Show group states. With --list, a value filters by state.", "state", ""),
     Option("type", "With --list: show group types. A value (classic, consumer) filters by type.", "types", ""),
-    Option("validate-regex", "Check a regular expression; needs no other option.", "regex"),
+    Option("validate-regex", "Check the regular expression of a subscription (RE2); needs no other option.", "regex"),
     Option("verbose", "With --describe: also show epochs, and the members' partitions and targets."),
     Option("dry-run", "Preview --reset-offsets without applying it."),
     Option("execute", "Execute --reset-offsets."),
@@ -104,13 +104,15 @@ def main(parsed: Parsed) -> int:
 
 
 def _validate(regex: str) -> int:
-    """Exit code 0 in either case, as in Kafka."""
-    import re
+    """Apply the coordinator's check of a subscription. Exit code 0 in either case, as in Kafka."""
+    from raftkafka.broker.groups.regexes import compile_regex
+    from raftkafka.model.errors import ApiError
 
     try:
-        re.compile(regex)
-    except re.error as error:
-        sys.stdout.write(f"The regular expression `{regex}` is invalid: {error}.\n")
+        compile_regex(regex)
+    except ApiError as error:
+        reason = error.message.rpartition("' cannot be used: ")[2]
+        sys.stdout.write(f"The regular expression `{regex}` is invalid: {reason}.\n")
     else:
         sys.stdout.write(f"The regular expression `{regex}` is valid.\n")
     return 0

@@ -343,7 +343,8 @@ def test_scripts_import_nothing_heavy(module: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("regex", "verdict"), [("a.*", "valid."), ("a(*", "invalid: nothing to repeat at position 2.")]
+    ("regex", "verdict"),
+    [("a.*", "valid."), (r"\pN+", "valid."), ("a(*", "invalid: no argument for repetition operator: *.")],
 )
 def test_a_regular_expression_is_checked_without_a_broker(
     regex: str, verdict: str, capsys: pytest.CaptureFixture[str]

@@ -10,7 +10,7 @@ import { go } from "../router.js";
 import { groupConfigs } from "../components/group_configs.js";
 import { groupState } from "./groups.js";
 import { keepFresh } from "../fresh.js";
-import { number, short } from "../format.js";
+import { number, short, time } from "../format.js";
 import { resetOffsets } from "../components/reset.js";
 import { say } from "../components/notice.js";
 import { t } from "../i18n/texts.js";
@@ -18,6 +18,7 @@ import { t } from "../i18n/texts.js";
 const LINES = 4; // as many topics as there are colours; the rest is in the total
 const WINDOW_MS = 900_000;
 const SAMPLES_MS = 2_000;
+const LEFT_EPOCH = -2; // a static member that has left and keeps its partitions
 
 export async function open({ root, params, signal, title }) {
   const id = params.group;
@@ -25,15 +26,23 @@ export async function open({ root, params, signal, title }) {
   title(id);
   let group = null;
   const tiles = h("div.tiles");
-  const members = new Table({ label: t("members"), key: (row) => row.member_id, columns: memberColumns(), short: true, empty: t("group.no_members") });
+  const memberTable = (columns) => new Table({ label: t("members"), key: (row) => row.member_id, columns, short: true, empty: t("group.no_members") });
+  const members = { classic: memberTable(memberColumns()), consumer: memberTable([...memberColumns(), ...progressColumns()]) };
+  const membersBox = h("div");
+  const holdups = new Table({ label: t("group.holdups"), key: (row) => `${row.member_id} ${row.waiting_member_id} ${row.cause}`, columns: holdupColumns(() => group), short: true, empty: t("none") });
+  const holdupsCard = card(t("group.holdups"), holdups.element, { inside: false });
+  const holdupsBox = h("div", { style: { display: "contents" } });
   const offsets = new Table({ label: t("offsets"), key: (row) => `${row.topic}-${row.partition}`, columns: offsetColumns(), sorted: { name: "lag", down: true }, empty: t("group.no_offsets") });
   const chart = h("div");
   let drawn = null;
   const line = await keepFresh(signal, async () => {
     const [now, lag] = await Promise.all([get(base, {}, signal), get(`${base}/lag`, { since_ms: Date.now() - WINDOW_MS }, signal)]);
+    if (now.type !== group?.type) put(membersBox, members[now.type].element);
+    if (Boolean(now.holdups.length) !== holdupsBox.contains(holdupsCard)) put(holdupsBox, now.holdups.length ? holdupsCard : null);
     group = now;
     put(tiles, tilesOf(group));
-    members.setRows(group.members);
+    members[group.type].setRows(group.members);
+    holdups.setRows(group.holdups);
     offsets.setRows(group.offsets);
     drawn = drawLag(chart, drawn, lag.samples, signal);
   }, { every_ms: SAMPLES_MS });
@@ -51,7 +60,7 @@ export async function open({ root, params, signal, title }) {
         },
       }), { kind: "danger" }),
     ],
-  }), line, tiles, card(t("group.lag"), chart), card(t("members"), members.element, { inside: false }), card(t("offsets"), offsets.element, { inside: false }), configs);
+  }), line, tiles, holdupsBox, card(t("group.lag"), chart), card(t("members"), membersBox, { inside: false }), card(t("offsets"), offsets.element, { inside: false }), configs);
 }
 
 function tilesOf(group) {
@@ -61,6 +70,8 @@ function tilesOf(group) {
     countTile(t("members"), group.members.length),
     tile(t("coordinator"), String(group.coordinator ?? "–"), { href: group.coordinator > 0 ? `#/brokers/${group.coordinator}` : undefined }),
     tile(t("group.strategy"), group.protocol || "–"),
+    tile(t("group.type"), group.type),
+    group.assignment_epoch === null ? null : tile(t("group.epochs"), `${group.group_epoch} / ${group.assignment_epoch}`),
   ];
 }
 
@@ -83,12 +94,35 @@ function memberColumns() {
     { name: "member", title: t("member"), width: "minmax(120px, 1.4fr)", mono: true, show: (row) => row.instance_id ?? row.member_id, sort: (row) => row.member_id },
     { name: "client", title: t("client"), late: true, width: "minmax(90px, .8fr)", show: (row) => [row.client_id, row.software].filter(Boolean).join(" · ") || "–", sort: (row) => row.client_id },
     { name: "host", title: t("host"), late: true, width: "minmax(90px, .7fr)", mono: true, show: (row) => row.host || "–", sort: (row) => row.host },
-    { name: "owns", title: t("owns"), width: "minmax(120px, 2.4fr)", show: owned },
+    { name: "owns", title: t("owns"), width: "minmax(120px, 2.4fr)", show: (row) => listed(row.partitions) },
+  ];
+}
+
+/** Only in groups with the consumer protocol. */
+function progressColumns() {
+  return [
+    { name: "target", title: t("group.target"), late: true, width: "minmax(100px, 1.6fr)", show: (row) => listed(row.target) },
+    { name: "epoch", title: t("group.epoch"), late: true, right: true, width: "72px", show: (row) => (row.epoch === LEFT_EPOCH ? t("group.left") : number(row.epoch)), sort: (row) => row.epoch ?? 0 },
+    { name: "protocol", title: t("protocol"), late: true, width: "90px", show: (row) => row.protocol, sort: (row) => row.protocol },
+  ];
+}
+
+function holdupColumns(current) {
+  const name = (id) => {
+    const member = current().members.find(({ member_id }) => member_id === id);
+    return member ? [member.client_id, member.instance_id ?? id].filter(Boolean).join(" · ") : "–";
+  };
+  return [
+    { name: "member", title: t("member"), width: "minmax(100px, 1.4fr)", show: (row) => name(row.member_id), sort: (row) => row.member_id },
+    { name: "partitions", title: t("group.holds"), width: "minmax(100px, 1.2fr)", show: (row) => listed(row.partitions) },
+    { name: "cause", title: t("group.cause"), late: true, width: "minmax(100px, 1.4fr)", show: (row) => t(`group.cause.${row.cause}`) },
+    { name: "waiting", title: t("group.waiting"), width: "minmax(100px, 1.4fr)", show: (row) => name(row.waiting_member_id) },
+    { name: "removal", title: t("group.removal"), late: true, width: "minmax(100px, 1fr)", show: (row) => (row.removal_time_ms === null ? "–" : time(row.removal_time_ms)) },
   ];
 }
 
 /** orders 0, 1, 2 · audit 4 */
-function owned({ partitions }) {
+function listed(partitions) {
   if (!partitions.length) return t("none");
   const by_topic = Map.groupBy ? Map.groupBy(partitions, ({ topic }) => topic) : partitions.reduce((map, each) => map.set(each.topic, [...(map.get(each.topic) ?? []), each]), new Map());
   return [...by_topic].map(([topic, list]) => `${topic} ${list.map(({ partition }) => partition).sort((one, other) => one - other).join(", ")}`).join(" · ");
