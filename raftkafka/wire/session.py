@@ -13,6 +13,7 @@ from typing import Any, Final, NamedTuple
 
 from raftkafka.model import cbor
 from raftkafka.model.api import Request, Response, name_of, requests
+from raftkafka.model.api.consumer_groups import ConsumerGroupHeartbeat
 from raftkafka.model.cbor_windows import decode_in_slices
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.frozen import frozen_tuple
@@ -27,6 +28,8 @@ ROWS_MAX: Final = 20_000
 """Maximum topics, partitions, groups and keys in a client's request: decoded, each takes far more memory, and
 hundreds of thousands of them fit into a header.
 """
+ROWS_FACTORS: Final = {ConsumerGroupHeartbeat.api_key: 10}
+"""The APIs whose requests may have a multiple of `ROWS_MAX`. A member cannot split the list of its partitions."""
 FIELDS_MAX: Final = 32
 """Maximum fields in a structure. A longer list must be an array."""
 RESPONSE_HEADER_MAX_BYTES: Final = 32 << 20
@@ -290,6 +293,7 @@ def _request(header: memoryview, records: memoryview, rows_max: int) -> Incoming
     if api is None or not api.min_version <= version <= api.max_version:
         error = ApiError(ErrorCode.UNSUPPORTED_VERSION, f"version {version} of API {api_key} is not supported here")
         return Incoming(correlation_id, api_key, version, client_id, None, error, None)
+    rows_max *= ROWS_FACTORS.get(api_key, 1)
     # Each row takes at least one byte, so short headers need no counting.
     if len(header) > rows_max and (rows := _rows(body)) > rows_max:
         error = ApiError(

@@ -36,7 +36,7 @@ from raftkafka.wire.kafka.cursor import Cursor
 from raftkafka.wire.kafka.incoming import KafkaIncoming
 from raftkafka.wire.kafka.noted_names import NotedNames
 from raftkafka.wire.native.codec import Buffer
-from raftkafka.wire.session import Incoming, Received
+from raftkafka.wire.session import ROWS_FACTORS, Incoming, Received
 
 HEADER_FLEXIBLE_FROM: Final = 3
 """The first flexible version of the ApiVersions request. Its response header is never flexible."""
@@ -135,7 +135,7 @@ class KafkaSession:
             incoming.names_unknown = names.missed
             return incoming
         api = APIS[key]
-        given = self._reader(frame, at, version, flexible=api.is_flexible(version))
+        given = self._reader(frame, at, version, flexible=api.is_flexible(version), factor=ROWS_FACTORS.get(key, 1))
         asked = request_reader(api, version)(given)
         incoming = KafkaIncoming(correlation_id, key, version, client_id, api.asks(asked, names, version), asked)
         incoming.names_unknown = names.missed
@@ -155,10 +155,11 @@ class KafkaSession:
         request = ApiVersions(client_software_name=software[0], client_software_version=software[1])
         return KafkaIncoming(correlation_id, API_VERSIONS, version, client_id, request, code)
 
-    def _reader(self, frame: memoryview, at: int, version: int, *, flexible: bool) -> Reader:
+    def _reader(self, frame: memoryview, at: int, version: int, *, flexible: bool, factor: int = 1) -> Reader:
+        elements_max = self.rows_max * factor
         if not flexible:
-            return Reader(copied(frame[at:]), version, elements_max=self.rows_max)
-        given = FlexibleReader(copied(frame[at:]), version, elements_max=self.rows_max)
+            return Reader(copied(frame[at:]), version, elements_max=elements_max)
+        given = FlexibleReader(copied(frame[at:]), version, elements_max=elements_max)
         given.end_of_structure()  # tagged fields of the header
         return given
 

@@ -14,6 +14,7 @@ from raftkafka.model import cbor
 from raftkafka.model.api import requests as all_requests
 from raftkafka.model.api.cluster import ApiVersions
 from raftkafka.model.api.committed_offsets import OffsetFetch, OffsetFetchGroup, OffsetFetchTopic
+from raftkafka.model.api.consumer_groups import ConsumerGroupHeartbeat, TopicPartitions
 from raftkafka.model.api.fetch import Fetch, FetchPartition, FetchPartitionResponse, FetchResponse
 from raftkafka.model.api.groups import FindCoordinator
 from raftkafka.model.api.produce import Produce, ProducePartition, ProducePartitionResponse, ProduceResponse
@@ -339,3 +340,11 @@ def test_a_client_asks_for_so_many_things_and_no_more(request_of):
     # Requests from nodes have no limit: a node follows every partition that is assigned to it.
     session.rows_max = 1 << 62
     assert session.receive(frames[1]).requests[0].error is None
+
+
+@pytest.mark.parametrize(("count", "is_refused"), [(ROWS_MAX + 1, False), (10 * ROWS_MAX + 1, True)])
+def test_a_heartbeat_may_list_ten_times_as_many_partitions(count, is_refused):
+    owned = (TopicPartitions(topic_id=TOPIC, partitions=(1,) * count),)
+    request = ConsumerGroupHeartbeat(group_id="g", member_epoch=2, topic_partitions=owned)
+    (incoming,) = opened(8 << 20).receive(view(frame_of(request))).requests
+    assert (incoming.error is not None) == is_refused

@@ -22,6 +22,7 @@ from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.kafka_types import unsigned_varint
 from raftkafka.model.rights import AclResourceType
 from raftkafka.wire.kafka import heartbeat_frames
+from raftkafka.wire.session import ROWS_MAX
 from tests.unit.wire.kafka.test_session import ORDERS, Names, session
 
 NULL = NO_TAGS = b"\0"
@@ -170,3 +171,14 @@ def test_an_offset_fetch_names_its_member_from_version_9_on(version, member):
 def test_a_commit_may_have_any_negative_epoch():
     body = text("g") + int32(-2) + text("m") + NULL + items() + NO_TAGS
     assert decoded(8, 9, body).request.generation_id == -2
+
+
+def test_a_member_may_own_more_partitions_than_other_requests_may_name():
+    def heartbeat(count: int) -> bytes:
+        owned = items(ORDERS + unsigned_varint(count + 1) + bytes(4 * count) + NO_TAGS)
+        return idle(1)[:-2] + owned + NO_TAGS
+
+    [owned] = decoded(68, 1, heartbeat(ROWS_MAX + 1)).request.topic_partitions
+    assert len(owned.partitions) == ROWS_MAX + 1
+    with pytest.raises(ProtocolError, match="more than 200000"):
+        decoded(68, 1, heartbeat(10 * ROWS_MAX))
