@@ -20,7 +20,8 @@ def _errors(found: Difference) -> tuple[Any, Any]:
 
 def _group_before(found: Difference) -> Answer:
     """The last earlier answer that describes the step's group."""
-    earlier = [answer for step, answer in found.before if "group state" in answer and step.group == found.step.group]
+    group = getattr(found.step, "group", None)
+    earlier = [answer for step, answer in found.before if "group state" in answer and step.group == group]
     return earlier[-1] if earlier else {}
 
 
@@ -65,6 +66,22 @@ def repeated_static_join(found: Difference) -> bool:
         return False
     holders = [name for name, details in _group_before(found)["group members"] if details[1] == found.step.instance]
     return holders == [found.our_answers[-1]["member"]]
+
+
+def join_as_two_members(found: Difference) -> bool:
+    """Kafka has merged the member with this id and the one with this instance id."""
+    if not _is_beat(found) or _errors(found) != ("UNRELEASED_INSTANCE_ID", "NONE") or found.step.move != "join":
+        return False
+    return len(found.kafkas_answers[-1]["group members"]) < len(found.our_answers[-1]["group members"])
+
+
+def assignments_after_downgrade(found: Difference) -> bool:
+    """The members are the same, and some had not reached their targets."""
+    before = _group_before(found)
+    if found.key != "group members" or "group epoch" not in before or "group epoch" in found.kafkas_answers[-1]:
+        return False
+    ours, kafkas = ([line.partition("[")[0] for line in each] for each in (found.ours, found.kafkas))
+    return ours == kafkas and before["group assignments"] != before["group targets"]
 
 
 def downgrade_rebalances(found: Difference) -> bool:

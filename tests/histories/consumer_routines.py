@@ -16,7 +16,10 @@ from tests.histories.steps.transactions import AddOffsetsToTxn, EndTxn
 
 
 def _by(dice: Dice, kind: type[Step], group: str, member: str, **fixed: Any) -> Step:
-    return kind.drawn(dice, **{"group": group, "member": member, "instance": dice.instance(member), **fixed})
+    values = {"group": group, "member": member, "instance": dice.instance(member), **fixed}
+    if fixed.get("move") == "join":
+        values["is_new"] = dice.chance(0.9 if values["instance"] else 0.15)
+    return kind.drawn(dice, **values)
 
 
 def _work(dice: Dice, group: str, member: str) -> Iterator[Step]:
@@ -66,7 +69,7 @@ def static_restart(dice: Dice) -> Iterator[Step]:
     if dice.chance(0.8):
         yield _by(dice, ConsumerGroupHeartbeat, group, member, move="pause", **static)
     yield from _work(dice, group, member)
-    yield _by(dice, ConsumerGroupHeartbeat, group, member, move="join", is_new=dice.chance(0.8), **static)
+    yield _by(dice, ConsumerGroupHeartbeat, group, member, move="join", **static)
     yield _by(dice, ConsumerGroupHeartbeat, group, member, move="beat", member_age=dice.randrange(2), **static)
 
 

@@ -90,6 +90,25 @@ KNOWN: Final = (
         diverges=True,
     ),
     Known(
+        "consumer protocol: join with the ids of two members",
+        "A join with one member's id and another's instance id fails with UNRELEASED_INSTANCE_ID. Kafka merges the two.",
+        "Kafka forgets the partitions of the first member, which may still be reading them.",
+        consumer_matchers.join_as_two_members,
+        diverges=True,
+    ),
+    Known(
+        "consumer protocol: assignments after a downgrade",
+        "Until the classic group has rebalanced, its members keep the partitions that they held. Kafka records their targets.",
+        "If the group is upgraded again in that time, Kafka's record gives a partition to a member that was never told.",
+        consumer_matchers.assignments_after_downgrade,
+        diverges=True,
+    ),
+    Known(
+        "consumer protocol: disabled",
+        "If the protocol is disabled, a client that lacks a right gets the error for that right. Kafka sends UNSUPPORTED_VERSION.",
+        "Rights are checked before anything else.",
+    ),
+    Known(
         "consumer protocol: downgrade",
         "A group that becomes classic always rebalances. Kafka skips the rebalance if a classic static member replaces the "
         "last member with the consumer protocol.",
@@ -124,9 +143,17 @@ KNOWN: Final = (
         is_about_rights=True,
     ),
     Known(
+        "group configs",
+        "The configs of share and Streams groups are checked and stored, but have no effect. At most 10,000 groups have "
+        "configs, with ids of up to 512 characters and values of up to 255. An invalid `group.consumer.*` broker setting "
+        "causes a warning.",
+        "Every node holds all configs in memory, and a settings file that earlier releases accepted must keep working.",
+    ),
+    Known(
         "feature levels",
         "`metadata.version` uses raftkafka's [own levels](compatibility.md#rolling-upgrades). When `metadata.version` is "
-        "4 or higher, the cluster reports `transaction.version=2`. Clients can still use the older transaction protocol.",
+        "4 or higher, the cluster reports `transaction.version=2`. Clients can still use the older transaction protocol. "
+        "From level 6 on, it reports `group.version=1`.",
         "The levels describe raftkafka's formats, which are not Kafka's.",
     ),
     Known(
@@ -358,7 +385,8 @@ KNOWN: Final = (
     ),
     Known(
         "request size",
-        "A request may name at most 20,000 items, such as topics, partitions and groups. Records do not count.",
+        "A request may name at most 20,000 items, such as topics, partitions and groups. Records do not count. "
+        "ConsumerGroupHeartbeat may name 200,000.",
         "One event loop serves a node, so a larger request would delay all others.",
     ),
     Known("CreateTopics with `validateOnly`", "The response has no topic id.", "No topic is created."),

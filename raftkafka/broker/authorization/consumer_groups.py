@@ -20,7 +20,6 @@ from raftkafka.model.api.consumer_groups import (
     ConsumerGroupDescribeResponse,
     ConsumerGroupHeartbeat,
     ConsumerGroupHeartbeatResponse,
-    DescribedConsumer,
     DescribedConsumerGroup,
 )
 from raftkafka.model.context import RequestContext
@@ -84,6 +83,7 @@ def check_describe(access: Access, request: ConsumerGroupDescribe, proceed: Proc
 
 
 def _visible_group(access: Access, group: DescribedConsumerGroup) -> DescribedConsumerGroup:
+    """Our extensions name no topics beyond those of the assignments."""
     topics = {
         each.topic_name: None
         for member in sliced(group.members)
@@ -92,15 +92,4 @@ def _visible_group(access: Access, group: DescribedConsumerGroup) -> DescribedCo
     code = why_not_describe(access, tuple(topics))
     if code is not _NONE:
         return DescribedConsumerGroup(group_id=group.group_id, error_code=code, error_message=HIDDEN_TOPIC)
-    return replace(group, members=tuple([_visible_member(access, each) for each in sliced_rows(group.members)]))
-
-
-def _visible_member(access: Access, member: DescribedConsumer) -> DescribedConsumer:
-    """Kafka shows no partitions that are being revoked, so a hidden topic among them is left out instead of refused."""
-    if not member.revoking and not member.unreported:
-        return member
-    revoking, unreported = (
-        tuple([each for each in sliced_rows(rows) if access.may(_DESCRIBE, _TOPIC, each.topic_name)])
-        for rows in (member.revoking, member.unreported)
-    )
-    return replace(member, revoking=revoking, unreported=unreported)
+    return group

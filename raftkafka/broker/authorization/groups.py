@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
+from raftkafka.broker.authorization.consumer_groups import HIDDEN_TOPIC, why_not_describe
 from raftkafka.broker.authorization.rules import SENTENCES, Access, on_each, on_group
 from raftkafka.broker.handlers.group_members import lacks_protocol
 from raftkafka.broker.requests.partial_refusals import Proceed, after
@@ -32,6 +33,8 @@ from raftkafka.model.api.groups import (
     KEY_TYPE_TRANSACTION,
     Coordinator,
     DescribedGroup,
+    DescribeGroups,
+    DescribeGroupsResponse,
     FindCoordinator,
     ListGroups,
     ListGroupsResponse,
@@ -59,12 +62,27 @@ def check_find_coordinator(access: Access, request: FindCoordinator, proceed: Pr
     )(access, request, proceed)
 
 
-check_describe: Final = on_each(
+_describe_groups: Final = on_each(
     "groups",
     "groups",
     lambda access, name: access.why_not(AclOperation.DESCRIBE, _GROUP, name),
     lambda name, code: DescribedGroup(group_id=name, error_code=code),
 )
+
+
+def check_describe(access: Access, request: DescribeGroups, proceed: Proceed) -> Outcome:
+    """The native protocol also describes groups with the consumer protocol, for the rights of ConsumerGroupDescribe."""
+
+    def visible(group: DescribedGroup) -> DescribedGroup:
+        code = why_not_describe(access, group.assigned_topics)
+        if code is _NONE:
+            return group
+        return DescribedGroup(group_id=group.group_id, error_code=code, error_message=HIDDEN_TOPIC)
+
+    def told(response: DescribeGroupsResponse) -> Response:
+        return replace(response, groups=tuple([visible(each) for each in sliced_rows(response.groups)]))
+
+    return after(_describe_groups(access, request, proceed), told)
 
 
 _read_group: Final = on_group(AclOperation.READ)

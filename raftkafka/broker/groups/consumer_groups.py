@@ -193,10 +193,11 @@ class ConsumerGroups:
         return self.once_committed(group, response, lambda code: SyncGroupResponse(error_code=code))
 
     def classic_heartbeat(self, group: Group, membership: ConsumerMembership, request: Heartbeat) -> ErrorCode:
-        """May pause. It also keeps the group going while no member with the new protocol sends heartbeats."""
+        """May pause. It also keeps a group going that has only classic members and may not be downgraded."""
         code = classic_members.heartbeat(membership, request, self._parts.now())
         self.after_departures(group, membership)
-        if group.membership is membership and self._parts.journal.refusal is _E.NONE:
+        is_all_classic = membership.members.classic == len(membership.members)
+        if is_all_classic and group.membership is membership and self._parts.journal.refusal is _E.NONE:
             self._assigning.refresh(group, membership, self._parts.settings_of(group.group_id))
         return code
 

@@ -7,7 +7,7 @@ from math import inf
 from raftkafka.group import consumer_protocol
 from raftkafka.group.consumer.classic_members import encoded_assignment
 from raftkafka.group.consumer.membership import ConsumerMembership
-from raftkafka.group.consumer.partitions import AnyPartitions, Topics
+from raftkafka.group.consumer.partitions import AnyPartitions, Topics, union
 from raftkafka.group.consumer_protocol import Subscription
 from raftkafka.group.effects import Now
 from raftkafka.model.api.consumer_groups import (
@@ -18,7 +18,7 @@ from raftkafka.model.api.consumer_groups import (
     NamedPartitions,
 )
 from raftkafka.model.api.groups import DescribedGroup, DescribedMember
-from raftkafka.model.ids import NO_TIMESTAMP, TimestampMs
+from raftkafka.model.ids import NO_TIMESTAMP, TimestampMs, TopicId
 from raftkafka.model.slices import sliced, sliced_sort, sliced_sparsely
 
 
@@ -39,7 +39,7 @@ def described(
             client_host=profile.client_host,
             subscribed_topic_names=names[profile.topics],
             subscribed_topic_regex=profile.regex,
-            assignment=_named(holding.assigned, topics),
+            assignment=_named(union(holding.assigned, holding.revoking), topics),
             target_assignment=_named(target, topics),
             member_type=CLASSIC_MEMBER if profile.protocols else CONSUMER_MEMBER,
             revoking=_named(holding.revoking, topics),
@@ -76,7 +76,7 @@ def described_as_classic(
     group: ConsumerMembership, topics: Topics, assignors: tuple[str, ...], *, include_history: bool
 ) -> DescribedGroup:
     """For clients that know only DescribeGroups. A subscription has only the topics that its member has named."""
-    rows = [(each.member_id, each.profile, each.holding) for each in group.members]
+    rows = [(each.member_id, each.profile, each.target, each.holding) for each in group.members]
     state, epoch = group.state, group.generation
     assignor, history = group.members.assignor(assignors), tuple(group.history) if include_history else ()
     subscriptions = {
@@ -92,14 +92,18 @@ def described_as_classic(
             member_metadata=subscriptions[profile.topics],
             member_assignment=encoded_assignment(profile, holding.assigned, topics),
         )
-        for member_id, profile, holding in sliced(rows)
+        for member_id, profile, _, holding in sliced(rows)
     ]
+    assigned: set[TopicId] = set()
+    for *_, target, holding in sliced(rows):
+        assigned.update(target, holding.assigned, holding.revoking)
     return DescribedGroup(
         group_id=group.group_id,
         group_state=state.value,
         protocol_type=group.protocol_type,
         protocol_data=assignor if members else "",
         generation_id=epoch,
+        assigned_topics=tuple(filter(None, map(topics.name_of, sliced_sparsely(list(assigned))))),
         members=tuple(members),
         history=history,
     )

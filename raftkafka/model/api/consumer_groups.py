@@ -88,8 +88,8 @@ class NamedPartitions:
 
 @frozen
 class DescribedConsumer:
-    """The last three fields are raftkafka extensions. `revoking` is what the member was told to release and has not.
-    `unreported` is the part of `assignment` that it has not yet reported as owned. It is removed at `removal_time_ms`
+    """The last three fields are raftkafka extensions. `revoking` is the part of `assignment` that the member was told
+    to release, and `unreported` the part that it has not yet reported as owned. It is removed at `removal_time_ms`
     unless it has released what the target takes from it.
     """
 

@@ -6,11 +6,11 @@ Layer 0.
 
 from __future__ import annotations
 
-from typing import ClassVar, Final
+from typing import Annotated, ClassVar, Final
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.fields import Int8, Port
+from raftkafka.model.fields import KAFKA_ONLY, Int8, Port
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import (
     NO_GENERATION,
@@ -139,6 +139,8 @@ class DescribedGroup:
     generation_id: GenerationId = NO_GENERATION
     members: tuple[DescribedMember, ...] = ()
     history: tuple[GroupEvent, ...] = ()
+    assigned_topics: Annotated[tuple[str, ...], KAFKA_ONLY] = ()
+    """Of a group with the consumer protocol, for the check of the client's rights. No protocol sends it."""
 
 
 @frozen

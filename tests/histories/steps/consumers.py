@@ -48,9 +48,10 @@ class ConsumerGroupHeartbeat(MemberStep):
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
         move = dice.choices(("beat", *_EPOCHS), (6, 3, 1, 0.5, 0.05))[0]
-        return cls.draw_member(dice, dice.consumer()) | {
+        member = cls.draw_member(dice, dice.consumer())
+        return member | {
             "move": move,
-            "is_new": dice.odd(0.15, False, True),
+            "is_new": dice.chance(0.8 if member["instance"] else 0.15),
             "is_full": dice.chance(0.15),
             "topics": dice.odd(0.2, None, *_SUBSCRIPTIONS),
             "regex": dice.odd(0.05, dice.odd(0.05, None, "", *INVALID_REGEXES), *TRIED_REGEXES),
@@ -71,10 +72,9 @@ class ConsumerGroupHeartbeat(MemberStep):
 
     def _values(self, client: Client) -> dict[str, Any]:
         member = client.groups[self.group].members[self.member]
-        if len(member.ids) == 1 or (self.is_new and self.move == "join"):
-            member.ids.append(f"{OWN_ID}{self.group}{self.member}{len(member.ids)}")
-            client.learn(member.ids[-1], self.group + self.member)
         known, owned = self.membership(client), self._owned(client, member)
+        if self.move == "join" and (self.is_new or known["member_id"] == member.ids[0]):
+            known["member_id"] = f"{OWN_ID}{self.group}{self.member}{len(member.ids)}"
         is_full = self.is_full or self.move == "join"
         topics = self.topics if self.topics is not None or not is_full else member.topics
         values = {

@@ -15,6 +15,7 @@ from raftkafka.model.api.consumer_groups import (
     DescribedConsumerGroup,
     NamedPartitions,
 )
+from raftkafka.model.api.groups import DescribedGroup, DescribeGroups, DescribeGroupsResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.settings.values import Settings
@@ -81,6 +82,15 @@ def test_a_group_with_a_hidden_topic_is_not_described(access, field):
     assert "foreign" not in repr(group)
 
 
-def test_a_hidden_topic_that_is_being_revoked_is_left_out(access):
-    [member] = describe(access, assignment=(OWN,), revoking=(FOREIGN, OWN)).members
-    assert (member.assignment, member.revoking) == ((OWN,), (OWN,))
+def test_a_group_with_visible_topics_is_described(access):
+    [member] = describe(access, assignment=(OWN,), subscribed_topic_names=("own", "foreign")).members
+    assert member.assignment == (OWN,)
+
+
+@pytest.mark.parametrize(("topics", "is_shown"), [((), True), (("own",), True), (("own", "foreign"), False)])
+def test_the_classic_view_of_a_consumer_group_needs_the_same_rights(access, topics, is_shown):
+    group = DescribedGroup(group_id="own", group_state="Stable", assigned_topics=topics)
+    response = DescribeGroupsResponse(groups=(group,))
+    [told] = RULES[DescribeGroups](access, DescribeGroups(groups=("own",)), lambda request: response).groups
+    expected = (ErrorCode.NONE, "Stable") if is_shown else (ErrorCode.TOPIC_AUTHORIZATION_FAILED, "")
+    assert (told.error_code, told.group_state) == expected

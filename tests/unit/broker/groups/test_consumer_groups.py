@@ -41,9 +41,19 @@ async def test_a_partition_moves_only_after_its_release(node):
     assert (a.epoch, len(a.assigned), b.epoch, b.assigned) == (2, 2, 3, set())
     first, _ = (await node.described()).members
     assert {*first.revoking[0].partitions} == ALL - a.assigned
+    assert {*first.assignment[0].partitions} == ALL
     await a.report()
     await b.beat()
     assert (a.epoch, b.assigned) == (3, ALL - a.assigned)
+
+
+async def test_uniform_wins_a_tie_of_the_named_assignors(make_world):
+    node = await Coordinator.of(make_world(groups={"consumer": ConsumerGroupSettings(assignors=("range", "uniform"))}))
+    elected = []
+    for name, assignor in zip("abcd", (None, "range", "uniform", "range"), strict=True):
+        await Consumer(node, name).join(server_assignor=assignor)
+        elected.append((await node.described()).assignor_name)
+    assert elected == ["range", "range", "uniform", "range"]
 
 
 async def test_a_member_that_has_not_applied_its_partitions_releases_none(node):

@@ -95,6 +95,16 @@ async def test_a_refused_upgrade_changes_nothing(make_world, policy, user_data):
     assert (node.kind(), await old.beat()) == ("classic", E.NONE)
 
 
+async def test_a_classic_heartbeat_leaves_the_assignment_to_the_new_members(node):
+    old, new = await mixed(node)
+    await (other := Consumer(node, "other")).join()
+    await other.beat(member_epoch=-1)
+    await old.beat()
+    assert (await node.described()).group_state == "Assigning"
+    await new.beat()
+    assert await old.beat() is E.REBALANCE_IN_PROGRESS
+
+
 async def test_classic_members_go_on_alone_if_the_policy_forbids_a_downgrade(make_world):
     node = await Coordinator.of(make_world(groups={"consumer": ConsumerGroupSettings(migration_policy="upgrade")}))
     old, new = await mixed(node)
