@@ -7,10 +7,11 @@ needs DESCRIBE on the topics too.
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Final
 
+from raftkafka.broker.authorization.authorizer import caller_of
 from raftkafka.broker.authorization.rules import SENTENCES, Access, on_each
 from raftkafka.broker.requests.partial_refusals import Proceed, after
 from raftkafka.broker.requests.pending import Outcome
@@ -26,6 +27,7 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import AclOperation, AclResourceType
 from raftkafka.model.slices import sliced, sliced_rows
+from raftkafka.security.acls import Caller
 
 HIDDEN_TOPIC: Final = "the group is assigned a topic that the client may not describe"
 
@@ -56,7 +58,18 @@ def _topic_test(access: Access) -> Callable[[str], bool]:
         client_host=context.client_host,
         principal=context.principal,
     )
-    return partial(access.authorizer.allows, caller, _DESCRIBE, _TOPIC)
+    return _TopicTest(caller_of(caller), partial(access.authorizer.allows, caller, _DESCRIBE, _TOPIC))
+
+
+@dataclass(frozen=True, slots=True)
+class _TopicTest:
+    """Equal for the connections of one caller, which therefore share the topics of a regex."""
+
+    caller: Caller
+    allows: Callable[[str], bool] = field(compare=False)
+
+    def __call__(self, topic: str) -> bool:
+        return self.allows(topic)
 
 
 def why_not_describe(access: Access, topics: tuple[str, ...]) -> ErrorCode:
