@@ -84,6 +84,13 @@ def assignments_after_downgrade(found: Difference) -> bool:
     return ours == kafkas and before["group assignments"] != before["group targets"]
 
 
+def refused_join_keeps_empty_group(found: Difference) -> bool:
+    before, ours, kafkas = _group_before(found), found.our_answers[-1], found.kafkas_answers[-1]
+    was_empty = found.step.api == "JoinGroup" and "group epoch" in before and before["group state"] == "Empty"
+    is_kept = ours.get("group epoch") == before.get("group epoch") and kafkas.get("group state") == "Dead"
+    return was_empty and is_kept and found.key.startswith("group ") and "UNKNOWN_MEMBER_ID" in ours.values()
+
+
 def downgrade_rebalances(found: Difference) -> bool:
     ours, kafkas = found.our_answers[-1], found.kafkas_answers[-1]
     is_downgrade = found.step.api == "JoinGroup" and "group epoch" in _group_before(found)

@@ -29,6 +29,8 @@ class Dice(random.Random):
         """The ACLs that were drawn so far."""
         self._oddness = self.choice((0.3, 1, 1, 2))
         self.has_consumers = "ConsumerGroupDescribe" in versions and self.chance(0.6)  # an older release has none
+        self.assignor = self.choice(("range", "uniform"))
+        """The only one that members name, because Kafka has no rule for a tie."""
         self._instances = {
             member: self.choice((None, None, f"static-{member}", f"{member}:1")) for member in MEMBERS + CONSUMERS
         }

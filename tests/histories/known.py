@@ -104,6 +104,18 @@ KNOWN: Final = (
         diverges=True,
     ),
     Known(
+        "consumer protocol: tie of assignors",
+        "If equally many members name each assignor, the order in `group.consumer.assignors` decides.",
+        "Kafka's choice depends on the order in a hash table, and it may describe another assignor than it uses.",
+    ),
+    Known(
+        "consumer protocol: refused JoinGroup",
+        "A JoinGroup with an unknown member id leaves an empty group as it is. Kafka drops the group from memory.",
+        "A refused request changes nothing, and the group may have offsets.",
+        consumer_matchers.refused_join_keeps_empty_group,
+        diverges=True,
+    ),
+    Known(
         "consumer protocol: disabled",
         "If the protocol is disabled, a client that lacks a right gets the error for that right. Kafka sends UNSUPPORTED_VERSION.",
         "Rights are checked before anything else.",

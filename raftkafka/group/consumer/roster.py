@@ -99,9 +99,8 @@ class Roster:
         return self._stable_at.get(epoch, 0) == len(self._members)
 
     def assignor(self, configured: tuple[str, ...]) -> str:
-        """The one that most members name. As in Kafka, `uniform` wins a tie. If none is named, it is the first."""
-        named = [name for name in configured if self._assignors.get(name)]
-        return max(named, key=lambda name: (self._assignors[name], name == "uniform"), default=configured[0])
+        """The one that most members name. The order of `configured` decides a tie."""
+        return max(configured, key=lambda name: self._assignors.get(name, 0))
 
     def support_all(self, protocols: Iterable[JoinGroupProtocol]) -> bool:
         """Whether every classic member supports one of these protocols."""

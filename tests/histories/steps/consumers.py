@@ -55,7 +55,7 @@ class ConsumerGroupHeartbeat(MemberStep):
             "is_full": dice.chance(0.15),
             "topics": dice.odd(0.2, None, *_SUBSCRIPTIONS),
             "regex": dice.odd(0.05, dice.odd(0.05, None, "", *INVALID_REGEXES), *TRIED_REGEXES),
-            "assignor": dice.odd(0.06, None, "range", "range", "uniform", "sticky", ""),
+            "assignor": dice.odd(0.06, None, dice.assignor, dice.assignor, "sticky", ""),
             "rack": dice.odd(0.04, None, "r1", "r1", "r2", ""),
             "owns": dice.odd(0.3, "assigned", None, None, None, "reported", "reported", "nothing", "all"),
             "lacks": dice.odd(

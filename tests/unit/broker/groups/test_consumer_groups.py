@@ -47,13 +47,13 @@ async def test_a_partition_moves_only_after_its_release(node):
     assert (a.epoch, b.assigned) == (3, ALL - a.assigned)
 
 
-async def test_uniform_wins_a_tie_of_the_named_assignors(make_world):
+async def test_most_members_choose_the_assignor_and_the_setting_decides_a_tie(make_world):
     node = await Coordinator.of(make_world(groups={"consumer": ConsumerGroupSettings(assignors=("range", "uniform"))}))
     elected = []
-    for name, assignor in zip("abcd", (None, "range", "uniform", "range"), strict=True):
+    for name, assignor in zip("abcd", (None, "uniform", "range", "uniform"), strict=True):
         await Consumer(node, name).join(server_assignor=assignor)
         elected.append((await node.described()).assignor_name)
-    assert elected == ["range", "range", "uniform", "range"]
+    assert elected == ["range", "uniform", "range", "uniform"]
 
 
 async def test_a_member_that_has_not_applied_its_partitions_releases_none(node):
