@@ -18,7 +18,6 @@ from raftkafka.group.consumer.targets import Problem
 from raftkafka.group.consumer.values import Matches
 from raftkafka.group.group import Group
 from raftkafka.model.settings.values import ConsumerGroupSettings
-from raftkafka.model.slices import sliced_sparsely
 
 _log = logging.getLogger("raftkafka.groups")
 
@@ -47,9 +46,7 @@ class Assigning:
         version = self._catalog.match_version
         if known is not None and known.version == version:
             return known
-        topics = self._catalog.matching(regex)
-        if may_describe is not None:
-            topics = frozenset(filter(may_describe, sliced_sparsely(list(topics))))
+        topics = self._catalog.matching(regex, may_describe)
         return Matches(topics=topics, version=version, time_ms=self._parts.now().wall_ms)
 
     def refresh(self, group: Group, membership: ConsumerMembership, settings: ConsumerGroupSettings) -> None:

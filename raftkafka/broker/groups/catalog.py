@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import OrderedDict
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -17,21 +18,43 @@ CACHE_BYTES_MAX: Final = 128 * 1024 * 1024
 """For the most that the cached regexes and their results could use. That is over 3,000 usual ones."""
 RECENT_NAMES_MAX: Final = 10_000
 _BYTES_PER_MATCH: Final = 64
+_ENTRY_BYTES: Final = 2_048
+
+
+Test = Callable[[str], bool]
+_Key = str | tuple[str, Test]
 
 
 @dataclass(slots=True)
-class _Matches:
-    """The names that match one regex. Callers that pause share `unchecked`, so no name is checked twice.
+class _Selection:
+    """The names that pass a test. Callers that pause share `unchecked`, so no name is checked twice.
 
-    `position` counts the changed names that are taken into account. `flipped` must be added to or removed from `names`.
+    `position` counts the changes that are taken into account: of names for a regex, and of ACLs for a user, whose names
+    are among `matched`. `flipped` must be added to or removed from `names`.
     """
 
-    regex: TopicRegex
+    regex: TopicRegex | None = None
     position: int = -1
+    matched: frozenset[str] = frozenset()
     names: frozenset[str] = frozenset()
     unchecked: list[str] = field(default_factory=list)
     flipped: set[str] = field(default_factory=set)
     charged_bytes: int = 0
+
+    def check(self, test: Test) -> None:
+        """May pause, also in `test`."""
+        while unchecked := self.unchecked:
+            name, count = unchecked[-1], len(unchecked)
+            passes = test(name)
+            if unchecked is self.unchecked and len(unchecked) == count and unchecked[-1] is name:
+                unchecked.pop()
+                if passes == (name in self.names):
+                    self.flipped.discard(name)
+                else:
+                    self.flipped.add(name)
+            pause()
+        if self.flipped:
+            self.names, self.flipped = self.names ^ self.flipped, set()
 
 
 class TopicCatalog:
@@ -43,11 +66,12 @@ class TopicCatalog:
         self.image = image
         self.version = 0
         self.match_version = 0
-        self._cache: OrderedDict[str, _Matches] = OrderedDict()
+        self._cache: OrderedDict[_Key, _Selection] = OrderedDict()
         self._cache_bytes = 0
         self._recent: list[str] = []
         """The last names that were created or deleted, of `_position` in all."""
         self._position = 0
+        self._acl_changes = 0
 
     def follow(self, image: Image, changes: Changes) -> None:
         before, self.image = self.image, image
@@ -56,6 +80,7 @@ class TopicCatalog:
             self.version += 1
         if names_differ or changes.acls:
             self.match_version += 1
+        self._acl_changes += changes.acls
         if names_differ:
             self._note_names(before, changes)
 
@@ -67,33 +92,45 @@ class TopicCatalog:
         topic = self.image.topics.get(topic_id)
         return None if topic is None else topic.name
 
-    def matching(self, regex: str) -> frozenset[str]:
-        """The topics whose whole name matches. May pause; the result is then at least as new as the call.
+    def matching(self, regex: str, may_describe: Test | None = None) -> frozenset[str]:
+        """The topics whose whole name matches, and that the user may describe. Equal tests share their results.
 
-        While the result does not change and the regex stays in the cache, it is the same object.
+        May pause; the result is then at least as new as the call. While it does not change and stays in the cache, it is
+        the same object.
 
         Raises:
             ApiError: INVALID_REGULAR_EXPRESSION.
         """
-        found = self._cache.get(regex) or self._cache.setdefault(regex, _Matches(compile_regex(regex)))
-        self._charge(regex, found)
+        matched = self._matched(regex)
+        if may_describe is None:
+            return matched
+        key = regex, may_describe
+        found = self._cache.setdefault(key, _Selection())
+        if found.position != self._acl_changes:
+            found.unchecked = [*matched, *found.names, *found.flipped]
+        elif matched is not found.matched:
+            found.unchecked += matched ^ found.matched
+        found.position, found.matched = self._acl_changes, matched
+        return self._checked(key, found, lambda name: may_describe(name) and name in found.matched)
+
+    def _matched(self, regex: str) -> frozenset[str]:
+        found = self._cache.get(regex) or self._cache.setdefault(regex, _Selection(compile_regex(regex)))
+        assert found.regex is not None
+        fullmatch = found.regex.fullmatch
         if missed := self._position - found.position:
             if missed <= len(self._recent):
                 found.unchecked += self._recent[-missed:]
             else:
                 found.unchecked = [*self.image.topic_ids, *found.names, *found.flipped]
             found.position = self._position
-        while found.unchecked:
-            name = found.unchecked.pop()
-            matches = name in self.image.topic_ids and found.regex.fullmatch(name.encode()) is not None
-            if matches == (name in found.names):
-                found.flipped.discard(name)
-            else:
-                found.flipped.add(name)
-            pause()
-        if found.flipped:
-            found.names, found.flipped = found.names ^ found.flipped, set()
-            self._charge(regex, found)
+        return self._checked(
+            regex, found, lambda name: name in self.image.topic_ids and fullmatch(name.encode()) is not None
+        )
+
+    def _checked(self, key: _Key, found: _Selection, test: Test) -> frozenset[str]:
+        self._charge(key, found)
+        found.check(test)
+        self._charge(key, found)
         return found.names
 
     def _note_names(self, before: Image, changes: Changes) -> None:
@@ -108,12 +145,13 @@ class TopicCatalog:
             self._recent.append("" if topic is None else topic.name)
         del self._recent[:-RECENT_NAMES_MAX]
 
-    def _charge(self, regex: str, found: _Matches) -> None:
+    def _charge(self, key: _Key, found: _Selection) -> None:
         """Count the memory of an entry, and drop the least recently used others that exceed the limit."""
-        if self._cache.get(regex) is not found:
+        if self._cache.get(key) is not found:
             return  # dropped during a pause
-        self._cache.move_to_end(regex)
-        size = len(regex) + found.regex.memory_bytes + _BYTES_PER_MATCH * len(found.names)
+        self._cache.move_to_end(key)
+        size = len(key if isinstance(key, str) else key[0]) + _BYTES_PER_MATCH * len(found.names)
+        size += _ENTRY_BYTES if found.regex is None else found.regex.memory_bytes
         self._cache_bytes += size - found.charged_bytes
         found.charged_bytes = size
         while self._cache_bytes > CACHE_BYTES_MAX and len(self._cache) > 1:

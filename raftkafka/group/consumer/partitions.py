@@ -1,7 +1,8 @@
 """Sets of partitions, by topic id, and the topics that exist.
 
 Layer 1, pure. Invariant: no mapping has a topic without partitions, so equal sets are equal mappings. They are values,
-and nothing changes them.
+and nothing changes them. The operations cannot pause and a member may have 10,000 topics, so they copy no set that stays
+as it is.
 """
 
 from __future__ import annotations
@@ -44,13 +45,14 @@ def minus(partitions: AnyPartitions, others: AnyPartitions) -> Partitions:
     return {
         topic: left
         for topic, indexes in partitions.items()
-        if (left := frozenset(indexes).difference(others.get(topic, ())))
+        if (left := frozenset(indexes).difference(others[topic]) if topic in others else frozenset(indexes))
     }
 
 
 def union(partitions: AnyPartitions, others: AnyPartitions) -> Partitions:
     return {
-        topic: frozenset([*partitions.get(topic, ()), *others.get(topic, ())]) for topic in {**partitions, **others}
+        topic: frozenset([*partitions[topic], *others[topic]] if topic in partitions and topic in others else indexes)
+        for topic, indexes in {**partitions, **others}.items()
     }
 
 
@@ -64,9 +66,9 @@ def count(partitions: AnyPartitions) -> int:
 
 def granted(partitions: AnyPartitions, epoch: int, *, besides: Grants = NOTHING) -> Grants:
     """`besides` and `partitions`, which are granted in `epoch`."""
-    added = {
-        topic: {**dict.fromkeys(indexes, epoch), **besides.get(topic, {})} for topic, indexes in partitions.items()
-    }
+    added = {topic: dict.fromkeys(indexes, epoch) for topic, indexes in partitions.items()}
+    for topic in added.keys() & besides.keys():
+        added[topic].update(besides[topic])
     return {**besides, **added}
 
 

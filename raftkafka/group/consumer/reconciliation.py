@@ -63,7 +63,9 @@ def next_holding(holding: Holding, goal: Goal, owned: Partitions | None) -> tupl
     free = {}
     for topic, indexes in missing.items():
         holders, own = goal.holders(topic), released.get(topic, ())
-        if found := frozenset([each for each in indexes if holders.get(each, 0) == (each in own)]):
+        if not holders and not own:
+            free[topic] = indexes
+        elif found := frozenset([each for each in indexes if holders.get(each, 0) == (each in own)]):
             free[topic] = found
     advanced = Holding(
         epoch=goal.epoch,

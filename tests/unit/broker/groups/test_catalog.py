@@ -15,13 +15,14 @@ from raftkafka.broker.groups.catalog import TopicCatalog
 from raftkafka.broker.groups.regexes import compile_regex
 from raftkafka.metadata.changes import Changes
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.slices import PAUSE
+from raftkafka.model.slices import PAUSE, pause
 
 
 def image_of(names):
     return SimpleNamespace(
         topic_ids={name: name.encode() for name in names},
         topics={name.encode(): SimpleNamespace(name=name) for name in names},
+        topic_index=lambda: SimpleNamespace(partition_count=len(names)),
     )
 
 
@@ -116,6 +117,25 @@ def test_callers_that_pause_share_the_work(checked):
     assert sorted(checked) == [b"a1", b"a2", b"b1"]
 
 
+def test_a_users_rights_are_asked_only_for_new_matches_and_after_a_change_of_the_acls():
+    catalog, hidden, asked = TopicCatalog(image_of(["a1", "a2", "b1"])), {"a2"}, []
+
+    def may_describe(name):
+        asked.append(name)
+        return name not in hidden
+
+    assert catalog.matching("a.*", may_describe) == {"a1"}
+    toggle(catalog, "a3", "b2")
+    assert catalog.matching("a.*", may_describe) == {"a1", "a3"}
+    assert sorted(asked) == ["a1", "a2", "a3"]
+    hidden ^= {"a1", "a2"}
+    catalog.follow(catalog.image, Changes(acls=True))
+    toggle(catalog, "a3")
+    assert catalog.matching("a.*", may_describe) == {"a2"}
+    assert catalog.matching("a.*", lambda name: False) == set()
+    assert catalog.matching("a.*") == {"a1", "a2"}
+
+
 @pytest.mark.parametrize("seed", range(4))
 def test_results_are_right_whatever_happens_in_pauses_and_the_cache_is_bounded(seed, monkeypatch):
     monkeypatch.setattr(module, "RECENT_NAMES_MAX", 3)
@@ -126,19 +146,24 @@ def test_results_are_right_whatever_happens_in_pauses_and_the_cache_is_bounded(s
     def change():
         toggle(catalog, *rng.sample(names, rng.choice([1, 1, 2, 5])))
 
+    def may_describe(name):
+        pause()
+        return name != "a1"
+
     def interfere():
         if rng.random() < 0.05:
             change()
-            catalog.matching(rng.choice(regexes))
+            catalog.matching(rng.choice(regexes), may_describe)
 
     for _ in range(60):
         change()
         token = PAUSE.set(interfere)
         try:
-            catalog.matching(regex := rng.choice(regexes))
+            catalog.matching(regex := rng.choice(regexes), may_describe)
         finally:
             PAUSE.reset(token)
         assert catalog.matching(regex) == {name for name in catalog.image.topic_ids if re.fullmatch(regex, name)}
+        assert catalog.matching(regex, may_describe) == catalog.matching(regex) - {"a1"}
         assert catalog._cache_bytes == sum(each.charged_bytes for each in catalog._cache.values()) <= 110_000
 
 
