@@ -20,7 +20,7 @@ from benchmarks.nodes import NodeProcess, cluster
 from benchmarks.scenarios.plan import Plan
 from benchmarks.stalls.contents import adopt_topics, create_topics, once_loaded
 from benchmarks.stalls.links import KafkaLink, Link
-from benchmarks.stalls.scene import PATIENCE_S, SIZE, SIZE_MIN, Scene, until
+from benchmarks.stalls.scene import PATIENCE_MS, PATIENCE_S, SIZE, SIZE_MIN, Scene, until
 from benchmarks.stalls.table import TURN_MAX_MS
 from raftkafka.model.api.groups import FindCoordinator
 from raftkafka.node.descriptors import raise_limit
@@ -66,7 +66,7 @@ async def stable(plan: Plan) -> list[Figure]:
 
 
 async def idling(plan: Plan, count: int, group_size: int) -> Figure:
-    """The processor time of the whole node, which has default settings and no probe. A run lasts two intervals."""
+    """The processor time of the whole node, which has no probe. A run lasts two intervals."""
     figure = Figure(
         name=f"{count:,} idle members in groups of {group_size:,}: processor time of the node",
         unit="cores",
@@ -74,9 +74,10 @@ async def idling(plan: Plan, count: int, group_size: int) -> Figure:
         lower_is_better=True,
     )
     partitions = min(group_size, IDLE_PARTITIONS)
-    with cluster(1, parent=plan.directory) as [node]:
+    with cluster(1, parent=plan.directory, socket_connection_setup_timeout_ms=PATIENCE_MS) as [node]:
         await node.ready()
-        async with _connected(node, count + 1) as [observer, *links], asyncio.timeout(PATIENCE_S):
+        async with _connected(node, count) as links, asyncio.timeout(PATIENCE_S):
+            observer = links[0]  # a further connection would exceed the default of max.connections
             await observer.ask(create_topics({"t": partitions}))
             find = FindCoordinator(coordinator_keys=("g",))
             await once_loaded(None, [find], observer)

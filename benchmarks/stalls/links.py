@@ -35,6 +35,7 @@ class Link:
     def __init__(self, streams: tuple[asyncio.StreamReader, asyncio.StreamWriter], topics: dict[str, bytes]) -> None:
         self._reader, self._writer = streams
         self._topics = topics
+        self._in_use = asyncio.Lock()
 
     @classmethod
     async def open(cls, port: int, topics: dict[str, bytes]) -> Self:
@@ -51,8 +52,9 @@ class Link:
 
     async def exchange(self, frames: Sequence[bytes]) -> list[bytes]:
         """Send all frames at once. The responses come without their length."""
-        self._writer.writelines(frames)
-        return [await self._reader.readexactly(int.from_bytes(await self._reader.readexactly(4))) for _ in frames]
+        async with self._in_use:
+            self._writer.writelines(frames)
+            return [await self._reader.readexactly(int.from_bytes(await self._reader.readexactly(4))) for _ in frames]
 
     async def ask_all(self, requests: Sequence[Any], *, allowed: Iterable[int] = ()) -> list[Any]:
         frames = await self.exchange([self.encode(each) for each in requests])

@@ -167,7 +167,10 @@ class Roster:
         for topic, indexes in grants.items():
             if indexes is but.get(topic):
                 continue
-            holders = self._holders.setdefault(topic, {})
+            holders = self._holders.get(topic)
+            if holders is None:
+                self._holders[topic] = dict.fromkeys(indexes, by)
+                continue
             for index in indexes:
                 if count := holders.get(index, 0) + by:
                     holders[index] = count
