@@ -9,6 +9,7 @@ order of the log. Only a refusal may come before the outcomes of earlier appends
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 from typing import Final, Generic, Protocol, TypeVar
 
 from raftkafka.broker.backlog import Backlog
@@ -138,9 +139,13 @@ class CoordinatorLog(Generic[R]):
         *,
         producer: tuple[int, int] | None = None,
         rows: Encoded | None = None,
+        checks_lease: bool = True,
     ) -> None:
         """Append one batch. `settle` receives NONE once it is committed, or the error for the client. With a `producer`
         (id and epoch), the records belong to that producer's transaction. `rows` is the result of `encoded`.
+
+        A lease that lapses may return, and the shard then goes on. A caller that must apply every committed record
+        passes `checks_lease=False`, and gives its client the code from `confirmed`.
         """
         try:
             rows = self._rows(records) if rows is None else rows
@@ -157,14 +162,16 @@ class CoordinatorLog(Generic[R]):
             settle(told_to_clients(error.code))
             return
         if self.partition.high_watermark > appended.last_offset:
-            self._settled(settle, ErrorCode.NONE)
+            self._settled(checks_lease, settle, ErrorCode.NONE)
         else:
-            self.partition.waiting_commits.add(appended.last_offset, self._settled, settle)
+            self.partition.waiting_commits.add(appended.last_offset, partial(self._settled, checks_lease), settle)
 
-    def _settled(self, settle: Settle, code: ErrorCode) -> None:
-        if code is ErrorCode.NONE and not self._has_lease():
-            code = ErrorCode.NOT_LEADER_OR_FOLLOWER  # another broker may already lead (I2)
-        self.outcomes.add(settle, told_to_clients(code))
+    def confirmed(self, code: ErrorCode) -> ErrorCode:
+        """Without its lease, this broker acknowledges nothing: another one may already lead (I2)."""
+        return ErrorCode.NOT_COORDINATOR if code is ErrorCode.NONE and not self._has_lease() else code
+
+    def _settled(self, checks_lease: bool, settle: Settle, code: ErrorCode) -> None:
+        self.outcomes.add(settle, told_to_clients(self.confirmed(code) if checks_lease else code))
 
     def _rows(self, records: Iterable[R]) -> Encoded:
         now_ms = self._clock.now_ms()

@@ -88,7 +88,7 @@ class OffsetWriter:
                 group.offsets.settled(records)
                 if group.is_nothing and not group.membership.generation:
                     self._groups.forget(group)  # the commit that was to create it has failed
-            settle(code)
+            settle(self._log.confirmed(code))
 
         group.offsets.appended(records)
         topics = {record.topic for record in records}
@@ -96,7 +96,7 @@ class OffsetWriter:
             settled(refusal)
             return
         self._topics |= topics
-        self._log.append(records, settled, producer=producer, rows=rows)
+        self._log.append(records, settled, producer=producer, rows=rows, checks_lease=False)
 
     def delete_offsets(self, request: OffsetDelete) -> OffsetDeleteResponse | asyncio.Future[OffsetDeleteResponse]:
         while True:
@@ -235,14 +235,14 @@ class OffsetWriter:
                     self._groups.forget(group)
                 else:
                     group.offsets.apply(*committed)
-                settle(errors[0] if errors else _NONE)
+                settle(self._log.confirmed(errors[0] if errors else _NONE))
 
         for batch, rows in batches:
             if errors or self._closed:
                 # The group's own tombstone must not follow a gap.
                 settled(batch, ErrorCode.NOT_COORDINATOR)
             else:
-                self._log.append(batch, partial(settled, batch), rows=rows)
+                self._log.append(batch, partial(settled, batch), rows=rows, checks_lease=False)
 
 
 def _ignore(_: ErrorCode) -> None:

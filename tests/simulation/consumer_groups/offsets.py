@@ -134,6 +134,8 @@ class Committer:
             member.tell(f"commits {commit.offset} in epoch {epoch}: {commit.code.name}")
             age = "current" if is_newest else "old"
             group.actions[f"commits with {age} epochs, {'accepted' if commit.code is E.NONE else 'not accepted'}"] += 1
+            if commit.code is E.UNKNOWN_SERVER_ERROR:
+                group.history.unexpected.append(f"{member.label} commits {commit.offset}: {commit.code.name}")
             if commit.code in MOVED:
                 await self._link.look_again()
         return commit

@@ -387,6 +387,8 @@ async def test_a_coordinator_without_its_lease_serves_nobody(world, broker):
     world.lease = False
     world.disk.gate.set()
     assert (await late).topics[0].partitions[0].error_code is E.NOT_COORDINATOR
+    world.lease = True
+    assert broker.shown() == {"t": 7}, "the log has the offset, so a deletion of the group must know it"
 
 
 async def test_groups_and_offsets_are_read_as_they_were_written(world, pair):
