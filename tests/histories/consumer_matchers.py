@@ -58,7 +58,19 @@ def previous_epoch_without_owned_list(found: Difference) -> bool:
     if not _is_beat(found) or _errors(found) != ("NONE", "FENCED_MEMBER_EPOCH") or found.key.startswith("group "):
         return False
     is_behind = step.is_behind or step.generation_shift < 0
-    return step.move == "beat" and is_behind and (step.owns is None or step.lacks == "topic_partitions")
+    is_unlisted = step.owns is None or step.lacks == "topic_partitions"
+    return step.move == "beat" and is_behind and (is_unlisted or _may_list_other_topics(found))
+
+
+def _may_list_other_topics(found: Difference) -> bool:
+    """Whether the owned list can have a topic that is deleted, or that the member does not subscribe to."""
+    if found.step.owns == "all":
+        names = dict(_group_before(found).get("group topics", ())).get(found.our_answers[-1]["member"], ())
+        return "t" not in names or any(step.api == "DeleteTopics" for step, _ in found.before)
+    return found.step.owns == "reported" and any(
+        step.api == "DeleteTopics" or (step.api == found.step.api and (step.topics, step.regex) != (None, None))
+        for step, _ in found.before
+    )
 
 
 def repeated_static_join(found: Difference) -> bool:

@@ -100,11 +100,11 @@ class ConsumerGroups:
         regex, matches = self._matches(beat, may_describe, settings)
         is_join = request.member_epoch == JOIN_EPOCH
         group, membership = self._made(request, settings) if is_join else self.existing(request.group_id)
-        known = heartbeats.sender(membership, beat, settings)
+        known = heartbeats.sender(membership, beat, self._topics, settings)
         self._check_journal(group, membership, known, settings)
         if regex != _regex_after(request, known):
             raise ApiError(_E.COORDINATOR_LOAD_IN_PROGRESS, "another heartbeat of the member has overtaken this one")
-        member = heartbeats.admit(membership, beat, matches, settings, parts.now())
+        member = heartbeats.admit(membership, beat, matches, self._topics, settings=settings, now=parts.now())
         parts.changed(group)
         self._refresh(group, membership, member, beat.member_id, settings)
         has_assignment = heartbeats.advance(membership, member, beat, self._topics, parts.now())
@@ -134,7 +134,7 @@ class ConsumerGroups:
         group = self._parts.groups.get(request.group_id)
         if request.member_epoch != JOIN_EPOCH or (group and isinstance(group.membership, ConsumerMembership)):
             _, membership = self.existing(request.group_id)
-            member, known = heartbeats.sender(membership, beat, settings), membership.matches
+            member, known = heartbeats.sender(membership, beat, self._topics, settings), membership.matches
         regex = _regex_after(request, member)
         return regex, self._assigning.matches(known.get(regex), regex, may_describe) if regex else None
 

@@ -6,7 +6,9 @@ member (G5).
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from raftkafka.group.consumer.membership import ConsumerMembership
@@ -17,7 +19,7 @@ from raftkafka.group.effects import Client, Now
 from raftkafka.model.api.consumer_groups import JOIN_EPOCH, LEAVE_EPOCH, STATIC_LEAVE_EPOCH, ConsumerGroupHeartbeat
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import MemberId
+from raftkafka.model.ids import MemberId, TopicId
 from raftkafka.model.kafka_types import STRING_MAX_BYTES
 from raftkafka.model.settings.values import ConsumerGroupSettings
 
@@ -92,13 +94,13 @@ def check_room(group: ConsumerMembership, member_id: MemberId, instance_id: str 
         raise ApiError(_E.GROUP_MAX_SIZE_REACHED, f"The group is full: group.consumer.max.size is {max_size}.")
 
 
-def sender(group: ConsumerMembership, beat: Beat, settings: ConsumerGroupSettings) -> Member | None:
+def sender(group: ConsumerMembership, beat: Beat, topics: Topics, settings: ConsumerGroupSettings) -> Member | None:
     """The member that has sent the heartbeat, or that its sender replaces. None for a new one. Raises ApiError."""
     request, members = beat.request, group.members
     check_room(group, beat.member_id, request.instance_id, settings.max_size)
     if request.member_epoch != JOIN_EPOCH:
         member = members.named(beat.member_id, request.instance_id)
-        _check_epoch(member, request.member_epoch, beat.owned)
+        _check_epoch(member, request.member_epoch, beat.owned, partial(group.subscribes, member, topics))
         return member
     same_id, holder = members.get(beat.member_id), members.of_instance(request.instance_id)
     if holder is None or holder is same_id:
@@ -108,10 +110,17 @@ def sender(group: ConsumerMembership, beat: Beat, settings: ConsumerGroupSetting
     return holder
 
 
-def _check_epoch(member: Member, epoch: int, owned: Partitions | None) -> None:
+def _check_epoch(
+    member: Member, epoch: int, owned: Partitions | None, is_subscribed: Callable[[TopicId], bool]
+) -> None:
+    """The missed response may have taken back unreported partitions of a deleted or unsubscribed topic, which the
+    member has applied since.
+    """
     holding = member.holding
-    missed_a_response = epoch == holding.previous_epoch < holding.epoch and not minus(owned or {}, holding.assigned)
-    if epoch != holding.epoch and not missed_a_response:
+    if epoch == holding.epoch:
+        return
+    is_previous = epoch == holding.previous_epoch < holding.epoch
+    if not is_previous or any(map(is_subscribed, minus(owned or {}, holding.assigned))):
         raise ApiError(
             _E.FENCED_MEMBER_EPOCH,
             f"The member's epoch is {holding.epoch}, not {epoch}. It must give up its partitions and join again.",
@@ -119,10 +128,16 @@ def _check_epoch(member: Member, epoch: int, owned: Partitions | None) -> None:
 
 
 def admit(
-    group: ConsumerMembership, beat: Beat, matches: Matches | None, settings: ConsumerGroupSettings, now: Now
+    group: ConsumerMembership,
+    beat: Beat,
+    matches: Matches | None,
+    topics: Topics,
+    *,
+    settings: ConsumerGroupSettings,
+    now: Now,
 ) -> Member:
     """Add or update the member. `matches` are the topics of its regex, if they were looked up. Raises ApiError."""
-    request, member = beat.request, sender(group, beat, settings)
+    request, member = beat.request, sender(group, beat, topics, settings)
     if member is None:
         member = group.add(beat.member_id)
     elif member.member_id != beat.member_id or member.holding.epoch == STATIC_LEAVE_EPOCH:

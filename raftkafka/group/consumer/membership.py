@@ -8,6 +8,7 @@ epochs only rise (G2), and an instance id has one member (G7).
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from math import inf
 from typing import Final
 
@@ -255,20 +256,18 @@ class ConsumerMembership:
         if not was_stable and self.state is GroupState.STABLE:
             self.note("every member has its target", now)
 
+    def subscribes(self, member: Member, topics: Topics, topic: TopicId) -> bool:
+        """False for a deleted topic."""
+        name, matches = topics.name_of(topic), self.matches.get(member.profile.regex)
+        return name in member.profile.topics or (matches is not None and name in matches.topics)
+
     def _goal(self, member: Member, topics: Topics) -> Goal:
-        named, matches = member.profile.topics, self.matches.get(member.profile.regex)
-        matched = frozenset() if matches is None else matches.topics
-
-        def is_subscribed(topic: TopicId) -> bool:
-            name = topics.name_of(topic)
-            return name in named or name in matched
-
         return Goal(
             self.target_epoch.epoch,
             member.target,
             self.members.holders,
             lambda topic: topics.name_of(topic) is not None,
-            is_subscribed,
+            partial(self.subscribes, member, topics),
         )
 
     def _hold(self, member: Member, holding: Holding) -> None:

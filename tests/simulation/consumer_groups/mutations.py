@@ -46,10 +46,10 @@ def fence_the_previous_epoch_without_a_list() -> Bug:
     """A member that has missed a response must list its partitions."""
 
     def make(original: Any) -> Any:
-        def check(member: Any, epoch: int, owned: Any) -> None:
+        def check(member: Any, epoch: int, owned: Any, *given: Any) -> None:
             if owned is None and epoch != member.holding.epoch:
                 raise ApiError(ErrorCode.FENCED_MEMBER_EPOCH, "no list of partitions")
-            original(member, epoch, owned)
+            original(member, epoch, owned, *given)
 
         return check
 
@@ -127,9 +127,9 @@ def let_a_twin_replace_a_static_member() -> Bug:
     """As in the classic protocol, the newcomer wins."""
 
     def make(original: Any) -> Any:
-        def sender(group: Any, beat: Any, settings: Any) -> Any:
+        def sender(group: Any, beat: Any, *given: Any) -> Any:
             holder = group.members.of_instance(beat.request.instance_id)
-            return holder if holder and not beat.request.member_epoch else original(group, beat, settings)
+            return holder if holder and not beat.request.member_epoch else original(group, beat, *given)
 
         return sender
 

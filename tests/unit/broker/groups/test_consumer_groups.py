@@ -81,6 +81,18 @@ async def test_lost_responses_fence_no_member(node):
     assert a.epoch == (await node.described()).group_epoch
 
 
+@pytest.mark.parametrize("is_deleted", [True, False])
+async def test_a_member_may_apply_partitions_that_a_lost_response_took_back(node, is_deleted):
+    await (a := Consumer(node, "a")).join()
+    if is_deleted:
+        node.world.commit(DeleteTopic(topic_id=FOO))
+    else:
+        await a.send(set(), subscribed_topic_names=())
+    assert (await a.send(set())).member_epoch == a.epoch + 1
+    assert (await a.beat(ALL)).error_code is E.NONE
+    assert a.assigned == set()
+
+
 @pytest.mark.parametrize("reports", [True, False])
 async def test_a_member_that_does_not_release_is_removed_after_its_rebalance_timeout(node, reports):
     await (a := Consumer(node, "a")).join()
