@@ -98,6 +98,7 @@ async def test_rk_names_the_member_that_has_not_released_a_partition(cluster):
         "TARGET",
         "REVOKING",
     ]
+    assert (await run("rk group describe g S --state", cluster)).split()[-2:] == ["2", "consumer"]
     [group] = json.loads(await run("rk group describe g S --json", cluster))["groups"]
     assert [each["revoking"] for each in group["members"] if each["member_id"] == "slow"] == [holdup["partitions"]]
     await run("rk group remove-members g S", cluster, code=2)

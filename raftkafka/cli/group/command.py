@@ -61,10 +61,9 @@ def list_(state: Sequence[str], types: Sequence[str], bootstrap_server: str, tim
             }
         )
     else:
-        table(
-            ("GROUP", "STATE", "PROTOCOL-TYPE", "TYPE"),
-            [(e.group_id, e.group_state, e.protocol_type or "-", e.group_type) for e in groups],
-        )
+        from raftkafka.cli.group.report import list_table
+
+        table(*list_table(groups))
 
 
 @group.command()
@@ -127,7 +126,7 @@ def _show(reports: Sequence[GroupReport], what: str, *, json: bool, again: bool)
         if what == "members":
             table(*report.members_table(groups))
         elif what == "state":
-            table(report.STATE_HEAD, report.state_rows(groups))
+            table(*report.state_table(groups))
         else:
             table(report.OFFSETS_HEAD, report.offset_rows(reports))
         for each in groups:

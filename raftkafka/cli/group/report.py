@@ -1,6 +1,7 @@
 """The output of `rk group describe`: partitions with lag, members, and state. Layer 5.
 
-The columns match `kafka-consumer-groups --describe`.
+The columns match `kafka-consumer-groups --describe`. The columns of the consumer protocol appear only if a group uses it,
+so scripts that read the tables of classic groups are not affected.
 """
 
 from __future__ import annotations
@@ -8,9 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from raftkafka.client.admin.group_descriptions import GroupDescription, MemberDescription
+from raftkafka.client.admin.group_descriptions import CONSUMER, GroupDescription, MemberDescription
 from raftkafka.client.admin.group_lag import GroupReport
 from raftkafka.client.types import TopicPartition
+from raftkafka.model.api.groups import ListedGroup
 
 Head = Sequence[str]
 Rows = list[Sequence[object]]
@@ -27,8 +29,16 @@ OFFSETS_HEAD: Head = (
     "CLIENT-ID",
 )
 MEMBERS_HEAD: Head = ("GROUP", "CONSUMER-ID", "HOST", "CLIENT-ID", "SOFTWARE", "#PARTITIONS", "ASSIGNMENT")
-STATE_HEAD: Head = ("GROUP", "COORDINATOR", "ASSIGNMENT-STRATEGY", "STATE", "GENERATION", "#MEMBERS", "TYPE")
+STATE_HEAD: Head = ("GROUP", "COORDINATOR", "ASSIGNMENT-STRATEGY", "STATE", "GENERATION", "#MEMBERS")
+LIST_HEAD: Head = ("GROUP", "STATE", "PROTOCOL-TYPE")
 _PROGRESS_HEAD: Head = ("PROTOCOL", "EPOCH", "TARGET", "REVOKING")
+
+
+def list_table(groups: Sequence[ListedGroup]) -> tuple[Head, Rows]:
+    head = _widened(LIST_HEAD, ("TYPE",), groups)
+    return head, [
+        (each.group_id, each.group_state, each.protocol_type or "-", each.group_type)[: len(head)] for each in groups
+    ]
 
 
 def offset_rows(reports: Iterable[GroupReport]) -> Rows:
@@ -50,8 +60,7 @@ def offset_rows(reports: Iterable[GroupReport]) -> Rows:
 
 
 def members_table(groups: Sequence[GroupDescription]) -> tuple[Head, Rows]:
-    """Has further columns if one of the groups is of type `consumer`."""
-    head = (*MEMBERS_HEAD, *(_PROGRESS_HEAD if any(each.group_epoch is not None for each in groups) else ()))
+    head = _widened(MEMBERS_HEAD, _PROGRESS_HEAD, groups)
     return head, [
         (
             group.group_id,
@@ -71,8 +80,9 @@ def members_table(groups: Sequence[GroupDescription]) -> tuple[Head, Rows]:
     ]
 
 
-def state_rows(groups: Iterable[GroupDescription]) -> Rows:
-    return [
+def state_table(groups: Sequence[GroupDescription]) -> tuple[Head, Rows]:
+    head = _widened(STATE_HEAD, ("TYPE",), groups)
+    return head, [
         (
             group.group_id,
             group.coordinator,
@@ -81,7 +91,7 @@ def state_rows(groups: Iterable[GroupDescription]) -> Rows:
             group.generation_id,
             len(group.members),
             group.group_type,
-        )
+        )[: len(head)]
         for group in groups
     ]
 
@@ -137,6 +147,10 @@ def progress_of(member: MemberDescription) -> dict[str, Any]:
 
 def places(partitions: Iterable[TopicPartition]) -> list[dict[str, Any]]:
     return [_named(each) for each in partitions]
+
+
+def _widened(head: Head, more: Head, groups: Iterable[GroupDescription | ListedGroup]) -> Head:
+    return (*head, *more) if any(each.group_type == CONSUMER for each in groups) else head
 
 
 def _listed(partitions: Iterable[TopicPartition]) -> str:

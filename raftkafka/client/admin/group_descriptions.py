@@ -50,7 +50,7 @@ class MemberDescription:
     target: tuple[TopicPartition, ...] = ()
     """The partitions that the member will have when the group is stable."""
     revoking: tuple[TopicPartition, ...] = ()
-    """The partitions that it was told to release, and has not."""
+    """The part of `partitions` that it was told to release, and has not."""
     unreported: tuple[TopicPartition, ...] = ()
     """The part of `partitions` that it has not yet reported as owned."""
     removal_time_ms: int | None = None
