@@ -12,12 +12,14 @@ from pathlib import Path
 
 import pytest
 
-from raftkafka.client import Admin, AlterableConfig, ConfigResource, ResourceType
-from raftkafka.model.features import METADATA_VERSION, SUPPORTED
+from raftkafka.client import Admin, AlterableConfig, ApiError, ConfigResource, Consumer, ResourceType
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.features import CONSUMER_GROUPS, SUPPORTED
 from tests.cluster_fixtures import assert_no_traceback
 from tests.clusters import PATIENCE_S, ROOT, Cluster
 from tests.compatibility.release import FIRST_RELEASE, HistoryMissingError, Release, release
 from tests.compatibility.traffic import PARTITIONS
+from tests.integration.test_scripts_cluster import run
 
 FIRST_LEVEL = 1
 """The feature level of clusters that the first release has created."""
@@ -145,6 +147,30 @@ class Traffic:
             assert await self._process.wait() == 0, "the clients failed; their traceback is in the captured output"
 
 
+async def check_consumer_groups_wait_for_their_level(cluster: Cluster, topic: str) -> None:
+    """Raises the level with `rk`, in two steps."""
+    group = ConfigResource(ResourceType.GROUP, "modern")
+
+    async def configure() -> None:
+        async with Admin(cluster.bootstrap) as admin:
+            await admin.alter_configs({group: [AlterableConfig(name="consumer.session.timeout.ms", value="50000")]})
+
+    async def consume() -> None:
+        options = {"group_id": group.name, "group_protocol": "consumer", "auto_offset_reset": "earliest"}
+        async with asyncio.timeout(PATIENCE_S), Consumer(cluster.bootstrap, **options) as consumer:
+            consumer.subscribe([topic])
+            await anext(consumer)
+
+    await run(f"rk cluster upgrade {CONSUMER_GROUPS - 1} S", cluster)
+    for attempt in (configure, consume):
+        with pytest.raises(ApiError) as refused:
+            await attempt()
+        assert refused.value.code is ErrorCode.UNSUPPORTED_VERSION
+    await run(f"rk cluster upgrade {SUPPORTED.highest} S", cluster)
+    await configure()
+    await consume()
+
+
 def test_a_missing_commit_is_an_error_that_names_the_remedy() -> None:
     with pytest.raises(HistoryMissingError, match="git fetch --unshallow"):
         release("0" * 40)
@@ -170,9 +196,8 @@ async def test_nodes_are_upgraded_and_downgraded_one_by_one_under_load(mixed: Mi
             await mixed.administer(step)
         async with Admin(mixed.bootstrap) as admin:
             assert (await admin.describe_cluster()).feature_level == FIRST_LEVEL
-            await admin.update_features({METADATA_VERSION: SUPPORTED.highest})
-        if SUPPORTED.highest > FIRST_LEVEL:
-            await mixed.refuses_old_release(3)
+        await check_consumer_groups_wait_for_their_level(mixed, new)
+        await mixed.refuses_old_release(3)
         await asyncio.gather(first.more(), second.more())
         await asyncio.gather(first.end(), second.end())
 

@@ -7,6 +7,7 @@ import json
 
 import pytest
 
+from tests.cluster_fixtures import new_cluster, single  # noqa: F401 - fixtures
 from tests.conformance import apache_kafka
 from tests.group_configs.questions import RECORDED, SETTINGS, answers_at
 from tests.integration.test_scripts_cluster import run
