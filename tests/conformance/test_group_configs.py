@@ -7,7 +7,6 @@ import json
 
 import pytest
 
-from tests.cluster_fixtures import new_cluster, single  # noqa: F401 - fixtures
 from tests.conformance import apache_kafka
 from tests.group_configs.questions import RECORDED, SETTINGS, answers_at
 from tests.integration.test_scripts_cluster import run
@@ -21,9 +20,9 @@ def test_the_recorded_answers_are_kafkas(tmp_path):
         assert asyncio.run(answers_at(kafka.bootstrap, is_kafka=True)) == json.loads(RECORDED.read_bytes())
 
 
-async def test_kafkas_tools_print_what_ours_print(single):
+async def test_kafkas_tools_print_what_ours_print(cluster):
     async def kafkas(tool: str, arguments: str) -> str:
-        words = ("--bootstrap-server", single.bootstrap, *arguments.split())
+        words = ("--bootstrap-server", cluster.bootstrap, *arguments.split())
         return await asyncio.to_thread(apache_kafka.run, f"org.apache.kafka.tools.{tool}", *words)
 
     for arguments in (
@@ -31,6 +30,6 @@ async def test_kafkas_tools_print_what_ours_print(single):
         "--describe --entity-type groups",
         "--describe --all --entity-type groups --entity-name unknown",
     ):
-        assert await kafkas("ConfigCommand", arguments) == await run(f"kafka-configs.sh S {arguments}", single)
+        assert await kafkas("ConfigCommand", arguments) == await run(f"kafka-configs.sh S {arguments}", cluster)
     upgrade = "upgrade --feature group.version=1"
-    assert await kafkas("FeatureCommand", upgrade) == await run(f"kafka-features.sh S {upgrade}", single)
+    assert await kafkas("FeatureCommand", upgrade) == await run(f"kafka-features.sh S {upgrade}", cluster)
