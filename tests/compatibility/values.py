@@ -54,6 +54,8 @@ def render(value: object, indent: str = "") -> str:
         return _laid_out("(", [("", each) for each in value], ",)" if len(value) == 1 else ")", indent)
     if isinstance(value, list):
         return _laid_out("[", [("", each) for each in value], "]", indent)
+    if isinstance(value, frozenset):
+        return _laid_out("frozenset([", [("", each) for each in sorted(value)], "])", indent)
     if isinstance(value, Mapping):
         return _laid_out("{", [(f"{render(key)}: ", each) for key, each in value.items()], "}", indent)
     return repr(value)

@@ -41,8 +41,8 @@ def within_limit(topics: tuple[Any, ...]) -> tuple[Any, ...]:
     return topics[: ELEMENTS_MAX // 2 - 1]
 
 
-def _describe_configs(scene: Scene) -> DescribeConfigs:
-    resources = [DescribeConfigsResource(resource_type=ResourceType.TOPIC, resource_name=name) for name in scene.topics]
+def _describe_configs(scene: Scene, resource_type: int = ResourceType.TOPIC) -> DescribeConfigs:
+    resources = [DescribeConfigsResource(resource_type=resource_type, resource_name=name) for name in scene.topics]
     return DescribeConfigs(resources=tuple(resources))
 
 
@@ -53,6 +53,19 @@ def alter(scene: Scene, kind: Any, resource_type: int = ResourceType.TOPIC, key:
         AlterConfigsResource(resource_type=resource_type, resource_name=name, configs=change) for name in names
     ]
     return kind(resources=tuple(resources), timeout_ms=PATIENCE_MS)
+
+
+def _configure_groups(scene: Scene) -> IncrementalAlterConfigs:
+    """One group for each topic, each with a value of its own."""
+    resources = [
+        AlterConfigsResource(
+            resource_type=ResourceType.GROUP,
+            resource_name=name,
+            configs=(AlterableConfig(name="streams.acceptable.recovery.lag", value=str(scene.now_ms() + at)),),
+        )
+        for at, name in enumerate(scene.topics)
+    ]
+    return IncrementalAlterConfigs(resources=tuple(resources), timeout_ms=PATIENCE_MS)
 
 
 def _stay(scene: Scene) -> KafkaOnly:
@@ -111,6 +124,8 @@ ROWS = [
     *ask(DescribeConfigs, _describe_configs),
     *ask(AlterConfigs, lambda s: alter(s, AlterConfigs)),
     *ask(IncrementalAlterConfigs, lambda s: alter(s, IncrementalAlterConfigs)),
+    *ask(IncrementalAlterConfigs, _configure_groups, "of groups"),
+    *ask(DescribeConfigs, lambda s: _describe_configs(s, ResourceType.GROUP), "of groups"),
     *ask(
         IncrementalAlterConfigs,
         lambda s: alter(s, IncrementalAlterConfigs, ResourceType.BROKER, "log.retention.bytes"),

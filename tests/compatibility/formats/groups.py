@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from struct import Struct
 from typing import Any, Final
 
 from raftkafka.group import consumer_protocol, records
+from raftkafka.group.consumer import codec, values
 from raftkafka.group.consumer_protocol import Assignment, Subscription
+from raftkafka.model.api.group_members import JoinGroupProtocol
 from raftkafka.model.ids import GenerationId, GroupId, LeaderEpoch, Offset, PartitionIndex, TimestampMs
 from tests.compatibility import samples
 from tests.compatibility.formats.kinds import Format
@@ -24,7 +27,10 @@ def _write_record(record: Any) -> bytes:
 def _read_record(content: bytes, _: Any) -> Any:
     key_bytes, value_bytes = _LENGTHS.unpack_from(content)
     behind = _LENGTHS.size + key_bytes
-    return records.decode(content[_LENGTHS.size : behind], None if value_bytes == _TOMBSTONE else content[behind:])
+    key, value = content[_LENGTHS.size : behind], None if value_bytes == _TOMBSTONE else content[behind:]
+    if (found := codec.decode_key(key)) is None:
+        return records.decode(key, value)
+    return found if value is None else replace(found, value=codec.decode_value(found.kind, value))
 
 
 def _records() -> dict[str, Any]:
@@ -40,6 +46,57 @@ def _records() -> dict[str, Any]:
         "OffsetRecord, deleted": records.OffsetRecord(group_id=group, topic=topic, partition=partition, value=None),
         "GroupRecord, deleted": records.GroupRecord(group_id=group, value=None),
         "GroupRecord, empty": records.GroupRecord(group_id=group, value=samples.least(records.StoredGroup)),
+    }
+
+
+def _consumer_records() -> dict[str, Any]:
+    kind, one, other = values.Kind, bytes(range(16)), bytes(range(16, 32))
+    names = frozenset({"topic-1", "topic-2"})
+    profile = values.Profile(
+        instance_id="instance-3",
+        rack_id="rack-4",
+        client_id="client-5",
+        client_host="/192.0.2.6",
+        topics=names,
+        regex="regex-.*",
+        rebalance_timeout_ms=70_007,
+        assignor="range",
+    )
+    protocols = (JoinGroupProtocol(name="protocol-8", metadata=b"metadata-9"),)
+    holding = values.Holding(
+        epoch=70_010,
+        previous_epoch=70_009,
+        state=values.MemberState.UNREVOKED,
+        assigned={one: {0: 70_001, 70_011: 70_002}},
+        revoking={other: {1: 70_003}},
+        unreported={one: frozenset({70_011})},
+    )
+    rows = {
+        "Epoch": (kind.EPOCH, None, values.Epoch(epoch=70_001, topics_hash=-5_000_000_002)),
+        "Profile": (kind.PROFILE, "member-2", profile),
+        "Profile, classic": (
+            kind.PROFILE,
+            "member-2",
+            replace(profile, protocols=protocols, session_timeout_ms=70_008),
+        ),
+        "Profile, least": (kind.PROFILE, "member-2", values.Profile()),
+        "TargetEpoch": (kind.TARGET_EPOCH, None, values.TargetEpoch(epoch=70_001, time_ms=5_000_000_002)),
+        "Target": (
+            kind.TARGET,
+            "member-2",
+            values.Target(partitions={one: frozenset({0, 70_001}), other: frozenset({1})}),
+        ),
+        "Holding": (kind.HOLDING, "member-2", holding),
+        "Holding, deleted": (kind.HOLDING, "member-2", None),
+        "Matches": (
+            kind.MATCHES,
+            "regex-.*",
+            values.Matches(topics=names, version=5_000_000_001, time_ms=5_000_000_002),
+        ),
+    }
+    return {
+        name: values.ConsumerRecord(kind=of, group_id=GroupId("group-1"), subject=subject, value=value)
+        for name, (of, subject, value) in rows.items()
     }
 
 
@@ -93,6 +150,15 @@ FORMATS: Final = (
         write=_write_record,
         read=_read_record,
         names=vars(records),
+    ),
+    Format(
+        name="consumer-group-records",
+        head="Records of groups with the consumer protocol (KIP-848), laid out as in group-records.txt",
+        effect="a new coordinator gives away partitions that members still own",
+        more=_consumer_records,
+        write=_write_record,
+        read=_read_record,
+        names={**vars(values), "frozenset": frozenset},
     ),
     Format(
         name="consumer-protocol",

@@ -13,22 +13,24 @@ from tests.histories.steps.acls import metadata_at_rest
 from tests.histories.verdicts import verdict
 
 _TOPIC: Final = 2
+_GROUP: Final = 32
 _TYPES: Final = {
     **dict.fromkeys(TOPICS, _TOPIC),
     "broker": 4,
     "brokers": 4,
     "loggers": 8,
     "metrics": 16,
-    **dict.fromkeys(GROUPS, 32),
+    **dict.fromkeys(GROUPS, _GROUP),
 }
 _NODE_NAMES: Final = {"broker": "1", "brokers": "", "loggers": "1"}
 _KEY: Final = "segment.jitter.ms"
+_SESSION: Final = "consumer.session.timeout.ms"
 _CONFIGS: Final = {
     _TOPIC: (_KEY, None),
     4: ("log.roll.jitter.ms", "1"),
     8: ("root", "WARN"),
     16: ("interval.ms", "1000"),
-    32: ("consumer.session.timeout.ms", "50000"),
+    _GROUP: (_SESSION, "50000"),
 }
 """A key for each resource type, and its value unless the step has one."""
 
@@ -72,18 +74,46 @@ class DescribeConfigs(ConfigsStep):
 
 @step
 class AlterConfigs(ConfigsStep):
-    """Only topics are really changed. Other resources are shared with other histories, so their changes are validated."""
+    """Topics are really changed. Brokers are shared with other histories, so their changes are only validated.
+
+    With `session_ms`, the resources are groups. They get that timeout, which may be invalid, until the step ends.
+    """
 
     value: int = 1
+    session_ms: int | None = None
 
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
+        if dice.chance(0.25):
+            return {"resources": [dice.choice(GROUPS)], "session_ms": dice.choice((0, 50_000, 60_000, 60_001))}
         return cls.draw_resources(dice) | {"value": dice.randint(1, 9)}
 
     def config(self, name: str, value: str) -> dict[str, Any]:
         return {"name": name, "value": value}
 
+    async def _play_groups(self, client: Client) -> Answer:
+        groups = list(self.rows(client).values())
+        rows = [row | {"configs": [self.config(_SESSION, str(self.session_ms))]} for row in groups]
+        found = await self.ask(client, resources=rows, validate_only=False)
+        await metadata_at_rest(client)
+        asked = [row | {"configuration_keys": [_SESSION]} for row in groups]
+        after = (await client.ask("DescribeConfigs", 4, resources=asked)).results
+        listed = (await client.ask("ListConfigResources", 1, resource_types=[_GROUP])).config_resources
+        # Group configs outlive their group, and a node has room for a limited number.
+        await client.ask("AlterConfigs", 2, resources=[row | {"configs": []} for row in groups], validate_only=False)
+        await metadata_at_rest(client)
+        return {
+            **{
+                f"{key} error": verdict(each.error_code)
+                for key, each in self.by_symbol(client, found.responses).items()
+            },
+            "after": [[config.value, config.config_source] for each in after for config in each.configs],
+            "listed": client.own([each.resource_name for each in listed]),
+        }
+
     async def play(self, client: Client) -> Answer:
+        if self.session_ms is not None:
+            return await self._play_groups(client)
         rows = []
         for row in self.rows(client).values():
             name, value = _CONFIGS[row["resource_type"]]
