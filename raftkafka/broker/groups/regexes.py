@@ -197,7 +197,10 @@ def _ranges(members: list[bytes]) -> list[tuple[int, int]]:
 
 
 def _compiled(text: str, memory_bytes: int, regex: str) -> Any:
-    import re2  # type: ignore[import-untyped]
+    try:
+        import re2  # type: ignore[import-untyped]
+    except ImportError:
+        raise _refusal(regex, "the broker lacks the package google-re2") from None
 
     options = re2.Options()
     options.log_errors, options.never_capture, options.max_mem = False, True, memory_bytes

@@ -171,3 +171,10 @@ def test_results_are_right_whatever_happens_in_pauses_and_the_cache_is_bounded(s
 def test_a_node_without_regexes_does_not_load_re2():
     program = "import sys, raftkafka.node.main, raftkafka.broker.groups.catalog; sys.exit('re2' in sys.modules)"
     subprocess.run([sys.executable, "-c", program], check=True)
+
+
+def test_a_node_without_re2_says_so(monkeypatch):
+    monkeypatch.setitem(sys.modules, "re2", None)
+    with pytest.raises(ApiError, match="lacks the package google-re2") as refused:
+        compile_regex("logs-.*")
+    assert refused.value.code is ErrorCode.INVALID_REGULAR_EXPRESSION
