@@ -58,7 +58,7 @@ def check_members(members):
     static, regex, away, late = [members.pop(name) for name in ("static", "regex", "away", "late")]
     [classic] = members.values()
     assert (static.instance_id, static.rack_id, static.client_id) == ("instance-1", "rack-1", "frozen")
-    assert places((*static.assignment, *static.revoking)) == [("orders", index) for index in range(4)]
+    assert places(static.assignment) == [("orders", index) for index in range(4)]
     assert (places(late.assignment), len(places(late.target_assignment))) == ([], 2)
     assert places(static.revoking) == places(late.target_assignment)
     assert (regex.subscribed_topic_regex, places(regex.assignment)) == ("logs-.*", [("logs-a", 0), ("logs-a", 1)])
@@ -74,7 +74,7 @@ async def check_revocation(connection, members):
     static = Member(connection, "static", members["static"].member_epoch, "instance-1")
     revoked = [index for _, index in places(members["static"].revoking)]
     assert await static.commit(revoked[0], OFFSET + 1) is ErrorCode.NONE
-    static.assignment = members["static"].assignment
+    static.assignment = members["static"].target_assignment
     await static.heartbeat()
     await late.owns(2)
     assert late.partitions == revoked
