@@ -60,10 +60,6 @@ def overlap(partitions: AnyPartitions, others: Partitions) -> bool:
     return any(topic in others and not others[topic].isdisjoint(indexes) for topic, indexes in partitions.items())
 
 
-def count(partitions: AnyPartitions) -> int:
-    return sum(map(len, partitions.values()))
-
-
 def granted(partitions: AnyPartitions, epoch: int, *, besides: Grants = NOTHING) -> Grants:
     """`besides` and `partitions`, which are granted in `epoch`."""
     added = {topic: dict.fromkeys(indexes, epoch) for topic, indexes in partitions.items()}
