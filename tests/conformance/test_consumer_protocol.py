@@ -74,9 +74,12 @@ class Scene:
             await asyncio.sleep(ROUND_S)
 
     async def described(self) -> ConsumerGroupDescription | None:
-        with contextlib.suppress(KafkaException):
+        try:
             return await asyncio.wrap_future(self._admin.describe_consumer_groups([GROUP], request_timeout=5)[GROUP])
-        return None
+        except KafkaException:
+            # librdkafka's admin client keeps waiting for the coordinator that it has cached, even if that is dead.
+            self._admin = AdminClient({"bootstrap.servers": self._bootstrap})
+            return None
 
     async def coordinator(self) -> int:
         return (await eventually(self.described, "the group is described")).coordinator.id

@@ -32,6 +32,8 @@ func settings(name, group, topics string, options []string) []kgo.Opt {
 		kgo.ConsumeTopics(strings.Split(topics, ",")...), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.OnPartitionsAssigned(listener(name, "assigned")),
 		kgo.OnPartitionsRevoked(listener(name, "revoked")), kgo.OnPartitionsLost(listener(name, "lost")),
+		// A member without partitions keeps dialing a dead coordinator until the metadata no longer lists that broker.
+		kgo.MetadataMaxAge(5 * time.Second),
 	}
 	if strings.HasPrefix(topics, "^") {
 		found = append(found, kgo.ConsumeRegex())
