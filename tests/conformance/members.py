@@ -16,7 +16,8 @@ from typing import Final
 from tests.kafka_clients import Client, compiled, java, python
 
 LIBRDKAFKA: Final = python("confluent-kafka", "members.py")
-CLIENTS: Final = (LIBRDKAFKA, java("4.4.0", "Members"), compiled("franz-go", "members"))
+JAVA: Final = java("4.4.0", "Members")
+CLIENTS: Final = (LIBRDKAFKA, JAVA, compiled("franz-go", "members"))
 
 
 class Ledger:

@@ -19,7 +19,7 @@ from confluent_kafka.admin import AdminClient, ConsumerGroupDescription, NewPart
 
 from tests.cluster_fixtures import QUICK, ClusterFactory
 from tests.clusters import Cluster, eventually
-from tests.conformance.members import CLIENTS, LIBRDKAFKA, Ledger, Members
+from tests.conformance.members import CLIENTS, JAVA, LIBRDKAFKA, Ledger, Members
 from tests.kafka_clients import PATIENCE_S, Client
 
 pytestmark = pytest.mark.timeout(400)
@@ -71,6 +71,7 @@ class Scene:
             for topic, partitions in self._partitions.items():
                 for partition in range(partitions):
                     self._producers[topic].produce(topic, b"order", partition=partition)
+                self._producers[topic].poll(0)
             await asyncio.sleep(ROUND_S)
 
     async def described(self) -> ConsumerGroupDescription | None:
@@ -223,12 +224,15 @@ async def test_all_clients_and_protocols_share_a_group_while_the_coordinator_sto
         await cluster.wait_isr_full("__consumer_offsets")
         await cluster.stop(await scene.coordinator())
         await scene.settles(*new, *old)
-        for program, name in zip(programs, new, strict=True):
-            program.leave(name)
-        await scene.settles(*old, kind="CLASSIC")
+        # As in Kafka, a classic member that is an epoch behind at the downgrade would have to join afresh.
+        for program in programs:
+            program.leave(new.pop(0))
+            await scene.settles(*new, *old, kind="CONSUMER" if new else "CLASSIC")
 
 
+@pytest.mark.parametrize("client", [LIBRDKAFKA, JAVA], ids=lambda each: each.name, indirect=True)
 async def test_the_restart_of_a_static_member_moves_nothing(client, cluster, members):
+    """Not with franz-go 1.22: it omits the instance id when it leaves, and Kafka refuses that request too."""
     async with under_load(cluster, members) as scene:
         program = scene.program(client)
         program.join("a", GROUP, TOPIC, instance="first")
