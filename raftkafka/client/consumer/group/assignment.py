@@ -71,7 +71,8 @@ class Participation:
         )
         self._membership = Membership(coordinator=self._coordinator, settings=settings, changed=self._call)
         self._heartbeats = self._new_heartbeats(random)
-        self._stand_in = StandIn(settings=settings, post=self._post) if may_block and has_sockets(self._loop) else None
+        self._needs_stand_in = may_block and has_sockets(self._loop)
+        self._stand_in: StandIn | None = None
         self._interest = Interest(
             router=router,
             fetcher=fetcher,
@@ -187,7 +188,10 @@ class Participation:
 
     def _keep_session(self) -> None:
         self._heartbeats.start()
-        if self._stand_in is not None:
+        if self._needs_stand_in and self._stand_in is None:
+            self._stand_in = StandIn(
+                settings=self._settings, post=self._post, interval_s=lambda: self._heartbeats.interval_s
+            )
             self._stand_in.start()
         self._auto.arm()
 
@@ -325,6 +329,7 @@ class Participation:
             await self._heartbeats.stop()
             if self._stand_in is not None:
                 self._stand_in.stop()
+                self._stand_in = None
             await self._membership.leave(reason)
             self._membership.lost, self._membership.rejoin_reason = False, None
             self._held, self._held_since = [], NO_GENERATION

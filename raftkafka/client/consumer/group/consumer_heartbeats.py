@@ -32,12 +32,17 @@ from raftkafka.model.ids import NO_GENERATION, GenerationId, MemberId, TopicId
 _log = logging.getLogger("raftkafka.client")
 
 _OUT: Final = frozenset({ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.FENCED_MEMBER_EPOCH})
+_FIRST_INTERVAL_S: Final = 0.5
+"""Applies until the coordinator has set the interval. The group's session timeout may be short."""
 
 _Rows = tuple[TopicPartitions, ...]
 
 
 class ConsumerHeartbeats(Heartbeats):
-    """Calls `assigned` when the next poll must bring the consumer's partitions in line with `assignment`."""
+    """The heartbeats that join the group, receive the assignment and report the owned partitions.
+
+    Calls `assigned` when the next poll must bring the consumer's partitions in line with `assignment`.
+    """
 
     def __init__(
         self,
@@ -56,7 +61,7 @@ class ConsumerHeartbeats(Heartbeats):
         self._assigned = assigned
         self._member_id = MemberId(str(member_id))
         self._rack = rack
-        self._interval_s = settings.heartbeat_interval_ms / 1000
+        self.interval_s = min(self.interval_s, _FIRST_INTERVAL_S)
         self._news = asyncio.Event()
         self._topics: tuple[str, ...] = ()
         self._names: dict[TopicId, str] = {}
@@ -98,7 +103,7 @@ class ConsumerHeartbeats(Heartbeats):
         membership, failures = self._membership, 0
         while True:
             with suppress(TimeoutError):
-                async with asyncio.timeout(self._coordinator.delay_s(failures) if failures else self._interval_s):
+                async with asyncio.timeout(self._pause_s(failures)):
                     await self._news.wait()
             self._news.clear()
             if membership.fatal is not None or not (membership.joining or membership.has_session):
@@ -130,7 +135,7 @@ class ConsumerHeartbeats(Heartbeats):
             self._refused(sent_as, response)
             return False
         self._confirmed = state
-        self._interval_s = response.heartbeat_interval_ms / 1000
+        self.interval_s = response.heartbeat_interval_ms / 1000
         self._membership.identity = sent_as._replace(generation=GenerationId(response.member_epoch))
         self._membership.joining = False
         if response.assignment is not None:
@@ -160,7 +165,8 @@ class ConsumerHeartbeats(Heartbeats):
 
     def _refused(self, sent_as: Identity, response: ConsumerGroupHeartbeatResponse) -> None:
         code = response.error_code
-        if code in _OUT:
+        # After a member is removed, its group may be deleted or become classic. Only a join brings it back.
+        if code in _OUT or (code is ErrorCode.GROUP_ID_NOT_FOUND and sent_as.generation >= 0):
             self._membership.lose(sent_as, code)
         elif code is ErrorCode.FENCED_INSTANCE_ID:
             self._membership.fenced()

@@ -25,6 +25,7 @@ class Heartbeats:
     def __init__(
         self, *, coordinator: Coordinator, membership: Membership, settings: GroupSettings, idle_s: Callable[[], float]
     ) -> None:
+        self.interval_s = settings.heartbeat_interval_ms / 1000
         self._coordinator = coordinator
         self._membership = membership
         self._settings = settings
@@ -42,11 +43,9 @@ class Heartbeats:
             self._task = None
 
     async def _beat_for_ever(self) -> None:
-        interval_s = self._settings.heartbeat_interval_ms / 1000
         failures = 0
         while True:
-            # Retry a failed heartbeat soon: the session timeout keeps running.
-            await sleep(min(interval_s, self._coordinator.delay_s(failures)) if failures else interval_s)
+            await sleep(self._pause_s(failures))
             if not self._membership.has_session:
                 continue
             if self._idle_s() * 1000 > self._settings.max_poll_interval_ms:
@@ -55,6 +54,10 @@ class Heartbeats:
                 failures = 0
             else:
                 failures += 1
+
+    def _pause_s(self, failures: int) -> float:
+        """A failed heartbeat is retried soon: the session timeout keeps running."""
+        return min(self.interval_s, self._coordinator.delay_s(failures)) if failures else self.interval_s
 
     async def _give_up(self) -> None:
         limit_ms = self._settings.max_poll_interval_ms

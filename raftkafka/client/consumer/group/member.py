@@ -38,6 +38,8 @@ JOIN_GRACE_S: Final = 5.0
 LEAVE_TIMEOUT_S: Final = 5.0
 
 OUT: Final = frozenset({ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.ILLEGAL_GENERATION})
+_STILL_LISTED: Final = frozenset({ErrorCode.ILLEGAL_GENERATION, ErrorCode.FENCED_MEMBER_EPOCH})
+"""After these errors, the group may still have the member, which needs its id to leave."""
 _AGAIN: Final = LATER | {ErrorCode.REBALANCE_IN_PROGRESS}
 
 Assign = Callable[[JoinGroupResponse], Awaitable[Mapping[MemberId, bytes]]]
@@ -119,7 +121,7 @@ class Membership:
         """Handle a response that rejects the member id or generation of `sent_as`."""
         if self.is_current(sent_as):
             _log.warning("group %s: out of the group: %s", self._settings.group_id, code.name)
-            self.forget(keep_member_id=code is ErrorCode.ILLEGAL_GENERATION)
+            self.forget(keep_member_id=code in _STILL_LISTED)
             self.ask_to_rejoin(f"out of the group: {code.name}")
 
     def is_current(self, sent_as: Identity) -> bool:

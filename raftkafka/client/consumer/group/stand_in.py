@@ -41,21 +41,23 @@ def has_sockets(loop: asyncio.AbstractEventLoop) -> bool:
 
 
 class StandIn:
-    """Works from `start` to `stop`. `post` is None while there is no session to keep."""
+    """The heartbeat thread, which runs from `start` to `stop` and is used once.
 
-    def __init__(self, *, settings: GroupSettings, post: Callable[[], Post | None]) -> None:
+    `post` is None while there is no session to keep. `interval_s` changes if the coordinator sets the interval.
+    """
+
+    def __init__(
+        self, *, settings: GroupSettings, post: Callable[[], Post | None], interval_s: Callable[[], float]
+    ) -> None:
         self._settings = settings
         self._post = post
         self._loop = asyncio.get_running_loop()
-        self._interval_s = settings.heartbeat_interval_ms / 1000
+        self._interval_s = interval_s
         self._stopped = threading.Event()
-        self._thread: threading.Thread | None = None
 
     def start(self) -> None:
-        if self._thread is None:
-            name = f"raftkafka-heartbeats-{self._settings.group_id}"
-            self._thread = threading.Thread(target=self._watch, name=name, daemon=True)
-            self._thread.start()
+        name = f"raftkafka-heartbeats-{self._settings.group_id}"
+        threading.Thread(target=self._watch, name=name, daemon=True).start()
 
     def stop(self) -> None:
         """Returns at once; the thread ends soon."""
@@ -63,8 +65,7 @@ class StandIn:
 
     def _watch(self) -> None:
         # Check three times per interval, so that the first heartbeat is early enough even for short sessions.
-        step_s = self._interval_s / 3
-        while not self._stopped.wait(step_s):
+        while not self._stopped.wait(step_s := self._interval_s() / 3):
             turned = threading.Event()
             try:
                 self._loop.call_soon_threadsafe(turned.set)
@@ -86,7 +87,7 @@ class StandIn:
                     connection = BlockingConnection(
                         post.coordinator,
                         client_id="raftkafka-heartbeats",
-                        timeout_s=self._interval_s,
+                        timeout_s=self._settings.heartbeat_interval_ms / 1000,
                         security=self._settings.security,
                     )
                 idle_since = blocked_at if post.polled_at is None else post.polled_at
@@ -95,7 +96,7 @@ class StandIn:
                     turned.wait()
                     return
                 connection.request(heartbeat_of(self._settings, post.identity))
-                turned.wait(self._interval_s)
+                turned.wait(self._interval_s())
         except RaftKafkaError as error:
             _log.debug(
                 "group %s: a heartbeat failed while the event loop was blocked: %s", self._settings.group_id, error
