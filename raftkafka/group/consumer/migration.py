@@ -20,7 +20,7 @@ from raftkafka.group.consumer.membership import ConsumerMembership
 from raftkafka.group.consumer.partitions import NOTHING, Partitions, Topics, granted, minus
 from raftkafka.group.consumer.roster import Member
 from raftkafka.group.consumer.values import FIRST_EPOCH, Holding, Kind, MemberState, Profile, TargetEpoch
-from raftkafka.group.effects import GroupLimits, Now
+from raftkafka.group.effects import GroupLimits, GroupState, Now
 from raftkafka.group.records import GroupLogRecord, GroupRecord
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.ids import GenerationId, GroupId, TimestampMs
@@ -54,7 +54,11 @@ def upgraded(
             _take_members(group, classic, topics, now)
         except ProtocolError:
             raise _refusal("a member's subscription or assignment is malformed") from None
-        group.topics_hash = targets.current_hash(group, topics)
+        counts = targets.subscribed_counts(group, topics)
+        assigned = sum([sum(map(len, each.target.values())) for each in sliced(group.members)])
+        # A static member that replaces a classic one raises no epoch. Without the hash, its join still computes a target.
+        if classic.state is GroupState.STABLE and assigned == sum(counts.values()):
+            group.topics_hash = targets.hash_of(counts)
     records: list[GroupLogRecord] = [each for member in sliced(group.members) for each in group.records_of(member)]
     records += [group.record(Kind.TARGET_EPOCH, value=group.target_epoch), group.epoch_record()]
     records.append(GroupRecord(group_id=group_id, value=None))

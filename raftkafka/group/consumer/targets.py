@@ -70,7 +70,11 @@ def hash_of(counts: Mapping[TopicId, int]) -> int:
     return mixed
 
 
-def current_hash(group: ConsumerMembership, topics: Topics) -> int:
+def subscribed_counts(group: ConsumerMembership, topics: Topics) -> dict[TopicId, int]:
     subscriptions = group.subscriptions
     subscriptions.read()
-    return hash_of(partition_counts(subscriptions.topics or (), topics))
+    return partition_counts(subscriptions.topics or (), topics)
+
+
+def current_hash(group: ConsumerMembership, topics: Topics) -> int:
+    return hash_of(subscribed_counts(group, topics))

@@ -76,6 +76,26 @@ async def test_static_members_replace_each_other_across_the_protocols(node):
     assert back.assigned == ALL
 
 
+@pytest.mark.parametrize("has_synced", [False, True])
+async def test_an_upgrade_that_adds_no_member_assigns_what_the_classic_group_has_not(node, has_synced):
+    old = Classic(node, "i")
+    await (old.rejoin(claims={0, 1}) if has_synced else old.join())
+    await (new := Consumer(node, "new", instance_id="i")).join()
+    await settle(new)
+    assert new.assigned == ALL
+
+
+async def test_an_upgrade_that_adds_no_member_serves_a_classic_member_that_was_joining(node):
+    await Classic(node, "i").rejoin()
+    joining = asyncio.ensure_future((other := Classic(node)).join())
+    await asyncio.sleep(1)
+    await (new := Consumer(node, "new", instance_id="i")).join()
+    assert (await joining).error_code is E.REBALANCE_IN_PROGRESS
+    await settle(new)
+    await other.rejoin()
+    assert (len(new.assigned), other.assigned) == (2, ALL - new.assigned)
+
+
 async def test_an_empty_group_changes_its_kind_and_keeps_its_offsets(node):
     await node.committed(5)
     (new,) = await joined(node, "new")
