@@ -7,6 +7,7 @@ committed.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import partial
 
 from raftkafka.group import consumer_protocol
 from raftkafka.group.classic import ClassicMembership
@@ -124,9 +125,11 @@ class Group:
                 spared = topics
             else:
                 return self.offsets.orphans(among)
-        return self.offsets.orphans(among) + self.offsets.expired(
-            now_ms=now.wall_ms, retention_ms=retention_ms, since_ms=since_ms, spared=spared, among=among
-        )
+        expired = partial(self.offsets.expired, now_ms=now.wall_ms, retention_ms=retention_ms, spared=spared)
+        over = expired(since_ms=since_ms, among=among)
+        if isinstance(membership, ConsumerMembership):
+            over = expired(among=over)  # a tool or a consumer without a subscription may commit to an empty group
+        return self.offsets.orphans(among) + over
 
     def expiry(self, *, retention_ms: int, now: Now) -> tuple[list[Place], bool]:
         """The `expired` offsets, and whether the group ends with them. May pause.

@@ -26,6 +26,7 @@ from raftkafka.model.api.consumer_groups import JOIN_EPOCH, ConsumerGroupHeartbe
 from raftkafka.model.api.group_members import Heartbeat, JoinGroup, JoinGroupResponse, SyncGroup, SyncGroupResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_MEMBER, GenerationId, GroupId, MemberId
+from raftkafka.model.kafka_types import STRING_MAX_BYTES
 from raftkafka.model.settings.values import ConsumerGroupSettings
 from raftkafka.model.slices import sliced, sliced_sparsely
 
@@ -122,7 +123,10 @@ class ConsumerGroups:
         names = request.subscribed_topic_names
         if names is None:
             return None
-        if sum([len(each) + 1 for each in sliced_sparsely(names)]) > (limit := self._parts.log.batch_max_bytes):
+        sizes = [len(each.encode()) for each in sliced_sparsely(names)]
+        if max(sizes, default=0) > STRING_MAX_BYTES:
+            raise ApiError(_E.INVALID_REQUEST, f"A subscribed topic name has more than {STRING_MAX_BYTES} bytes.")
+        if sum(sizes) + len(sizes) > (limit := self._parts.log.batch_max_bytes):
             raise ApiError(_E.INVALID_REQUEST, f"The subscribed topic names take more than {limit} bytes.")
         return frozenset(sliced_sparsely(names))
 

@@ -12,7 +12,7 @@ from raftkafka.model.api.groups import DeleteGroups, ListGroups
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.settings.values import ConsumerGroupSettings
 from tests.unit.broker.groups.consumers import ALL, FOO, Consumer, Coordinator, joined, settle
-from tests.unit.broker.groups.test_coordinator import CONTEXT
+from tests.unit.broker.groups.test_coordinator import CONTEXT, DAY_MS
 from tests.unit.broker.pausing import pause_often
 
 E = ErrorCode
@@ -174,8 +174,9 @@ async def test_a_commit_needs_an_epoch_since_the_partitions_last_grant(node):
         ({"member_id": "x" * 40_000}, E.INVALID_REQUEST),
         ({"group_id": "other"}, E.GROUP_ID_NOT_FOUND),
         ({"subscribed_topic_names": tuple(f"{each:0200}" for each in range(6_000))}, E.INVALID_REQUEST),
+        ({"subscribed_topic_names": ("é" * 20_000,)}, E.INVALID_REQUEST),
     ],
-    ids=range(11),
+    ids=range(12),
 )
 async def test_a_refused_heartbeat_changes_nothing(node, fields, code):
     (a,) = await joined(node, "a")
@@ -262,3 +263,20 @@ async def test_offsets_and_the_group_are_deleted_only_when_no_member_uses_them(n
     assert (await node.groups.delete(CONTEXT, deletion)).results[0].error_code is E.NONE
     await node.reopen()
     assert node.groups.list_groups(CONTEXT, ListGroups()).groups == ()
+
+
+async def test_an_offset_is_retained_from_its_commit_or_the_last_departure_whichever_is_later(world, node):
+    async def shown_on(day: int) -> dict[str, int]:
+        world.clock.now_ms = lambda: 1_000 + day * DAY_MS
+        await world.groups.expire_offsets()
+        await asyncio.sleep(1)
+        return node.shown()
+
+    (a,) = await joined(node, "a")
+    await a.commit(0)
+    await shown_on(3)
+    await a.beat(member_epoch=-1)
+    assert await shown_on(9) == {"foo": 7}
+    assert await node.committed(5) is E.NONE
+    assert await shown_on(10) == {"t": 5}
+    assert await shown_on(16) == {}
