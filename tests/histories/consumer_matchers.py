@@ -53,13 +53,17 @@ def revocation_waits_for_report(found: Difference) -> bool:
     return found.step.member in _group_before(found).get("unreported", ()) and bool(ours - kafkas)
 
 
-def previous_epoch_without_owned_list(found: Difference) -> bool:
-    step = found.step
-    if not _is_beat(found) or _errors(found) != ("NONE", "FENCED_MEMBER_EPOCH") or found.key.startswith("group "):
+def _is_behind(found: Difference) -> bool:
+    return _is_beat(found) and found.step.move == "beat" and (found.step.is_behind or found.step.generation_shift < 0)
+
+
+def previous_epoch_is_answered(found: Difference) -> bool:
+    if not _is_behind(found) or found.key.startswith("group "):
         return False
-    is_behind = step.is_behind or step.generation_shift < 0
-    is_unlisted = step.owns is None or step.lacks == "topic_partitions"
-    return step.move == "beat" and is_behind and (is_unlisted or _may_list_other_topics(found))
+    lacks_list = found.step.owns is None or found.step.lacks == "topic_partitions"
+    is_repeated = (found.key, found.ours, found.kafkas) == ("is_told", True, False)
+    is_fenced = _errors(found) == ("NONE", "FENCED_MEMBER_EPOCH")
+    return is_repeated or (is_fenced and (lacks_list or _may_list_other_topics(found)))
 
 
 def _may_list_other_topics(found: Difference) -> bool:
@@ -71,6 +75,52 @@ def _may_list_other_topics(found: Difference) -> bool:
         step.api == "DeleteTopics" or (step.api == found.step.api and (step.topics, step.regex) != (None, None))
         for step, _ in found.before
     )
+
+
+def previous_epoch_moves_no_member(found: Difference) -> bool:
+    """The member stays where it was. Without an owned list, Kafka has not taken the heartbeat's other fields either."""
+    if not _is_behind(found) or _errors(found) not in (("NONE", "NONE"), ("NONE", "FENCED_MEMBER_EPOCH")):
+        return False
+    ours, before = found.our_answers[-1], _group_before(found)
+    return [ours["member"], ours["epoch"]] in before["group epochs"]
+
+
+def topic_change_shares_an_epoch(found: Difference) -> bool:
+    """A topic has changed since the group was last seen, without a target for its epoch."""
+    epochs = [each[-1].get("group epoch") for each in (found.our_answers, found.kafkas_answers)]
+    before = _group_before(found)
+    if (
+        found.field == "error"
+        or None in epochs
+        or epochs[0] + 1 != epochs[1]
+        or before.get("group state") != "Assigning"
+    ):
+        return False
+    first = next(
+        at
+        for at, (step, answer) in enumerate(found.before)
+        if answer.get("group epoch") == before["group epoch"] and step.group == found.step.group
+    )
+    return any(step.area == "topics" for step in found.history[first:])
+
+
+def upgrade_keeps_owned_partitions(found: Difference) -> bool:
+    """A cooperative member has joined before, and the classic members hold more than in Kafka."""
+    ours, kafkas = found.our_answers[-1], found.kafkas_answers[-1]
+    if not _is_beat(found) or _errors(found) != ("NONE", "NONE") or "group epoch" in _group_before(found):
+        return False
+    one, other = (
+        {place for name, places in each["group assignments"] if name != each["member"] for place in places}
+        for each in (ours, kafkas)
+    )
+    is_cooperative = any(step.api == "JoinGroup" and step.keeps for step in found.history)
+    return is_cooperative and one > other
+
+
+def refused_upgrade_releases_nothing(found: Difference) -> bool:
+    if not _is_beat(found) or found.step.move != "join" or len(set(_errors(found))) > 1 or "NONE" in _errors(found):
+        return False
+    return (found.field, found.ours, found.kafkas) == ("error", None, "REBALANCE_IN_PROGRESS")
 
 
 def repeated_static_join(found: Difference) -> bool:
@@ -107,7 +157,8 @@ def downgrade_rebalances(found: Difference) -> bool:
     ours, kafkas = found.our_answers[-1], found.kafkas_answers[-1]
     is_downgrade = found.step.api == "JoinGroup" and "group epoch" in _group_before(found)
     states = ours.get("group state"), kafkas.get("group state")
-    return is_downgrade and states == ("PreparingRebalance", "Stable") and "group epoch" not in kafkas
+    differs = states == ("PreparingRebalance", "Stable") or (found.field, found.kafkas) == ("generation", 0)
+    return is_downgrade and differs and "group epoch" not in kafkas
 
 
 def leader_after_downgrade(found: Difference) -> bool:

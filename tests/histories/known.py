@@ -77,10 +77,41 @@ KNOWN: Final = (
     ),
     Known(
         "consumer protocol: previous epoch",
-        "A heartbeat with the member's previous epoch and no owned list gets the current epoch and assignment, and changes "
-        "nothing. Kafka responds with FENCED_MEMBER_EPOCH.",
+        "A heartbeat with the member's previous epoch gets the current epoch and assignment, even if it has no owned list. "
+        "Kafka then responds with FENCED_MEMBER_EPOCH.",
         "A lost response must not fence a healthy member.",
-        consumer_matchers.previous_epoch_without_owned_list,
+        consumer_matchers.previous_epoch_is_answered,
+    ),
+    Known(
+        "consumer protocol: progress after a lost response",
+        "A heartbeat with the previous epoch may change the subscription, but does not move the member towards its target.",
+        "If that response were lost too, the member would be two epochs behind and be fenced.",
+        consumer_matchers.previous_epoch_moves_no_member,
+        diverges=True,
+    ),
+    Known(
+        "consumer protocol: topic change while assigning",
+        "If a subscribed topic changes while the group is Assigning, the pending target covers the change. Kafka first "
+        "raises the group epoch again.",
+        "No member has seen a target for the pending epoch.",
+        consumer_matchers.topic_change_shares_an_epoch,
+        diverges=True,
+    ),
+    Known(
+        "consumer protocol: upgrade during a rebalance",
+        "A cooperative classic member keeps the unassigned partitions that it owned at its last join, until it releases them. "
+        "Kafka gives them to other members at once.",
+        "The member may still be reading them.",
+        consumer_matchers.upgrade_keeps_owned_partitions,
+        diverges=True,
+    ),
+    Known(
+        "consumer protocol: refused upgrade",
+        "A refused heartbeat leaves a classic group's waiting joins and syncs alone. Kafka fails them with "
+        "REBALANCE_IN_PROGRESS.",
+        "A refused request changes nothing.",
+        consumer_matchers.refused_upgrade_releases_nothing,
+        diverges=True,
     ),
     Known(
         "consumer protocol: repeated static join",
@@ -123,7 +154,7 @@ KNOWN: Final = (
     Known(
         "consumer protocol: downgrade",
         "A group that becomes classic always rebalances. Kafka skips the rebalance if a classic static member replaces the "
-        "last member with the consumer protocol.",
+        "last member with the consumer protocol, or else gives that member generation 0.",
         "Members may still be waiting for partitions, which only a rebalance gives them in a classic group.",
         consumer_matchers.downgrade_rebalances,
         diverges=True,
@@ -137,7 +168,8 @@ KNOWN: Final = (
     ),
     Known(
         "consumer protocol: expiry of offsets",
-        "The retention of an empty group's offsets counts from when the group became empty. Kafka counts from each commit.",
+        "The retention of an empty group's offsets counts from when the group became empty, or from a later commit. "
+        "Kafka counts from each commit.",
         "A group with rare commits would lose its offsets during a short stop. Classic groups have the same rule.",
     ),
     Known(
