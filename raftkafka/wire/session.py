@@ -13,7 +13,6 @@ from typing import Any, Final, NamedTuple
 
 from raftkafka.model import cbor
 from raftkafka.model.api import Request, Response, name_of, requests
-from raftkafka.model.api.consumer_groups import ConsumerGroupHeartbeat
 from raftkafka.model.cbor_windows import decode_in_slices
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.frozen import frozen_tuple
@@ -28,7 +27,7 @@ ROWS_MAX: Final = 20_000
 """Maximum topics, partitions, groups and keys in a client's request: decoded, each takes far more memory, and
 hundreds of thousands of them fit into a header.
 """
-ROWS_FACTORS: Final = {ConsumerGroupHeartbeat.api_key: 10}
+ROWS_FACTORS: Final = {68: 10}  # ConsumerGroupHeartbeat; importing its class would slow down every `rk` command
 """The APIs whose requests may have a multiple of `ROWS_MAX`. A member cannot split the list of its partitions."""
 FIELDS_MAX: Final = 32
 """Maximum fields in a structure. A longer list must be an array."""

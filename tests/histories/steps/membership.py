@@ -99,6 +99,10 @@ async def group_at_rest(client: Client, name: str) -> Answer:
     # In Kafka, a timer without a delay ends the first phase of an empty group's rebalance.
     was_empty = group.state in ("Dead", "Empty")
     found = await settled("a first join", look, lambda each: not was_empty or each.group_state != "PreparingRebalance")
+    if (leaders := group.waiting.get(("SyncGroup", group.leader))) and found.group_state == "CompletingRebalance":
+        # raftkafka answers other requests while it stores the leader's assignment.
+        await settled("the leader's assignment", look, lambda _: not leaders[1].is_waiting)
+        found = await look()
     group.state, group.is_consumer_group = found.group_state, False
     released = []
     for key, (sent, link) in list(group.waiting.items()):
