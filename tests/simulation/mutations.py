@@ -21,7 +21,7 @@ from raftkafka.broker.fetch import request as fetch_request
 from raftkafka.broker.groups.classic_groups import ClassicGroups
 from raftkafka.broker.logs.found_logs import FoundLogs
 from raftkafka.broker.membership.registration import Registration
-from raftkafka.broker.partitions.commits import PendingProduce
+from raftkafka.broker.partitions.commits import Commits
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.purgatory import FetchWaiters
 from raftkafka.broker.replication.fetcher import LeaderFetcher
@@ -394,7 +394,7 @@ def answer_repetitions_at_once() -> contextlib.AbstractContextManager[None]:
             return append
 
         def hasty(original: Any) -> Any:
-            def await_commit(self: PendingProduce, partition: Any, position: int, end: int) -> None:
+            def await_commit(self: Commits, partition: Any, position: int, end: int) -> None:
                 original(self, partition, position, end)
                 if partition.repeats:
                     partition.waiting_commits.discard(self._done, position)
@@ -402,7 +402,7 @@ def answer_repetitions_at_once() -> contextlib.AbstractContextManager[None]:
 
             return await_commit
 
-        with _replaced(Partition, "append", noting), _replaced(PendingProduce, "await_commit", hasty):
+        with _replaced(Partition, "append", noting), _replaced(Commits, "await_commit", hasty):
             yield
 
     return both()

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from importlib import import_module
+
 import pytest
 
 from tests.simulation.mutation_table import detect
@@ -34,3 +36,11 @@ def test_a_deliberate_bug_is_found(name: str, first: int) -> None:
 
 def test_there_are_at_least_twenty() -> None:
     assert len(MUTATIONS) >= 20
+
+
+@pytest.mark.parametrize("module", ["", "transactions.", "upkeep.", "consumer_groups.", "zookeeper_"])
+def test_every_bug_still_fits_the_code(module: str) -> None:
+    """A bug replaces code by its name, and the search for all bugs runs only in some CI runs."""
+    for mutation in import_module(f"tests.simulation.{module}mutations").MUTATIONS.values():
+        with mutation():
+            pass
