@@ -129,7 +129,8 @@ class Consumer(Member):
         if response.assignment is not None:
             self._target = places_of(response.assignment)
         # The rebalance timeout may be running unless the member has reported all that it was told.
-        self._is_settled = response.member_epoch == request.member_epoch and self._reported == self._target
+        is_unchanged = (response.member_epoch, self._target) == (request.member_epoch, before)
+        self._is_settled = is_unchanged and self._reported == self._target and self._applying <= self._target
         if self._is_settled:
             self._settled_at, self._has_resubscribed = at, False
         stint = self._confirm(at, settled_at=self._settled_at)
