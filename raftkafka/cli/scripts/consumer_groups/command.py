@@ -197,9 +197,9 @@ async def _describe(admin: Admin, parsed: Parsed) -> int:
     from raftkafka.cli.scripts.consumer_groups import tables
     from raftkafka.client.admin import group_lag as group_reports
 
-    described = sorted(
-        await admin.describe_consumer_groups(await _groups(admin, parsed)), key=lambda each: each.group_id
-    )
+    groups = await _groups(admin, parsed)
+    found = await admin.describe_consumer_groups(groups, omit_forbidden=parsed.has("all-groups"))
+    described = sorted(found, key=lambda each: each.group_id)
     there = [each for each in described if _is_there(each)]
     verbose = parsed.has("verbose")
     if parsed.has("members"):
