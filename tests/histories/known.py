@@ -77,8 +77,8 @@ KNOWN: Final = (
     ),
     Known(
         "consumer protocol: previous epoch",
-        "A heartbeat with the member's previous epoch gets the current epoch and assignment, even if it has no owned list. "
-        "Kafka then responds with FENCED_MEMBER_EPOCH.",
+        "A heartbeat with the member's previous epoch gets the current epoch and assignment, even if it has no owned list "
+        "or lists partitions of a deleted or unsubscribed topic. Kafka then responds with FENCED_MEMBER_EPOCH.",
         "A lost response must not fence a healthy member.",
         consumer_matchers.previous_epoch_is_answered,
     ),
