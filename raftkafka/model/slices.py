@@ -8,6 +8,7 @@ over values, such as a request or an image, or over a copy.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from contextvars import ContextVar
 from heapq import merge
 from itertools import chain
@@ -27,6 +28,16 @@ def pause() -> None:
     """Let others run if this slice is used up."""
     if (if_due := PAUSE.get()) is not None:
         if_due()
+
+
+@contextmanager
+def unpaused() -> Iterator[None]:
+    """Marks have no effect in this block."""
+    token = PAUSE.set(None)
+    try:
+        yield
+    finally:
+        PAUSE.reset(token)
 
 
 def sliced(items: Iterable[_T]) -> Iterable[_T]:

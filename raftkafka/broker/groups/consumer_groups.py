@@ -108,8 +108,11 @@ class ConsumerGroups:
         member = heartbeats.admit(membership, beat, matches, self._topics, settings=settings, now=parts.now())
         parts.changed(group)
         self._refresh(group, membership, member, beat.member_id, settings)
-        has_assignment = heartbeats.advance(membership, member, beat, self._topics, parts.now())
-        parts.changed(group)
+        try:
+            has_assignment = heartbeats.advance(membership, member, beat, self._topics, parts.now())
+        finally:
+            parts.changed(group)
+        parts.check_open()
         holding = member.holding
         response = ConsumerGroupHeartbeatResponse(
             member_id=beat.member_id,
@@ -172,6 +175,7 @@ class ConsumerGroups:
         parts.changed(group)
         self._refresh(group, membership, member, member_id, settings)
         classic_members.advance(membership, member, owned, self._topics, parts.now())
+        parts.check_open()
         response = JoinGroupResponse(
             generation_id=GenerationId(member.holding.epoch),
             protocol_type=membership.protocol_type,

@@ -22,6 +22,7 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import MemberId, TopicId
 from raftkafka.model.kafka_types import STRING_MAX_BYTES
 from raftkafka.model.settings.values import ConsumerGroupSettings
+from raftkafka.model.slices import unpaused
 
 _E: Final = ErrorCode
 
@@ -120,7 +121,9 @@ def _check_epoch(
     if epoch == holding.epoch:
         return
     is_previous = epoch == holding.previous_epoch < holding.epoch
-    if not is_previous or any(map(is_subscribed, minus(owned or {}, holding.assigned))):
+    with unpaused():
+        is_fenced = not is_previous or any(map(is_subscribed, minus(owned or {}, holding.assigned)))
+    if is_fenced:
         raise ApiError(
             _E.FENCED_MEMBER_EPOCH,
             f"The member's epoch is {holding.epoch}, not {epoch}. It must give up its partitions and join again.",
@@ -166,7 +169,7 @@ def admit(
 
 
 def advance(group: ConsumerMembership, member: Member, beat: Beat, topics: Topics, now: Now) -> bool:
-    """Take the member's report, and move it on. Returns whether the response must have the assignment.
+    """Take the member's report, and move it on. Returns whether the response must have the assignment. May pause.
 
     A member that has missed a response only gets that response again, so it is never more than one epoch behind.
     """

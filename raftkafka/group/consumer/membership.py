@@ -1,6 +1,6 @@
 """The membership of one consumer group: its members, its two epochs, and the steps that change them.
 
-Layer 1, pure; nothing here pauses. A step changes the state at once and leaves records for `take_records`. The caller
+Layer 1, pure; only `reconcile` pauses. A step changes the state at once and leaves records for `take_records`. The caller
 stores them in that order, and tells a client nothing that rests on records before they are committed. Invariants: the
 epochs only rise (G2), and an instance id has one member (G7).
 """
@@ -33,7 +33,9 @@ from raftkafka.group.effects import GroupState, Now
 from raftkafka.group.history import event, new_history
 from raftkafka.group.subscriptions import Subscriptions
 from raftkafka.model.api.consumer_groups import STATIC_LEAVE_EPOCH
+from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_TIMESTAMP, GenerationId, GroupId, MemberId, TimestampMs, TopicId
+from raftkafka.model.slices import unpaused
 
 UNSEEN: Final = -1
 """No version of a node's catalog."""
@@ -173,7 +175,8 @@ class ConsumerMembership:
     def suspend(self, member: Member, now: Now) -> None:
         """A static member leaves, and keeps its partitions until its session ends. Its successor may commit them."""
         holding = member.holding
-        assigned = granted(holding.assigned, 0)
+        with unpaused():
+            assigned = granted(holding.assigned, 0)
         self._hold(member, replace(holding, epoch=STATIC_LEAVE_EPOCH, assigned=assigned, revoking=NOTHING))
         member.step_ends_s = inf
         self.note(f"static member {member.profile.instance_id} leaves for a restart", now)
@@ -229,23 +232,27 @@ class ConsumerMembership:
         return is_stable and not member.is_resubscribed
 
     def report(self, member: Member, owned: Partitions) -> None:
-        self._hold(member, after_report(member.holding, owned))
+        with unpaused():
+            self._hold(member, after_report(member.holding, owned))
 
     def reconcile(
         self, member: Member, owned: Partitions | None, *, is_join: bool = False, topics: Topics, now: Now
     ) -> None:
-        """Move the member a step towards its target. A member that joins owns nothing, whatever it was given before."""
-        holding, owes = member.holding, False
-        if is_join or member.is_classic:
-            holding = replace(holding, unreported=NOTHING)
-        if not self.has_arrived(member):
-            holding, owes = next_holding(holding, self._goal(member, topics), owned)
-            member.is_resubscribed &= owes
-        if member.is_classic:
-            # A classic member reports only when it joins, and by then it has applied its last assignment.
-            holding = replace(holding, unreported=NOTHING)
-        elif is_join:
-            holding = replace(holding, unreported=minus(holding.assigned, NOTHING))
+        """Move the member a step towards its target. May pause before it changes anything.
+
+        The targets of one epoch are disjoint, so no other member gets this one's partitions in the meantime.
+
+        Raises:
+            ApiError: COORDINATOR_LOAD_IN_PROGRESS, if the member has changed during a pause.
+        """
+        before, profile, planned = member.holding, member.profile, None
+        while planned is not self.target_epoch:
+            planned = self.target_epoch
+            holding, owes = self._next_holding(member, owned, topics, is_join=is_join)
+            is_same = member.holding is before and member.profile is profile
+            if self.is_dead or member not in self.members or not is_same:
+                raise ApiError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, "the member has changed in the meantime")
+        member.is_resubscribed &= owes
         has_new_revocation = bool(holding.revoking) and holding.revoking is not member.holding.revoking
         if has_new_revocation or not owes:
             member.step_ends_s = inf
@@ -255,6 +262,22 @@ class ConsumerMembership:
         self._hold(member, holding)
         if not was_stable and self.state is GroupState.STABLE:
             self.note("every member has its target", now)
+
+    def _next_holding(
+        self, member: Member, owned: Partitions | None, topics: Topics, *, is_join: bool
+    ) -> tuple[Holding, bool]:
+        """A member that joins owns nothing, whatever it was given before."""
+        holding, owes = member.holding, False
+        if is_join or member.is_classic:
+            holding = replace(holding, unreported=NOTHING)
+        if not self.has_arrived(member):
+            holding, owes = next_holding(holding, self._goal(member, topics), owned)
+        if member.is_classic:
+            # A classic member reports only when it joins, and by then it has applied its last assignment.
+            holding = replace(holding, unreported=NOTHING)
+        elif is_join:
+            holding = replace(holding, unreported=minus(holding.assigned, NOTHING))
+        return holding, owes
 
     def subscribes(self, member: Member, topics: Topics, topic: TopicId) -> bool:
         """False for a deleted topic."""

@@ -1,19 +1,21 @@
 """Sets of partitions, by topic id, and the topics that exist.
 
 Layer 1, pure. Invariant: no mapping has a topic without partitions, so equal sets are equal mappings. They are values,
-and nothing changes them. The operations cannot pause and a member may have 10,000 topics, so they copy no set that stays
-as it is.
+and nothing changes them. A member may have 10,000 topics, so the operations may pause, and copy no set that stays as it
+is.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 from types import MappingProxyType
-from typing import Any, Final, NamedTuple, Protocol
+from typing import Any, Final, NamedTuple, Protocol, TypeVar
 
 from raftkafka.model.api.consumer_groups import TopicPartitions
 from raftkafka.model.ids import PartitionIndex, TopicId
 from raftkafka.model.slices import sliced_sparsely
+
+_V = TypeVar("_V")
 
 Partitions = Mapping[TopicId, frozenset[PartitionIndex]]
 Grants = Mapping[TopicId, Mapping[PartitionIndex, int]]
@@ -41,10 +43,14 @@ class Topics(Protocol):
     def name_of(self, topic_id: TopicId) -> str | None: ...
 
 
+def by_topic(partitions: Mapping[TopicId, _V]) -> Iterable[tuple[TopicId, _V]]:
+    return sliced_sparsely(list(partitions.items()))
+
+
 def minus(partitions: AnyPartitions, others: AnyPartitions) -> Partitions:
     return {
         topic: left
-        for topic, indexes in partitions.items()
+        for topic, indexes in by_topic(partitions)
         if (left := frozenset(indexes).difference(others[topic]) if topic in others else frozenset(indexes))
     }
 
@@ -52,7 +58,7 @@ def minus(partitions: AnyPartitions, others: AnyPartitions) -> Partitions:
 def union(partitions: AnyPartitions, others: AnyPartitions) -> Partitions:
     return {
         topic: frozenset([*partitions[topic], *others[topic]] if topic in partitions and topic in others else indexes)
-        for topic, indexes in {**partitions, **others}.items()
+        for topic, indexes in by_topic({**partitions, **others})
     }
 
 
@@ -62,8 +68,8 @@ def overlap(partitions: AnyPartitions, others: Partitions) -> bool:
 
 def granted(partitions: AnyPartitions, epoch: int, *, besides: Grants = NOTHING) -> Grants:
     """`besides` and `partitions`, which are granted in `epoch`."""
-    added = {topic: dict.fromkeys(indexes, epoch) for topic, indexes in partitions.items()}
-    for topic in added.keys() & besides.keys():
+    added = {topic: dict.fromkeys(indexes, epoch) for topic, indexes in by_topic(partitions)}
+    for topic in sliced_sparsely(list(added.keys() & besides.keys())):
         added[topic].update(besides[topic])
     return {**besides, **added}
 
@@ -73,14 +79,14 @@ def without(grants: Grants, others: Partitions) -> Grants:
         topic: {index: epoch for index, epoch in epochs.items() if index not in others[topic]}
         if topic in others
         else epochs
-        for topic, epochs in grants.items()
+        for topic, epochs in by_topic(grants)
     }
     return {topic: epochs for topic, epochs in kept.items() if epochs}
 
 
 def only(grants: Grants, partitions: Partitions) -> Grants:
     """`partitions` is a part of `grants`."""
-    return {topic: {index: grants[topic][index] for index in indexes} for topic, indexes in partitions.items()}
+    return {topic: {index: grants[topic][index] for index in indexes} for topic, indexes in by_topic(partitions)}
 
 
 def from_rows(rows: Iterable[TopicPartitions]) -> Partitions:

@@ -1,6 +1,6 @@
 """Moves one member a step towards its target.
 
-Layer 1, pure. Invariants: a partition is granted only while no other member holds it (G1), and a partition that stays in
+Layer 1, pure; may pause. Invariants: a partition is granted only while no other member holds it (G1), and a partition that stays in
 the target is never revoked (G6).
 
 A member lists the partitions that it has *applied*, and librdkafka may list none long after it has received some. The
@@ -13,7 +13,17 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
-from raftkafka.group.consumer.partitions import NOTHING, Partitions, granted, minus, only, overlap, union, without
+from raftkafka.group.consumer.partitions import (
+    NOTHING,
+    Partitions,
+    by_topic,
+    granted,
+    minus,
+    only,
+    overlap,
+    union,
+    without,
+)
 from raftkafka.group.consumer.values import Holding, MemberState
 from raftkafka.model.ids import PartitionIndex, TopicId
 
@@ -39,10 +49,10 @@ def next_holding(holding: Holding, goal: Goal, owned: Partitions | None) -> tupl
     if holding.revoking and (owned is None or overlap(holding.revoking, owned)):
         return holding, True
     released = holding.revoking
-    target = {topic: indexes for topic, indexes in goal.target.items() if goal.is_subscribed(topic)}
+    target = {topic: indexes for topic, indexes in by_topic(goal.target) if goal.is_subscribed(topic)}
     kept, unreported = holding.assigned, holding.unreported
     if taken := minus(kept, target):
-        unconfirmed = [each for each in taken if not taken[each].isdisjoint(unreported.get(each, ()))]
+        unconfirmed = [each for each, indexes in by_topic(taken) if not indexes.isdisjoint(unreported.get(each, ()))]
         # A client may never learn the name of a topic that is deleted or unsubscribed, and then cannot report it.
         if any(map(goal.is_subscribed, unconfirmed)):
             return replace(holding, revoking=NOTHING), True
@@ -61,7 +71,7 @@ def next_holding(holding: Holding, goal: Goal, owned: Partitions | None) -> tupl
             return unrevoked, True
     missing = minus(target, kept)
     free = {}
-    for topic, indexes in missing.items():
+    for topic, indexes in by_topic(missing):
         holders, own = goal.holders(topic), released.get(topic, ())
         if not holders and not own:
             free[topic] = indexes

@@ -6,6 +6,7 @@ import asyncio
 
 import pytest
 
+from raftkafka.group.consumer import membership
 from raftkafka.metadata.commands import DeleteTopic
 from raftkafka.model.api.committed_offsets import OffsetDelete, OffsetDeleteTopic, OffsetFetch, OffsetFetchGroup
 from raftkafka.model.api.groups import DeleteGroups, ListGroups
@@ -249,6 +250,44 @@ async def test_a_large_group_is_assigned_in_the_background_and_survives_a_failov
     await node.reopen()
     await settle(*members)
     assert await node.described() == before
+
+
+async def test_steps_with_many_topics_pause_and_give_no_partition_two_owners(node):
+    names = tuple(f"t{each}" for each in range(300))
+    for at, name in enumerate(names):
+        node.create(name, at.to_bytes(16) if at else b"t" * 16, 1)
+    pause_often()
+    members = [Consumer(node, f"m{each}") for each in range(4)]
+
+    async def take_part(member: Consumer, after_s: float) -> None:
+        await asyncio.sleep(after_s)
+        assert (await member.join(subscribed_topic_names=names)).error_code is E.NONE
+        for _ in range(8):
+            assert (await member.report()).error_code is E.NONE
+            held = [row.topic_id for each in members for row in each.rows]
+            assert len(held) == len(set(held))
+
+    await asyncio.gather(*[take_part(each, at * 1e-9) for at, each in enumerate(members)])
+    await settle(*members)
+    assert [len(each.rows) for each in members] == [75] * 4
+
+
+async def test_a_member_that_leaves_during_its_step_gets_nothing(node, monkeypatch):
+    (a,) = await joined(node, "a")
+    (group,) = node.world.groups.shard_of("g")
+    original, now = membership.next_holding, node.world.groups.shard_of("g").parts.now()
+
+    def overtaken(*given):
+        found = original(*given)
+        group.membership.remove(group.membership.members.get("b"), "it leaves", now)
+        return found
+
+    monkeypatch.setattr(membership, "next_holding", overtaken)
+    assert (await Consumer(node, "b").join()).error_code is E.COORDINATOR_LOAD_IN_PROGRESS
+    monkeypatch.undo()
+    await settle(a)
+    await node.reopen()
+    assert ([each.member_id for each in (await node.described()).members], a.assigned) == (["a"], ALL)
 
 
 async def test_offsets_and_the_group_are_deleted_only_when_no_member_uses_them(node):
