@@ -31,8 +31,8 @@ IDLE_MEMBERS: Final = 10_000
 IDLE_SHARE_MAX: Final = 0.2
 IDLE_PARTITIONS: Final = 100
 SMALL_GROUP: Final = 10
-LONGEST_INTERVAL_S: Final = 5.0
-"""Idle members begin at random times within it. Heartbeats that come in bursts would cost the node less."""
+BUSY_INTERVAL_S: Final = 5.0
+"""The longest interval until a member is idle. Members begin at random times within it, because bursts cost less."""
 
 
 async def run(plan: Plan) -> list[Figure]:
@@ -66,7 +66,7 @@ async def stable(plan: Plan) -> list[Figure]:
 
 
 async def idling(plan: Plan, count: int, group_size: int) -> Figure:
-    """The processor time of the whole node, which has no probe. A run lasts two intervals."""
+    """The processor time of the whole node, which has no probe. A run lasts one interval."""
     figure = Figure(
         name=f"{count:,} idle members in groups of {group_size:,}: processor time of the node",
         unit="cores",
@@ -85,12 +85,13 @@ async def idling(plan: Plan, count: int, group_size: int) -> Figure:
                 Member(link, join(f"g{at // group_size}", subscribed_topic_names=("t",)))
                 for at, link in enumerate(links)
             ]
-            async with running(members, within_s=min(1, plan.scale) * LONGEST_INTERVAL_S):
+            async with running(members, within_s=min(1, plan.scale) * BUSY_INTERVAL_S):
                 await until(partial(are_stable, members, observer, partitions))
-                await asyncio.sleep(interval_s := members[0].interval_s)
+                await asyncio.sleep(min(1, plan.scale) * BUSY_INTERVAL_S + 1)
+                interval_s = max(each.interval_s for each in members)
                 for _ in range(plan.runs):
                     before = _totals(node, members)
-                    await asyncio.sleep(2 * interval_s)
+                    await asyncio.sleep(interval_s)
                     wall_s, cpu_s, heartbeats = [
                         new - old for new, old in zip(_totals(node, members), before, strict=True)
                     ]

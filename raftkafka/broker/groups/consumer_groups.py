@@ -77,7 +77,7 @@ class ConsumerGroups:
         return ConsumerGroupHeartbeatResponse(
             member_id=request.member_id,
             member_epoch=request.member_epoch,
-            heartbeat_interval_ms=parts.node.pace.interval_ms(settings),
+            heartbeat_interval_ms=parts.node.pace.interval_ms(settings, is_idle=True),
         )
 
     def heartbeat(

@@ -14,6 +14,8 @@ INTERVAL_MIN_MS: Final = 500
 INTERVAL_MAX_MS: Final = 5_000
 HEARTBEATS_PER_S: Final = 1_000
 """What a node spends on short intervals."""
+IDLE_INTERVAL_MAX_MS: Final = 15_000
+"""The longest that Kafka's default bounds allow. A node reaches it at 10,000 members."""
 
 
 class HeartbeatPace:
@@ -22,8 +24,12 @@ class HeartbeatPace:
     def __init__(self) -> None:
         self.members = 0
 
-    def interval_ms(self, settings: ConsumerGroupSettings) -> int:
+    def interval_ms(self, settings: ConsumerGroupSettings, *, is_idle: bool = False) -> int:
+        """`is_idle`: the member and its target are unchanged. Only such a member waits longer than with Kafka's default."""
         if settings.heartbeat_interval_ms is not None:
             return settings.heartbeat_interval_ms
         affordable_ms = max(INTERVAL_MIN_MS, self.members * 1000 // HEARTBEATS_PER_S)
-        return min(affordable_ms, INTERVAL_MAX_MS, max(1, settings.session_timeout_ms // 3))
+        if affordable_ms > INTERVAL_MAX_MS:
+            stretched_ms = min(2 * affordable_ms - INTERVAL_MAX_MS, IDLE_INTERVAL_MAX_MS)
+            affordable_ms = stretched_ms if is_idle else INTERVAL_MAX_MS
+        return min(affordable_ms, max(1, settings.session_timeout_ms // 3))

@@ -1,0 +1,23 @@
+"""The heartbeat interval follows the number of members on the node."""
+
+import pytest
+
+from raftkafka.broker.groups.pace import HeartbeatPace
+from raftkafka.model.settings.values import ConsumerGroupSettings
+
+
+@pytest.mark.parametrize(
+    ("members", "settings", "busy_ms", "idle_ms"),
+    [
+        (500, {}, 500, 500),
+        (5_000, {}, 5_000, 5_000),
+        (7_500, {}, 5_000, 10_000),
+        (50_000, {}, 5_000, 15_000),
+        (50_000, {"session_timeout_ms": 18_000}, 5_000, 6_000),
+        (50_000, {"heartbeat_interval_ms": 3_000}, 3_000, 3_000),
+    ],
+)
+def test_only_idle_members_of_a_crowded_node_wait_longer_than_in_kafka(members, settings, busy_ms, idle_ms):
+    pace, chosen = HeartbeatPace(), ConsumerGroupSettings(**settings)
+    pace.members = members
+    assert (pace.interval_ms(chosen), pace.interval_ms(chosen, is_idle=True)) == (busy_ms, idle_ms)
