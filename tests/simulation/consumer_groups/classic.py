@@ -99,6 +99,8 @@ class Classic(Member):
         self.tell(
             f"generation {joined.generation_id} under {joined.leader!r}, is assigned {group.topics.text(assigned)}"
         )
+        if self._was_passed_over(joined.generation_id):
+            self._end_stint()
         self._confirm(joined_at, settled_at=joined_at)
         self._take_epoch(joined.generation_id, joined_at)
         self._hold(self.owned | assigned, asked_at)
@@ -106,6 +108,11 @@ class Classic(Member):
         # A static member gets its predecessor's assignment, whatever it has subscribed to.
         self._must_join = bool(self.owned - assigned) or not is_complete or (is_new and self.instance_id is not None)
         await self._own(assigned)
+
+    def _was_passed_over(self, generation: int) -> bool:
+        """As in Kafka, a static member that misses the rebalance timeout loses its partitions, but stays a member."""
+        is_late = self.stint is not None and self.stint.safe_until < self.group.now
+        return is_late and self.instance_id is not None and generation > self.epoch + 1
 
     async def _own(self, places: frozenset[Place]) -> None:
         await asyncio.sleep(self._callback_s())
