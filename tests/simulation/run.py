@@ -29,6 +29,8 @@ from tests.simulation.moves import Moves
 from tests.simulation.workload import CHURNED, PARTITIONS, TOPIC, Workload
 from tests.simulation.world import SimNode, World
 
+GROUP_EVERY = 3
+"""Only the multiples of this seed have a group."""
 FAULTS_S = 30.0
 FORM_S = 20.0
 WATERMARK_S = 5.0
@@ -120,7 +122,7 @@ async def scenario(
     if Random(world.seed ^ 0xC0DE).random() < 0.4:
         await world.as_client(workload.create_compacted_topic())
     group = Group(world, Random(world.seed ^ 0x6209), topic=TOPIC, partitions=PARTITIONS)
-    if not world.seed % 3:
+    if not world.seed % GROUP_EVERY:
         history.compacted.add(OFFSETS_TOPIC)
         group.start()
     churn, replacing = random.random() < 0.5, random.random() < 0.6
