@@ -15,6 +15,7 @@ from raftkafka.group.consumer.membership import ConsumerMembership
 from raftkafka.group.effects import GroupLimits, GroupState, Now
 from raftkafka.group.offsets import NO_TOPICS, CommittedOffsets, Place
 from raftkafka.group.records import CommittedOffset, GroupLogRecord, GroupRecord, OffsetRecord
+from raftkafka.group.share.membership import ShareMembership
 from raftkafka.model.api.committed_offsets import (
     OffsetDelete,
     OffsetDeletePartitionResponse,
@@ -48,7 +49,7 @@ class Group:
 
     def __init__(self, group_id: GroupId, limits: GroupLimits) -> None:
         self.group_id = group_id
-        self.membership: ClassicMembership | ConsumerMembership = ClassicMembership(limits)
+        self.membership: ClassicMembership | ConsumerMembership | ShareMembership = ClassicMembership(limits)
         self.written = 0
         self.offsets = CommittedOffsets()
 
@@ -91,7 +92,7 @@ class Group:
         membership = self.membership
         membership.subscriptions.read()
         subscribed: frozenset[str] | None = NO_TOPICS
-        if membership.state is GroupState.DEAD:
+        if membership.state is GroupState.DEAD or isinstance(membership, ShareMembership):
             return DeleteDecision(error_code=_E.GROUP_ID_NOT_FOUND)
         if membership.state is not GroupState.EMPTY:
             if membership.protocol_type != consumer_protocol.PROTOCOL_TYPE:
@@ -162,7 +163,7 @@ class Group:
     def deletion(self) -> tuple[GroupLogRecord, ...]:
         """Tombstones for the group and all its offsets, including those in flight. May pause."""
         offsets = self.tombstones(sliced(self.offsets.places))
-        if isinstance(self.membership, ConsumerMembership):
+        if not isinstance(self.membership, ClassicMembership):
             return (*offsets, *self.membership.tombstones())
         return (*offsets, GroupRecord(group_id=self.group_id, value=None))
 
@@ -172,15 +173,15 @@ class Group:
             group_id=self.group_id,
             protocol_type=membership.protocol_type or "",
             group_state=membership.state.value,
-            group_type="consumer" if isinstance(membership, ConsumerMembership) else "classic",
+            group_type="classic" if isinstance(membership, ClassicMembership) else membership.protocol_type,
         )
 
     def described(self, *, include_history: bool) -> DescribedGroup:
         """As in Kafka, members of a rebalancing group are shown without metadata, because no protocol is selected.
-        A consumer group is shown as one that does not exist.
+        A group of another kind is shown as one that does not exist.
         """
         membership = self.membership
-        if isinstance(membership, ConsumerMembership):
+        if not isinstance(membership, ClassicMembership):
             return DescribedGroup(group_id=self.group_id, group_state=GroupState.DEAD.value)
         stable = membership.state is GroupState.STABLE
         protocol = (membership.protocol or "") if stable else ""

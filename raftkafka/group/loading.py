@@ -7,27 +7,41 @@ and a group epoch has the kind of the later one, because compaction may have rem
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import TypeVar
 
 from raftkafka.group.classic import ClassicMembership
 from raftkafka.group.consumer import codec
 from raftkafka.group.consumer.loading import Key, restored
-from raftkafka.group.consumer.values import ConsumerRecord, Kind, Value
+from raftkafka.group.consumer.values import ConsumerRecord, Kind
 from raftkafka.group.effects import GroupLimits, Now
 from raftkafka.group.records import GroupLogRecord, GroupRecord, OffsetRecord, StoredGroup, decode, is_topic_tombstone
+from raftkafka.group.share import loading as share_loading
+from raftkafka.group.share import records as share_records
+from raftkafka.group.share.records import ShareRecord
 from raftkafka.group.table import GroupTable
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.ids import GroupId
 from raftkafka.model.slices import sliced
+
+_K = TypeVar("_K")
+_V = TypeVar("_V")
 
 
 class LoadedGroups:
     """Fed with records in the order of the log. `unreadable` counts those that are unrecognized or damaged.
 
     `session_timeout_of` returns the session timeout of a consumer group, in milliseconds. Without it, the records of
-    such groups are skipped. `leftovers` are the tombstones of the keys that no group uses.
+    such groups are skipped. `share_timeout_of` does the same for share groups. `leftovers` are the tombstones of the keys that no group uses.
     """
 
-    def __init__(self, limits: GroupLimits, session_timeout_of: Callable[[GroupId], int] | None = None) -> None:
+    def __init__(
+        self,
+        limits: GroupLimits,
+        session_timeout_of: Callable[[GroupId], int] | None = None,
+        share_timeout_of: Callable[[GroupId], int] | None = None,
+    ) -> None:
+        self._share_timeout_of = share_timeout_of
+        self._shares: dict[GroupId, dict[share_loading.Key, bytes]] = {}
         self.leftovers: list[GroupLogRecord] = []
         self._session_timeout_of = session_timeout_of
         self._consumers: dict[GroupId, dict[Key, bytes]] = {}
@@ -43,6 +57,8 @@ class LoadedGroups:
             record = decode(key or b"", value)
             if record is None and self._session_timeout_of is not None:
                 self._feed_consumer(codec.decode_key(key or b""), value)
+            if record is None and self._share_timeout_of is not None:
+                self._feed_share(share_records.decode_key(key or b""), value)
         except ProtocolError:
             self.unreadable += 1
             return
@@ -71,6 +87,14 @@ class LoadedGroups:
             if not values:
                 del self._consumers[key.group_id]
 
+    def _feed_share(self, key: ShareRecord | None, value: bytes | None) -> None:
+        if key is not None and value is not None:
+            self._shares.setdefault(key.group_id, {})[key.kind, key.subject] = value
+        elif key is not None and (values := self._shares.get(key.group_id)) is not None:
+            values.pop((key.kind, key.subject), None)
+            if not values:
+                del self._shares[key.group_id]
+
     def end_transaction(self, producer_id: int, *, commits: bool) -> None:
         self._table.end_transaction(producer_id, commits=commits)
 
@@ -80,6 +104,7 @@ class LoadedGroups:
         consumers = {each for each, raw in sliced(self._consumers.items()) if self._restore(each, raw, now)}
         for group_id, stored in sliced(self._stored.items()):
             table.made(group_id).membership = ClassicMembership.restored(table.limits, stored, now)
+        consumers |= {each for each, raw in sliced(self._shares.items()) if self._restore_share(each, raw, now)}
         for group in sliced(table):
             if self._stored.pop(group.group_id, None) is None and not group.offsets and group.group_id not in consumers:
                 table.forget(group)
@@ -91,7 +116,7 @@ class LoadedGroups:
         assert self._session_timeout_of is not None
         used: set[Key] = set()
         if (Kind.EPOCH, None) in raw and not (group_id in self._stored and self._is_classic[group_id]):
-            values = {key: self._decoded(key[0], value) for key, value in sliced(raw.items())}
+            values = {key: self._decoded(codec.decode_value, key[0], value) for key, value in sliced(raw.items())}
             membership, used = restored(group_id, values, self._session_timeout_of(group_id), now)
             self._table.made(group_id).membership = membership
             if self._stored.pop(group_id, None) is not None:
@@ -103,9 +128,19 @@ class LoadedGroups:
         ]
         return bool(used)
 
-    def _decoded(self, kind: Kind, raw: bytes) -> Value | None:
+    def _restore_share(self, group_id: GroupId, raw: dict[share_loading.Key, bytes], now: Now) -> bool:
+        """Returns whether the group is a share group."""
+        assert self._share_timeout_of is not None
+        values = {key: self._decoded(share_records.decode_value, key[0], value) for key, value in sliced(raw.items())}
+        membership, unused = share_loading.restored(group_id, values, self._share_timeout_of(group_id), now)
+        self.leftovers += [ShareRecord(kind=kind, group_id=group_id, subject=subject) for kind, subject in unused]
+        if membership is not None:
+            self._table.made(group_id).membership = membership
+        return membership is not None
+
+    def _decoded(self, decode_value: Callable[[_K, bytes], _V], kind: _K, raw: bytes) -> _V | None:
         try:
-            return codec.decode_value(kind, raw)
+            return decode_value(kind, raw)
         except ProtocolError:
             self.unreadable += 1
             return None

@@ -3,7 +3,8 @@
 Layer 1, pure. Keys and values are those that Kafka 3.9 writes (OffsetCommitKey 1, OffsetCommitValue 3, GroupMetadataKey
 2, GroupMetadataValue 3, in group-coordinator/src/main/resources/common/message); older versions are read, too, and so
 is version 4 of both values, the first flexible one. Its tagged fields (the topic id) are skipped. A record without a
-value is a tombstone. `consumer.codec` has the records of consumer groups, whose keys begin at 3.
+value is a tombstone. `consumer.codec` has the records of consumer groups, whose keys begin at 3, and
+`share.records` those of share groups.
 """
 
 from __future__ import annotations
@@ -12,6 +13,8 @@ from typing import Final
 
 from raftkafka.group.consumer import codec
 from raftkafka.group.consumer.values import ConsumerRecord
+from raftkafka.group.share import records as share_records
+from raftkafka.group.share.records import ShareRecord
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import (
@@ -95,7 +98,7 @@ class GroupRecord:
     value: StoredGroup | None
 
 
-GroupLogRecord = OffsetRecord | GroupRecord | ConsumerRecord
+GroupLogRecord = OffsetRecord | GroupRecord | ConsumerRecord | ShareRecord
 
 _ALL_PARTITIONS: Final = PartitionIndex(-(1 << 31))
 
@@ -126,6 +129,8 @@ def encode(record: GroupLogRecord) -> tuple[bytes, bytes | None]:
         return key.done(), None if record.value is None else _encode_offset(record.value)
     if isinstance(record, ConsumerRecord):
         return codec.encode(record)
+    if isinstance(record, ShareRecord):
+        return share_records.encode(record)
     key = Writer(GROUP_KEY_VERSION)
     key.string(record.group_id)
     return key.done(), None if record.value is None else _encode_group(record.value)

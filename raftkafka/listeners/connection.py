@@ -312,6 +312,8 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._exchange.drop_responses()
         if context.fetch_account is not None:
             context.fetch_account.close()
+        while context.on_close:
+            context.on_close.popitem()[1]()
         around.held.forget(self)
         if around.on_closed is not None:
             around.on_closed(context, self._complaint)

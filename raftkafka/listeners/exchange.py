@@ -24,6 +24,7 @@ from raftkafka.listeners.surroundings import ConnectionSurroundings
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import ApiVersions
 from raftkafka.model.api.fetch import FetchResponse
+from raftkafka.model.api.share_fetch import ShareFetchResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.slices import pause
@@ -372,7 +373,7 @@ class Exchange:
         except Exception as error:  # noqa: BLE001 - a response that cannot be written is a handler's bug like any other
             self._on_bug(incoming, error)
             return
-        if type(response) is FetchResponse:
+        if type(response) is FetchResponse or type(response) is ShareFetchResponse:
             self._outlet.add_fetched(incoming, frame, response.reserved, slot)
         elif slot is None:
             self._responses.add(incoming, frame)

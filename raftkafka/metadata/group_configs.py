@@ -85,6 +85,13 @@ def _offset_reset(text: str) -> str:
     return text
 
 
+def reset_age_ms(strategy: str) -> int:
+    """The duration of a valid `by_duration:...`."""
+    units_s = {"D": 86_400, "H": 3_600, "M": 60, "S": 1}
+    parts = re.findall(r"([0-9.]+)([DHMS])", strategy.partition(":")[2].upper().replace(",", "."))
+    return round(sum([float(number) * units_s[unit] for number, unit in parts]) * 1000)
+
+
 def _dead_letter_topic(text: str) -> str:
     if text.startswith("__"):
         raise ValueError("must not begin with __, which marks internal topics")
@@ -117,6 +124,8 @@ GROUP_CONFIGS: Final[Mapping[str, GroupConfig]] = dict(
         _number("share.partition.max.record.locks", 2_000, 100, 4_000),
         _number("share.record.lock.duration.ms", 30_000, 15_000, 60_000),
         _switch("share.renew.acknowledge.enable", "true"),
+        _number("share.retry.backoff.max.ms", 300_000, 0),
+        _number("share.retry.backoff.ms", 0, 0),
         _number("share.session.timeout.ms", 45_000, 45_000, 60_000),
         _number("streams.acceptable.recovery.lag", 10_000, 0, INT64_MAX, is_hidden=True),
         _number("streams.assignment.interval.ms", 1_000, 0, 15_000),

@@ -206,7 +206,7 @@ WITHOUT_EFFECT: Final[Mapping[str, TopicConfig]] = {
     "compression.gzip.level": TopicConfig(kind=ConfigType.INT, check=_integer(-1, 9), default="1"),
     "compression.lz4.level": TopicConfig(kind=ConfigType.INT, check=_integer(1, 17), default="9"),
     "compression.zstd.level": TopicConfig(kind=ConfigType.INT, check=_integer(-131_072, 22), default="3"),
-    "errors.deadletterqueue.group.enable": _only("false", "there are no share groups"),
+    "errors.deadletterqueue.group.enable": _choice(*_BOOLEAN),
     "local.retention.bytes": _long(-2, default=-2),
     "local.retention.ms": _long(-2, default=-2),
     "max.decompressed.message.bytes": _only("2147483639", "the limit is fixed", kind=ConfigType.INT),

@@ -6,7 +6,7 @@ Layer 0.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
 from raftkafka.model.consumer_pace import ConsumerPace
@@ -42,6 +42,8 @@ class RequestContext:
     """The task that finishes a Produce request whose handler has returned before the append. The connection resets the
     field, and dispatches no other request until the task is done.
     """
+    on_close: dict[object, Callable[[], None]] = field(default_factory=dict)
+    """Handlers add what must end with the connection, which calls each value once."""
     cut: Callable[[str], None] | None = None
     """Closes the connection at once, and logs the reason."""
     fetch_account: FetchAccount | None = None
@@ -51,7 +53,7 @@ class RequestContext:
     pace: ConsumerPace | None = None
     """Set while a librdkafka consumer reads a backlog."""
     why_not_read: Callable[[RequestContext, str], ErrorCode] | None = None
-    """Checks the client's right to read a topic. Set before each Fetch reaches its handler, if ACLs apply to the client."""
+    """Checks the client's right to read a topic. Set before each fetch reaches its handler, if ACLs apply to the client."""
     may_describe: Callable[[str], bool] | None = None
     """Whether the client may see a topic. Set before each ConsumerGroupHeartbeat reaches its handler, if ACLs apply."""
 

@@ -29,7 +29,7 @@ class FeatureRange:
         return f"{self.lowest} to {self.highest}"
 
 
-SUPPORTED: Final = FeatureRange(lowest=1, highest=6)
+SUPPORTED: Final = FeatureRange(lowest=1, highest=7)
 """The levels of this version. A new command raises `highest` and names the level in `since_level`."""
 
 TRANSACTION_VERSION: Final = "transaction.version"
@@ -49,6 +49,9 @@ CONSUMER_GROUPS: Final = 6
 such a group, and hand out partitions that are already owned.
 """
 
+SHARE_GROUPS: Final = 7
+"""The first level with share groups (KIP-932). An older coordinator would skip their records."""
+
 
 class KafkaFeature(NamedTuple):
     """A feature of Kafka that follows the feature level: it is 0 below the level `since`, and then `highest`."""
@@ -61,8 +64,10 @@ class KafkaFeature(NamedTuple):
 
 
 GROUP_VERSION: Final = "group.version"
+SHARE_VERSION: Final = "share.version"
 
 KAFKA_FEATURES: Final[Mapping[str, KafkaFeature]] = {
     TRANSACTION_VERSION: KafkaFeature(since=TRANSACTIONS, highest=EPOCH_PER_TRANSACTION),
     GROUP_VERSION: KafkaFeature(since=CONSUMER_GROUPS, highest=1),
+    SHARE_VERSION: KafkaFeature(since=SHARE_GROUPS, highest=2),
 }

@@ -18,6 +18,7 @@ from raftkafka.adapters.raft.consensus import RaftConsensus
 from raftkafka.adapters.tracing import Tracing
 from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.controller.controller import Controller
+from raftkafka.broker.fetch.memory import FetchMemory
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.logs.housekeeping import Housekeeping
 from raftkafka.broker.logs.log_dirs import LogDirs
@@ -33,6 +34,7 @@ from raftkafka.broker.replication.fetcher import Fetchers
 from raftkafka.broker.replication.isr import IsrProposer
 from raftkafka.broker.requests.readiness import Readiness
 from raftkafka.broker.requests.services import Services
+from raftkafka.broker.shares.shares import Shares
 from raftkafka.broker.statistics import StatisticsReader
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.broker.transactions.producer_ids import ProducerIds
@@ -57,6 +59,7 @@ from raftkafka.node.parts.listeners import build_listeners
 from raftkafka.node.parts.raft import build_raft
 from raftkafka.node.parts.replication import build_replication
 from raftkafka.node.parts.security import Security, build_security
+from raftkafka.node.parts.shares import build_shares
 from raftkafka.node.parts.transactions import build_transactions
 from raftkafka.node.parts.zookeeper import build_zookeeper_port
 from raftkafka.node.raft_files import raft_path
@@ -88,6 +91,7 @@ class Parts:
     rejoining: Rejoining
     events: PartitionEvents
     groups: GroupCoordinator
+    shares: Shares
     transactions: TransactionCoordinator
     servers: tuple[BrokerServer, ...]
     http: HttpServer | None
@@ -179,6 +183,7 @@ def assemble(
     )
     raft.consensus.on_leader_change(lambda leader, term: registration.report_soon())
     groups = build_groups(given, raft=raft, has_lease=registration.has_lease)
+    shares = build_shares(given, raft=raft, replicas=replicas, groups=groups, has_lease=registration.has_lease)
     producer_ids = ProducerIds(
         node_id=settings.node_id,
         broker_epoch=lambda: registration.broker_epoch,
@@ -226,6 +231,8 @@ def assemble(
         channel=raft.channel,
         controller=raft.controller,
         groups=groups,
+        shares=shares,
+        fetch_memory=FetchMemory(settings.fetch_memory_max_bytes),
         transactions=transactions,
         verifier=Verifier(
             node_id=settings.node_id,
@@ -295,6 +302,7 @@ def assemble(
         ),
         events=PartitionEvents(node_id=settings.node_id, store=store, is_current=services.is_current),
         groups=groups,
+        shares=shares,
         transactions=transactions,
         servers=servers,
         http=http_port(
@@ -315,6 +323,7 @@ def assemble(
             replicas=replicas,
             live=live,
             groups=groups,
+            shares=shares,
             transactions=transactions,
         ),
         loop_delay=LoopDelayMeter(probe),

@@ -213,6 +213,7 @@ class Node:
             await service.stop()
         await parts.readiness.stop()
         await parts.registration.stop()
+        parts.shares.table.stop()
         parts.groups.stop()
         parts.transactions.stop()
         parts.fetchers.stop()

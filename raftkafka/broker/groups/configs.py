@@ -9,13 +9,14 @@ from typing import Any
 from raftkafka.metadata.group_configs import GROUP_CONFIGS, GROUPS_MAX, value_in_force
 from raftkafka.metadata.image import Image
 from raftkafka.model.ids import GroupId
-from raftkafka.model.settings.values import ConsumerGroupSettings
+from raftkafka.model.settings.values import ConsumerGroupSettings, ShareGroupSettings
 
 
 class GroupConfigs:
     """In the settings that it returns, a heartbeat interval is always shorter than the session timeout."""
 
-    def __init__(self, settings: ConsumerGroupSettings) -> None:
+    def __init__(self, settings: ConsumerGroupSettings, share: ShareGroupSettings = ShareGroupSettings()) -> None:  # noqa: B008
+        self._share = share
         self._settings = settings
         self._plain = self._overridden({})
         self._known: dict[GroupId, tuple[Mapping[str, str], ConsumerGroupSettings]] = {}
@@ -32,6 +33,19 @@ class GroupConfigs:
                 del self._known[next(iter(self._known))]
             known = self._known[group_id] = (own, self._overridden(own))
         return known[1]
+
+    def share_of(self, image: Image, group_id: GroupId) -> ShareGroupSettings:
+        """As `of`, for a share group. Every fetch calls this several times."""
+        own = image.group_configs.get(group_id)
+        if own is None:
+            return self._share
+        names = {"errors.deadletterqueue.topic.name": "dead_letter_topic"}
+        names["errors.deadletterqueue.copy.record.enable"] = "copies_records"
+        fields: dict[str, Any] = {
+            names.get(name) or name.removeprefix("share.").replace(".", "_"): GROUP_CONFIGS[name].parse(value)
+            for name, value in own.items()
+        }
+        return replace(self._share, **{name: value for name, value in fields.items() if hasattr(self._share, name)})
 
     def _overridden(self, own: Mapping[str, str]) -> ConsumerGroupSettings:
         fields: dict[str, Any] = {

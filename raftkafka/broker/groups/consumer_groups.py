@@ -26,9 +26,8 @@ from raftkafka.model.api.consumer_groups import JOIN_EPOCH, ConsumerGroupHeartbe
 from raftkafka.model.api.group_members import Heartbeat, JoinGroup, JoinGroupResponse, SyncGroup, SyncGroupResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_MEMBER, GenerationId, GroupId, MemberId
-from raftkafka.model.kafka_types import STRING_MAX_BYTES
 from raftkafka.model.settings.values import ConsumerGroupSettings
-from raftkafka.model.slices import sliced, sliced_sparsely
+from raftkafka.model.slices import sliced
 
 _T = TypeVar("_T")
 _E: Final = ErrorCode
@@ -95,7 +94,7 @@ class ConsumerGroups:
             request=request,
             member_id=request.member_id or MemberId(parts.node.new_uuid()),
             client=client,
-            names=self._names(request),
+            names=parts.topic_names(request.subscribed_topic_names),
             owned=None if request.topic_partitions is None else from_rows(request.topic_partitions),
         )
         regex, matches = self._matches(beat, may_describe, settings)
@@ -121,17 +120,6 @@ class ConsumerGroups:
             assignment=to_rows(holding.assigned) if has_assignment else None,
         )
         return self.once_committed(group, response, _failed)
-
-    def _names(self, request: ConsumerGroupHeartbeat) -> frozenset[str] | None:
-        names = request.subscribed_topic_names
-        if names is None:
-            return None
-        sizes = [len(each.encode()) for each in sliced_sparsely(names)]
-        if max(sizes, default=0) > STRING_MAX_BYTES:
-            raise ApiError(_E.INVALID_REQUEST, f"A subscribed topic name has more than {STRING_MAX_BYTES} bytes.")
-        if sum(sizes) + len(sizes) > (limit := self._parts.log.batch_max_bytes):
-            raise ApiError(_E.INVALID_REQUEST, f"The subscribed topic names take more than {limit} bytes.")
-        return frozenset(sliced_sparsely(names))
 
     def _matches(
         self, beat: Beat, may_describe: MayDescribe, settings: ConsumerGroupSettings
@@ -254,6 +242,8 @@ class ConsumerGroups:
             raise ApiError(_E.COORDINATOR_NOT_AVAILABLE, "the group is being deleted")
         if isinstance(old, ConsumerMembership):
             return group, old
+        if not isinstance(old, ClassicMembership):
+            raise ApiError(_E.GROUP_ID_NOT_FOUND, f"Group {request.group_id} is not a consumer group.")
         if parts.journal.refusal is not _E.NONE:
             raise ApiError(parts.journal.refusal, "the coordinator cannot write at the moment")
         found = migration.upgraded(group.group_id, old, self._topics, settings, parts.now())

@@ -7,13 +7,14 @@ consecutive epochs, no other broker can have written, so the shard and its pendi
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from itertools import islice
 
 from raftkafka.broker.coordinators.internal_topic import InternalTopic
 from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.groups.catalog import TopicCatalog
 from raftkafka.broker.groups.configs import GroupConfigs
+from raftkafka.broker.groups.consumer_groups import Soon
 from raftkafka.broker.groups.pace import HeartbeatPace
 from raftkafka.broker.groups.parts import NodeParts
 from raftkafka.broker.groups.shard import GroupShard
@@ -26,10 +27,16 @@ from raftkafka.group.records import encode
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.committed_offsets import OffsetCommit
+from raftkafka.model.api.share_state import (
+    ExchangeShareState,
+    ExchangeShareStateResponse,
+    ShareStateResult,
+    ShareStateRow,
+)
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import GroupId, Offset, PartitionIndex, TopicIdPartition
 from raftkafka.model.settings.values import GroupSettings
-from raftkafka.model.slices import sliced
+from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.probe import GROUP_ID_MAX_CHARS, GROUP_OFFSETS_MAX, GroupOffsetStatistics, GroupStatistics
@@ -57,7 +64,7 @@ class GroupCoordinator:
             clock=clock,
             new_uuid=new_uuid,
             catalog=TopicCatalog(store.image),
-            configs=GroupConfigs(settings.consumer),
+            configs=GroupConfigs(settings.consumer, settings.share),
             pace=HeartbeatPace(),
         )
         self._shards: dict[TopicIdPartition, GroupShard] = {}
@@ -116,6 +123,28 @@ class GroupCoordinator:
         if not shard.is_loaded:
             raise ApiError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, f"the group {group_id!r} is still loading")
         return shard
+
+    async def exchange_share_state(self, request: ExchangeShareState) -> ExchangeShareStateResponse:
+        results = [ShareStateResult()] * len(request.rows)
+        for positions, outcome in await in_slices(self._exchange_by_shard, request.rows):
+            found = outcome if isinstance(outcome, list) else await outcome
+            for position, result in zip(positions, found, strict=True):
+                results[position] = result
+        return ExchangeShareStateResponse(results=tuple(results))
+
+    def _exchange_by_shard(self, rows: Sequence[ShareStateRow]) -> list[tuple[list[int], Soon[list[ShareStateResult]]]]:
+        by_shard: dict[GroupShard | None, list[int]] = {}
+        for position, row in enumerate(sliced_rows(rows)):
+            by_shard.setdefault(self.serving(row.group_id), []).append(position)
+        return [
+            (
+                positions,
+                [ShareStateResult(error_code=ErrorCode.NOT_COORDINATOR)] * len(positions)
+                if shard is None
+                else shard.share_states.exchange([rows[each] for each in positions]),
+            )
+            for shard, positions in by_shard.items()
+        ]
 
     def transaction_ended(self, key: TopicIdPartition, producer_id: int, *, commits: bool) -> None:
         """A marker is committed in this partition."""

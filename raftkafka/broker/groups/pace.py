@@ -1,4 +1,4 @@
-"""Chooses how often the members of consumer groups send heartbeats (ADR 45).
+"""Chooses how often the members of consumer groups and share groups send heartbeats (ADR 45).
 
 Layer 3. A member learns of a new target only from a heartbeat, so their interval decides how long a rebalance takes.
 """
@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from raftkafka.model.settings.values import ConsumerGroupSettings
+from raftkafka.model.settings.values import ConsumerGroupSettings, ShareGroupSettings
 
 INTERVAL_MIN_MS: Final = 500
 """librdkafka uses the interval as the timeout of its next heartbeat, so it must cover a commit on a busy cluster."""
@@ -24,7 +24,7 @@ class HeartbeatPace:
     def __init__(self) -> None:
         self.members = 0
 
-    def interval_ms(self, settings: ConsumerGroupSettings, *, is_idle: bool = False) -> int:
+    def interval_ms(self, settings: ConsumerGroupSettings | ShareGroupSettings, *, is_idle: bool = False) -> int:
         """`is_idle`: the member and its target are unchanged. Only such a member waits longer than with Kafka's default."""
         if settings.heartbeat_interval_ms is not None:
             return settings.heartbeat_interval_ms

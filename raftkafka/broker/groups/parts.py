@@ -12,15 +12,18 @@ from raftkafka.broker.groups.catalog import TopicCatalog
 from raftkafka.broker.groups.configs import GroupConfigs
 from raftkafka.broker.groups.journal import Journal
 from raftkafka.broker.groups.pace import HeartbeatPace
-from raftkafka.group.consumer.membership import ConsumerMembership
+from raftkafka.group.classic import ClassicMembership
 from raftkafka.group.effects import GroupLimits, Now
 from raftkafka.group.group import Group
 from raftkafka.group.records import GroupLogRecord
+from raftkafka.group.share.membership import ShareMembership
 from raftkafka.group.table import GroupTable
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import GroupId
-from raftkafka.model.settings.values import ConsumerGroupSettings, GroupSettings
+from raftkafka.model.kafka_types import STRING_MAX_BYTES
+from raftkafka.model.settings.values import ConsumerGroupSettings, GroupSettings, ShareGroupSettings
+from raftkafka.model.slices import sliced_sparsely
 from raftkafka.ports.clock import Clock
 
 SCAN_GAP_S: Final = 0.0001
@@ -64,6 +67,8 @@ class ShardParts:
         self.journal = Journal(log, timeout_s=self.commit_timeout_s)
         self.loop_time = asyncio.get_running_loop().time
         self.rebalances = 0
+        self.share_groups: dict[GroupId, None] = {}
+        """It may also have groups that are deleted."""
         self.closed = False
         self._timers: Timers[GroupId] = Timers(time_is_up)
         self._consumers: dict[GroupId, int] = {}
@@ -73,6 +78,22 @@ class ShardParts:
 
     def settings_of(self, group_id: GroupId) -> ConsumerGroupSettings:
         return self.node.configs.of(self.node.catalog.image, group_id)
+
+    def share_settings_of(self, group_id: GroupId) -> ShareGroupSettings:
+        return self.node.configs.share_of(self.node.catalog.image, group_id)
+
+    def topic_names(self, names: tuple[str, ...] | None) -> frozenset[str] | None:
+        """A member's subscription, which must fit in a record. May pause. Raises ApiError."""
+        if names is None:
+            return None
+        sizes = [len(each.encode()) for each in sliced_sparsely(names)]
+        if max(sizes, default=0) > STRING_MAX_BYTES:
+            raise ApiError(
+                ErrorCode.INVALID_REQUEST, f"A subscribed topic name has more than {STRING_MAX_BYTES} bytes."
+            )
+        if sum(sizes) + len(sizes) > (limit := self.log.batch_max_bytes):
+            raise ApiError(ErrorCode.INVALID_REQUEST, f"The subscribed topic names take more than {limit} bytes.")
+        return frozenset(sliced_sparsely(names))
 
     def check_open(self) -> None:
         """Raises ApiError if the shard has closed during a pause."""
@@ -90,8 +111,10 @@ class ShardParts:
         if self.closed:
             return
         membership, consumers = group.membership, 0
-        if isinstance(membership, ConsumerMembership):
-            consumers = len(membership.members)
+        if not isinstance(membership, ClassicMembership):
+            if isinstance(membership, ShareMembership):
+                self.share_groups[group.group_id] = None
+            consumers = len(membership.by_id if isinstance(membership, ShareMembership) else membership.members)
             if records := membership.take_records():
                 group.written = self.journal.write(records)
         self.node.pace.members += consumers - self._consumers.pop(group.group_id, 0)

@@ -9,8 +9,8 @@ from __future__ import annotations
 import asyncio
 import logging
 from asyncio.tasks import sleep
-from collections.abc import Iterator
-from typing import Final
+from collections.abc import Iterable, Iterator
+from typing import Any, Final
 
 from raftkafka.broker import background
 from raftkafka.broker.coordinators.log import CoordinatorLog, Encoded
@@ -19,6 +19,8 @@ from raftkafka.broker.groups.classic_groups import ClassicGroups
 from raftkafka.broker.groups.consumer_groups import ConsumerGroups, Soon
 from raftkafka.broker.groups.offset_writer import OffsetWriter
 from raftkafka.broker.groups.parts import NodeParts, ShardParts
+from raftkafka.broker.groups.share_groups import ShareGroups
+from raftkafka.broker.groups.share_states import ShareStateKeeper
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.classic import ClassicMembership
 from raftkafka.group.commits import CommitPlan
@@ -29,6 +31,7 @@ from raftkafka.group.effects import Client
 from raftkafka.group.group import Group
 from raftkafka.group.loading import LoadedGroups
 from raftkafka.group.records import GroupLogRecord
+from raftkafka.group.share.membership import ShareMembership
 from raftkafka.group.table import GroupTable
 from raftkafka.model.api.committed_offsets import (
     OffsetCommit,
@@ -77,6 +80,8 @@ class GroupShard:
         self.parts = ShardParts(node, log, self._time_is_up)
         self.classic = ClassicGroups(self.parts)
         self.consumers = ConsumerGroups(self.parts, self.classic)
+        self.shares = ShareGroups(self.parts)
+        self.share_states = ShareStateKeeper(self.parts, self.shares)
         self._topics = node.catalog
         self._ended_meanwhile: list[tuple[int, bool]] = []
         """Transactions whose markers were committed during loading. The load may have stopped before those markers."""
@@ -122,7 +127,11 @@ class GroupShard:
         # Below this level, only the log of an adopted cluster has such records, and their members are gone.
         has_consumer_groups = self._topics.image.feature_level >= CONSUMER_GROUPS
         while True:
-            loaded = LoadedGroups(parts.limits, self._session_timeout_of if has_consumer_groups else None)
+            loaded = LoadedGroups(
+                parts.limits,
+                self._session_timeout_of if has_consumer_groups else None,
+                lambda group_id: parts.share_settings_of(group_id).session_timeout_ms,
+            )
             try:
                 await self.log.load(loaded)
                 break
@@ -190,6 +199,8 @@ class GroupShard:
             return
         if isinstance(membership := group.membership, ClassicMembership):
             self.classic.expire(group, membership)
+        elif isinstance(membership, ShareMembership):
+            self.shares.expire(group, membership)
         else:
             self.consumers.expire(group, membership)
 
@@ -210,19 +221,23 @@ class GroupShard:
         new_member_id = MemberId(f"{_fitting(name)}-{parts.node.new_uuid()}")
         if isinstance(membership := group.membership, ClassicMembership):
             return self.classic.join(group, membership, request, client, new_member_id)
+        if isinstance(membership, ShareMembership):
+            raise ApiError(ErrorCode.INCONSISTENT_GROUP_PROTOCOL, "the group is a share group")
         return self.consumers.join(group, membership, request, client, new_member_id)
 
     def sync(self, request: SyncGroup) -> Soon[SyncGroupResponse]:
-        if (group := self.parts.groups.get(request.group_id)) is None:
+        group = self.parts.groups.get(request.group_id)
+        if group is None or isinstance(membership := group.membership, ShareMembership):
             return SyncGroupResponse(error_code=ErrorCode.UNKNOWN_MEMBER_ID)
-        if isinstance(membership := group.membership, ClassicMembership):
+        if isinstance(membership, ClassicMembership):
             return self.classic.sync(group, membership, request)
         return self.consumers.sync(group, membership, request)
 
     def heartbeat(self, request: Heartbeat) -> ErrorCode:
-        if (group := self.parts.groups.get(request.group_id)) is None:
+        group = self.parts.groups.get(request.group_id)
+        if group is None or isinstance(membership := group.membership, ShareMembership):
             return ErrorCode.UNKNOWN_MEMBER_ID
-        if isinstance(membership := group.membership, ConsumerMembership):
+        if isinstance(membership, ConsumerMembership):
             return self.consumers.classic_heartbeat(group, membership, request)
         # A heartbeat only extends deadlines, so the existing timer fires early and is set again.
         return membership.heartbeat(
@@ -254,9 +269,9 @@ class GroupShard:
 
     def _leave(self, group: Group | None, leaving: LeavingMember) -> ErrorCode:
         self.parts.check_open()
-        if group is None:
+        if group is None or isinstance(membership := group.membership, ShareMembership):
             return ErrorCode.UNKNOWN_MEMBER_ID
-        if isinstance(membership := group.membership, ClassicMembership):
+        if isinstance(membership, ClassicMembership):
             return self.classic.leave(group, membership, leaving)
         try:
             classic_members.leave(membership, leaving, self.parts.now())
@@ -295,6 +310,8 @@ class GroupShard:
                 in_transaction=in_transaction,
                 knows_epochs=knows_epochs,
             )
+        elif isinstance(membership, ShareMembership):
+            error = ErrorCode.GROUP_ID_NOT_FOUND
         else:
             error = membership.may_commit(
                 request.member_id,
@@ -315,6 +332,8 @@ class GroupShard:
         group = self.parts.groups.get(wanted.group_id) or Group(wanted.group_id, self.parts.limits)
         if isinstance(group.membership, ConsumerMembership) and (code := why_not_fetch(group.membership, wanted)):
             return OffsetFetchGroupResponse(group_id=wanted.group_id, error_code=code)
+        if isinstance(group.membership, ShareMembership):
+            return OffsetFetchGroupResponse(group_id=wanted.group_id, error_code=ErrorCode.GROUP_ID_NOT_FOUND)
         return group.fetch(wanted, require_stable=require_stable)
 
     # Descriptions
@@ -341,7 +360,7 @@ class GroupShard:
 
     def software(self, group_id: GroupId) -> tuple[MemberSoftware, ...]:
         group = self.parts.groups.get(group_id)
-        members = () if group is None else group.membership.members
+        members: Iterable[Any] = () if group is None else group.membership.members
         return tuple(
             [
                 MemberSoftware(member_id=each.member_id, name=each.software[0], version=each.software[1])

@@ -52,14 +52,14 @@ class FetchHandler:
         reader: FetchReader,
         sessions: FetchSessions,
         tails: TailMemory,
-        memory_max_bytes: int = Settings().fetch_memory_max_bytes,
+        memory: FetchMemory | None = None,
         probe: Probe | None = None,
         paces: bool = True,
     ) -> None:
         self._paces = paces
         self.reader = reader
         self._sessions = sessions
-        self.memory = FetchMemory(memory_max_bytes)
+        self.memory = memory or FetchMemory(Settings().fetch_memory_max_bytes)
         self._probe = probe or NullProbe()
         self._probe.watch_fetch_memory(self.memory.statistics)
         self._now = asyncio.get_running_loop().time
@@ -198,7 +198,7 @@ def routes(services: Services) -> Routes:
         reader=reader,
         sessions=sessions,
         tails=services.log_dirs.tail_memory,
-        memory_max_bytes=settings.fetch_memory_max_bytes,
+        memory=services.fetch_memory,
         probe=services.probe,
         paces=settings.network.fetch_pacing,
     )

@@ -8,6 +8,7 @@ from random import Random
 from typing import Any
 
 from raftkafka.broker.controller.controller import Controller
+from raftkafka.broker.fetch.memory import FetchMemory
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.membership.controller_channel import ControllerChannel
@@ -15,6 +16,7 @@ from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.throttle import ReplicaThrottles
 from raftkafka.broker.requests.pending import Outcome
+from raftkafka.broker.shares.shares import Shares
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.broker.transactions.producer_ids import ProducerIds
 from raftkafka.broker.transactions.verifying import Verifier
@@ -44,6 +46,8 @@ class Services:
     channel: ControllerChannel
     controller: Controller
     groups: GroupCoordinator
+    shares: Shares
+    fetch_memory: FetchMemory
     transactions: TransactionCoordinator
     verifier: Verifier
     producer_ids: ProducerIds

@@ -187,6 +187,30 @@ class ConsumerGroupSettings:
 
 
 @frozen
+class ShareGroupSettings:
+    """Settings of share groups (KIP-932), and the configs that only a group has. The coordinator chooses an interval
+    that is None.
+    """
+
+    session_timeout_ms: int = 45_000  # group.share.session.timeout.ms
+    heartbeat_interval_ms: int | None = None  # group.share.heartbeat.interval.ms
+    max_size: int = 200  # group.share.max.size
+    max_share_sessions: int = 2_000  # group.share.max.share.sessions
+    record_lock_duration_ms: int = 30_000  # group.share.record.lock.duration.ms
+    delivery_count_limit: int = 5  # group.share.delivery.count.limit
+    partition_max_record_locks: int = 2_000  # group.share.partition.max.record.locks
+    dead_letter_prefix: str = "dlq."  # errors.deadletterqueue.topic.name.prefix
+    creates_dead_letter_topics: bool = False  # errors.deadletterqueue.auto.create.topics.enable
+    auto_offset_reset: str = "latest"  # share.auto.offset.reset
+    isolation_level: str = "read_uncommitted"  # share.isolation.level
+    renew_acknowledge_enable: bool = True  # share.renew.acknowledge.enable
+    retry_backoff_ms: int = 0  # share.retry.backoff.ms
+    retry_backoff_max_ms: int = 300_000  # share.retry.backoff.max.ms
+    dead_letter_topic: str = ""  # errors.deadletterqueue.topic.name
+    copies_records: bool = False  # errors.deadletterqueue.copy.record.enable
+
+
+@frozen
 class GroupSettings:
     """Settings of consumer groups and `__consumer_offsets`."""
 
@@ -202,6 +226,7 @@ class GroupSettings:
     offsets_topic_replication_factor: int | None = None  # offsets.topic.replication.factor; see replication_factor
     offsets_topic_segment_bytes: int = 100 << 20  # offsets.topic.segment.bytes
     consumer: ConsumerGroupSettings = ConsumerGroupSettings()
+    share: ShareGroupSettings = ShareGroupSettings()
 
     def replication_factor(self, voters: int) -> int:
         """Kafka's default of 3, capped at the number of voters so that a single broker can host groups."""

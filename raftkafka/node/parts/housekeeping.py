@@ -12,6 +12,7 @@ from raftkafka.broker.logs.housekeeping import Duty, Housekeeping
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.isr import IsrProposer
+from raftkafka.broker.shares.shares import TIDY_INTERVAL_S, Shares
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.settings.values import FlushPolicy
@@ -31,6 +32,7 @@ def build_housekeeping(
     replicas: ReplicaTable,
     live: LiveSettings,
     groups: GroupCoordinator,
+    shares: Shares,
     transactions: TransactionCoordinator,
 ) -> Housekeeping:
     settings = given.settings
@@ -73,6 +75,7 @@ def build_housekeeping(
             interval_s=settings.groups.offsets_retention_check_interval_ms / 1000,
             work=groups.expire_offsets,
         ),
+        Duty(name="upkeep of share groups", interval_s=TIDY_INTERVAL_S, work=shares.tidy),
         Duty(
             name="expiry of transactional ids",
             interval_s=settings.transactions.abort_interval_ms / 1000,

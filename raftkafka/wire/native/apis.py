@@ -17,6 +17,7 @@ from raftkafka.wire.native.codec import Api, without_records
 BY_HAND: Final[Mapping[str, str]] = {
     "Produce": "produce",
     "Fetch": "fetch",
+    "ShareFetch": "share_fetch",
     "Metadata": "metadata",
     "DescribeConfigs": "configs",
     "ChangeZnodes": "znodes",

@@ -38,6 +38,8 @@ async def dispatch(world) -> Dispatch:
         controller=world.controller,
         groups=world.groups,
         transactions=world.transactions,
+        shares=SimpleNamespace(table=None, sessions=None, descriptions=None),
+        fetch_memory=None,
         verifier=SimpleNamespace(),
         producer_ids=SimpleNamespace(),
         throttles=SimpleNamespace(leader=None),

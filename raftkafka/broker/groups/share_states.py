@@ -1,0 +1,205 @@
+"""Stores the states of share-partitions for their leaders, and resets and deletes them for operators (ADR 46).
+
+Layer 3. One per shard. Methods raise ApiError for a request that they refuse. Invariant: a leader or an operator is told
+of a state only once it is committed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator, Sequence
+from typing import Final, NamedTuple
+
+from raftkafka.broker.groups.parts import ShardParts
+from raftkafka.broker.groups.share_groups import ShareGroups
+from raftkafka.group.consumer.values import FIRST_EPOCH
+from raftkafka.group.group import Group
+from raftkafka.group.share.membership import ShareMembership
+from raftkafka.model.api.share_groups import (
+    AlteredShareOffset,
+    AlteredShareOffsetsTopic,
+    AlterShareGroupOffsets,
+    AlterShareGroupOffsetsResponse,
+    DeletedShareOffsetsTopic,
+    DeleteShareGroupOffsets,
+    DeleteShareGroupOffsetsResponse,
+    NewStartOffsetsTopic,
+    ShareOffsetsTopic,
+)
+from raftkafka.model.api.share_state import NO_CLAIM, ShareStateResult, ShareStateRow
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import NO_EPOCH, GroupId, LeaderEpoch, PartitionIndex, TopicId, TopicIdPartition
+from raftkafka.model.slices import sliced, sliced_rows, sliced_sort
+from raftkafka.share import snapshot
+
+FROM_START: Final = snapshot.encode(0)
+
+_E: Final = ErrorCode
+_NOT_COMMITTED: Final = "the change is not committed"
+
+
+class StoredPartition(NamedTuple):
+    """`snapshot` is empty if the group has no start offset there."""
+
+    partition: PartitionIndex
+    leader_epoch: LeaderEpoch
+    snapshot: bytes
+
+
+class StoredTopic(NamedTuple):
+    """`topic_id` is None if the topic does not exist."""
+
+    name: str
+    topic_id: TopicId | None
+    partitions: list[StoredPartition]
+
+
+class ShareStateKeeper:
+    def __init__(self, parts: ShardParts, groups: ShareGroups) -> None:
+        self._parts = parts
+        self._groups = groups
+        self._catalog = parts.node.catalog
+
+    def exchange(
+        self, rows: Sequence[ShareStateRow]
+    ) -> list[ShareStateResult] | asyncio.Future[list[ShareStateResult]]:
+        """May pause."""
+        parts, results, position = self._parts, [], 0
+        for row in sliced_rows(rows):
+            try:
+                group, membership = self._groups.changeable(row.group_id)
+            except ApiError as error:
+                gone = _E.UNKNOWN_TOPIC_OR_PARTITION if row.claim == NO_CLAIM else _E.FENCED_STATE_EPOCH
+                results.append(ShareStateResult(error_code=gone if error.code is _E.GROUP_ID_NOT_FOUND else error.code))
+                continue
+            results.append(membership.states.exchange(row, parts.node.new_uuid, FROM_START))
+            parts.changed(group)
+            position = max(position, group.written)
+        return parts.journal.once_committed(
+            position, lambda code: [ShareStateResult(error_code=code)] * len(rows) if code else results
+        )
+
+    # Operators
+
+    def stored(self, group_id: GroupId, wanted: Sequence[ShareOffsetsTopic] | None) -> list[StoredTopic]:
+        """The states of these partitions, or of all that the group knows. A missing group has none. May pause."""
+        group = self._parts.groups.get(group_id)
+        membership = None if group is None else group.membership
+        states = (membership if isinstance(membership, ShareMembership) else ShareMembership(group_id)).states
+        if wanted is None:
+            names = [name for each in sliced(list(states.first_counts)) if (name := self._catalog.name_of(each))]
+            asked: list[tuple[str, Sequence[int] | None]] = [(name, None) for name in sliced_sort(names)]
+        else:
+            asked = [(each.topic_name, each.partitions) for each in wanted]
+        topics = []
+        for name, indexes in sliced(asked):
+            topic_id, count = self._catalog.shape(name) or (None, 0)
+            rows = []
+            for index in map(PartitionIndex, sliced_rows(range(count) if indexes is None else indexes)):
+                state = None if topic_id is None else states.get(topic_id, index)
+                if state is not None:
+                    rows.append(StoredPartition(index, state.leader_epoch, state.snapshot))
+                else:
+                    is_added = topic_id is not None and index < count and states.is_added(topic_id, index)
+                    rows.append(StoredPartition(index, NO_EPOCH, FROM_START if is_added else b""))
+            topics.append(StoredTopic(name, topic_id, rows))
+        return topics
+
+    def committed(self, group_id: GroupId) -> ErrorCode | asyncio.Future[ErrorCode]:
+        """The outcome of the group's changes so far."""
+        group = self._parts.groups.get(group_id)
+        return self._parts.journal.once_committed(0 if group is None else group.written, lambda code: code)
+
+    def reset(
+        self, request: AlterShareGroupOffsets
+    ) -> AlterShareGroupOffsetsResponse | asyncio.Future[AlterShareGroupOffsetsResponse]:
+        """May pause. If a member joins during a pause, the rest of the partitions is refused."""
+        group, membership = self._empty(request.group_id, creates=True)
+        if membership.generation == FIRST_EPOCH:
+            membership.raise_epoch("an operator sets its start offsets", self._parts.now())
+            self._parts.changed(group)
+        topics = tuple([self._reset_topic(request.group_id, each) for each in sliced(request.topics)])
+        return self._groups.once_committed(
+            self._groups.existing(request.group_id)[0],
+            AlterShareGroupOffsetsResponse(topics=topics),
+            lambda code: AlterShareGroupOffsetsResponse(error_code=code, error_message=_NOT_COMMITTED),
+        )
+
+    def _reset_topic(self, group_id: GroupId, topic: NewStartOffsetsTopic) -> AlteredShareOffsetsTopic:
+        shape, rows = self._catalog.shape(topic.topic_name), []
+        for each in sliced_rows(topic.partitions):
+            try:
+                if shape is None or not 0 <= each.partition < shape.partition_count:
+                    raise ApiError(_E.UNKNOWN_TOPIC_OR_PARTITION, "The topic or the partition does not exist.")
+                group, membership = self._empty(group_id)
+            except ApiError as error:
+                rows.append(
+                    AlteredShareOffset(partition=each.partition, error_code=error.code, error_message=error.message)
+                )
+                continue
+            membership.states.know(*shape)
+            # As in Kafka, -1 leaves the start to share.auto.offset.reset.
+            start = snapshot.encode(each.start_offset) if each.start_offset >= 0 else b""
+            membership.states.reset(shape.topic_id, each.partition, start)
+            self._parts.changed(group)
+            rows.append(AlteredShareOffset(partition=each.partition))
+        if shape is None:
+            return AlteredShareOffsetsTopic(topic_name=topic.topic_name, partitions=tuple(rows))
+        return AlteredShareOffsetsTopic(topic_name=topic.topic_name, topic_id=shape.topic_id, partitions=tuple(rows))
+
+    def delete(
+        self, request: DeleteShareGroupOffsets
+    ) -> DeleteShareGroupOffsetsResponse | asyncio.Future[DeleteShareGroupOffsetsResponse]:
+        """May pause, as `reset`."""
+        self._empty(request.group_id)
+        topics = tuple([self._delete_topic(request.group_id, each) for each in sliced(request.topic_names)])
+        return self._groups.once_committed(
+            self._groups.existing(request.group_id)[0],
+            DeleteShareGroupOffsetsResponse(topics=topics),
+            lambda code: DeleteShareGroupOffsetsResponse(error_code=code, error_message=_NOT_COMMITTED),
+        )
+
+    def _delete_topic(self, group_id: GroupId, name: str) -> DeletedShareOffsetsTopic:
+        shape = self._catalog.shape(name)
+        try:
+            group, membership = self._empty(group_id)
+            if shape is None or shape.topic_id not in membership.states.first_counts:
+                raise ApiError(_E.UNKNOWN_TOPIC_OR_PARTITION, "The group has no offsets of this topic.")
+        except ApiError as error:
+            return DeletedShareOffsetsTopic(topic_name=name, error_code=error.code, error_message=error.message)
+        membership.states.forget(shape.topic_id)
+        self._parts.changed(group)
+        return DeletedShareOffsetsTopic(topic_name=name, topic_id=shape.topic_id)
+
+    def _empty(self, group_id: GroupId, *, creates: bool = False) -> tuple[Group, ShareMembership]:
+        group, membership = self._groups.changeable(group_id, creates=creates)
+        if membership.by_id:
+            raise ApiError(_E.NON_EMPTY_GROUP, "The group has members. Stop them first.")
+        return group, membership
+
+    # Background work
+
+    def tidy(self) -> dict[GroupId, list[TopicIdPartition]]:
+        """Forget deleted topics, and return the partitions in which dead letters are due. May pause."""
+        parts, due = self._parts, {}
+        for group_id in sliced(list(parts.share_groups)):
+            try:
+                group, membership = self._groups.changeable(group_id)
+            except ApiError as error:
+                if error.code is _E.GROUP_ID_NOT_FOUND:
+                    parts.share_groups.pop(group_id, None)
+                continue
+            if found := list(self._tidied(group, membership)):
+                due[group_id] = found
+        return due
+
+    def _tidied(self, group: Group, membership: ShareMembership) -> Iterator[TopicIdPartition]:
+        states = membership.states
+        for topic_id in sliced(list(states.first_counts)):
+            if self._catalog.name_of(topic_id) is not None:
+                for index, state in sliced_rows(list(states.by_topic.get(topic_id, {}).items())):
+                    if state.snapshot and snapshot.summary(state.snapshot).letters_due:
+                        yield TopicIdPartition(topic_id, index)
+            elif topic_id in states.first_counts and not membership.is_dead and group in self._parts.groups:
+                states.forget(topic_id)
+                self._parts.changed(group)

@@ -1,0 +1,147 @@
+"""ShareFetch, ShareAcknowledge and DescribeSharePartitions, served by the leader of a partition (KIP-932). Layer 3."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from raftkafka.broker.fetch.memory import FetchMemory
+from raftkafka.broker.handlers.share_groups import check_supported
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.requests.pending import Pending
+from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.broker.shares import acknowledging
+from raftkafka.broker.shares.acknowledging import Acknowledging
+from raftkafka.broker.shares.fetching import ShareFetching, leader_hint
+from raftkafka.broker.shares.sessions import Session
+from raftkafka.broker.shares.shares import Shares
+from raftkafka.broker.shares.syncing import synced
+from raftkafka.broker.turns import in_slices
+from raftkafka.model.api.share_fetch import (
+    BATCH_OPTIMIZED,
+    CLOSE_EPOCH,
+    MEMBER_ID_MAX_CHARS,
+    OPEN_EPOCH,
+    RECORD_LIMIT,
+    ShareAcknowledge,
+    ShareAcknowledgePartitionResponse,
+    ShareAcknowledgeResponse,
+    ShareFetch,
+    ShareFetchResponse,
+)
+from raftkafka.model.api.share_state import DescribeSharePartitions, DescribeSharePartitionsResponse
+from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import GroupId, TopicIdPartition
+from raftkafka.model.kafka_types import STRING_MAX_BYTES
+from raftkafka.model.slices import sliced_rows
+
+_INVALID: Final = ErrorCode.INVALID_REQUEST
+
+
+class ShareFetchHandler:
+    def __init__(self, *, shares: Shares, store: MetadataStore, memory: FetchMemory) -> None:
+        self._shares = shares
+        self._table = shares.table
+        self._sessions = shares.sessions
+        self._store = store
+        self._memory = memory
+
+    def fetch(self, context: RequestContext, request: ShareFetch) -> ShareFetchResponse | Pending[ShareFetchResponse]:
+        try:
+            self._check(request)
+            session = self._session_of(context, request)
+        except ApiError as error:
+            return ShareFetchResponse(error_code=error.code, error_message=error.message)
+        acknowledged = self._acknowledge(context, request, session)
+        if not session.is_closed:
+            for key in sliced_rows(list(acknowledged.verdicts)):
+                session.add(key)
+            for each in sliced_rows(request.forgotten):
+                session.remove(TopicIdPartition(each.topic_id, each.partition))
+        fetching = ShareFetching(
+            self._table,
+            self._store,
+            context,
+            request,
+            session=session,
+            acknowledged=acknowledged,
+            reservation=self._memory.reservation(context),
+        )
+        return fetching.start()
+
+    def _session_of(self, context: RequestContext, request: ShareFetch) -> Session:
+        if request.acquire_mode not in (BATCH_OPTIMIZED, RECORD_LIMIT):
+            raise ApiError(_INVALID, f"There is no acquire mode {request.acquire_mode}.")
+        if request.is_renew_ack and any(
+            (request.max_wait_ms, request.min_bytes, request.max_bytes, request.max_records)
+        ):
+            raise ApiError(_INVALID, "A fetch that renews locks must have 0 as its wait and as its three limits.")
+        if request.session_epoch != OPEN_EPOCH:
+            return self._sessions.resume(request.group_id, request.member_id, request.session_epoch)
+        if any(each.acknowledgements for each in request.partitions):
+            raise ApiError(_INVALID, "The first request of a share session cannot have acknowledgements.")
+        limit = self._table.around.settings_of(request.group_id).max_share_sessions
+        return self._sessions.open(request.group_id, request.member_id, context, limit)
+
+    def acknowledge(
+        self, context: RequestContext, request: ShareAcknowledge
+    ) -> ShareAcknowledgeResponse | Pending[ShareAcknowledgeResponse]:
+        try:
+            self._check(request)
+            if request.session_epoch == OPEN_EPOCH:
+                raise ApiError(ErrorCode.INVALID_SHARE_SESSION_EPOCH, "Only a fetch can open a share session.")
+            session = self._sessions.resume(request.group_id, request.member_id, request.session_epoch)
+        except ApiError as error:
+            return ShareAcknowledgeResponse(error_code=error.code, error_message=error.message)
+        return Pending.of(self._once_stored(request.group_id, self._acknowledge(context, request, session)))
+
+    async def _once_stored(self, group_id: GroupId, acknowledged: Acknowledging) -> ShareAcknowledgeResponse:
+        acknowledged.settle(await synced(acknowledged.unstored, acknowledging.TIMEOUT_S))
+        return await in_slices(self._acknowledged, group_id, acknowledged)
+
+    def _acknowledged(self, group_id: GroupId, acknowledged: Acknowledging) -> ShareAcknowledgeResponse:
+        rows = []
+        for key, (code, message) in sliced_rows(list(acknowledged.verdicts.items())):
+            leader, epoch = leader_hint(self._store.image, key, code)
+            rows.append(
+                ShareAcknowledgePartitionResponse(
+                    topic_id=key.topic_id,
+                    partition=key.partition,
+                    error_code=code,
+                    error_message=message,
+                    current_leader=leader,
+                    current_leader_epoch=epoch,
+                )
+            )
+        lock_ms = self._table.around.settings_of(group_id).record_lock_duration_ms
+        return ShareAcknowledgeResponse(lock_timeout_ms=lock_ms, partitions=tuple(rows))
+
+    def _check(self, request: ShareFetch | ShareAcknowledge) -> None:
+        check_supported(self._store.image)
+        if not request.group_id or len(request.group_id.encode()) > STRING_MAX_BYTES:
+            raise ApiError(_INVALID, "The group id is empty or too long.")
+        if not 0 < len(request.member_id) <= MEMBER_ID_MAX_CHARS:
+            raise ApiError(_INVALID, f"A member id has 1 to {MEMBER_ID_MAX_CHARS} characters.")
+
+    def _acknowledge(
+        self, context: RequestContext, request: ShareFetch | ShareAcknowledge, session: Session
+    ) -> Acknowledging:
+        """The last request of a session releases the records that it does not acknowledge."""
+        acknowledged = Acknowledging(
+            self._table, self._store.image, context, session, request.partitions, may_renew=request.is_renew_ack
+        )
+        if request.session_epoch == CLOSE_EPOCH:
+            self._sessions.close(session)
+            session.release()
+        return acknowledged
+
+    async def describe(
+        self, context: RequestContext, request: DescribeSharePartitions
+    ) -> DescribeSharePartitionsResponse:
+        check_supported(self._store.image)
+        return await self._shares.descriptions.describe(request)
+
+
+def routes(services: Services) -> Routes:
+    handler = ShareFetchHandler(shares=services.shares, store=services.store, memory=services.fetch_memory)
+    return {ShareFetch: handler.fetch, ShareAcknowledge: handler.acknowledge, DescribeSharePartitions: handler.describe}

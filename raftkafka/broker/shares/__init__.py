@@ -1,0 +1,1 @@
+"""Layer 3: delivers the records of share groups at the leaders of their partitions (KIP-932, ADR 46)."""

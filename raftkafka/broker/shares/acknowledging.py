@@ -1,0 +1,92 @@
+"""Applies the acknowledgements of one request, and tells their outcome once they are stored.
+
+Layer 3. Invariant (S3): success is reported only for what the coordinator has committed. That includes an
+acknowledgement that changes nothing here, because an earlier one may not be stored yet.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from raftkafka.broker.shares.sessions import Session
+from raftkafka.broker.shares.share_partition import SharePartition
+from raftkafka.broker.shares.syncing import NOT_STORED
+from raftkafka.broker.shares.table import ShareTable
+from raftkafka.metadata.image import Image
+from raftkafka.model.api.share_fetch import AcknowledgementBatch, SharePartitionRow
+from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import TopicIdPartition
+from raftkafka.model.slices import sliced_rows
+from raftkafka.share.acknowledgements import check_form
+
+TIMEOUT_S: Final = 15.0
+"""Long enough for a failover of the coordinator, and half of a client's usual request timeout."""
+
+Verdict = tuple[ErrorCode, str | None]
+FINE: Final[Verdict] = (ErrorCode.NONE, None)
+
+
+def check_right(context: RequestContext, image: Image, key: TopicIdPartition) -> None:
+    """A session outlasts the check of a request, so each use of a partition asks. Raises ApiError."""
+    why_not_read, topic = context.why_not_read, image.topics.get(key.topic_id)
+    if why_not_read is not None and topic is not None and (code := why_not_read(context, topic.name)):
+        raise ApiError(code, "The client may not read this topic.")
+
+
+def verdict_of(outcome: ErrorCode) -> Verdict:
+    """Of an exchange with the coordinator."""
+    if outcome is ErrorCode.NONE:
+        return FINE
+    if outcome is NOT_STORED:
+        return outcome, "The group's coordinator has not stored the state in time."
+    if outcome is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+        return outcome, "The share group does not exist, or has not subscribed to this topic."
+    return outcome, "The partition has a new leader, or the group's offsets were reset."
+
+
+class Acknowledging:
+    """`verdicts` has every partition of the request. Those of `unstored` are not final yet."""
+
+    __slots__ = ("unstored", "verdicts")
+
+    def __init__(
+        self,
+        table: ShareTable,
+        image: Image,
+        context: RequestContext,
+        session: Session,
+        rows: Sequence[SharePartitionRow],
+        *,
+        may_renew: bool,
+    ) -> None:
+        """May pause between two partitions."""
+        self.verdicts: dict[TopicIdPartition, Verdict] = {}
+        self.unstored: list[SharePartition] = []
+        merged: dict[TopicIdPartition, list[AcknowledgementBatch]] = {}
+        for row in sliced_rows(rows):
+            merged.setdefault(TopicIdPartition(row.topic_id, row.partition), []).extend(row.acknowledgements)
+        for key, batches in sliced_rows(list(merged.items())):
+            self.verdicts[key] = FINE
+            if not batches:
+                continue
+            try:
+                check_form(batches, may_renew=may_renew)
+                check_right(context, image, key)
+                share = session.holds.get(key)
+                if share is None or not share.stored.is_open():
+                    share = table.find(session.group_id, table.led(key))
+                if share is None or (deliveries := share.stored.deliveries) is None:
+                    raise ApiError(ErrorCode.INVALID_RECORD_STATE, "The member holds no record of this partition.")
+                deliveries.acknowledge(session.member_id, batches, share.settings, table.around.now_s())
+            except ApiError as error:
+                self.verdicts[key] = error.code, error.message
+                continue
+            self.unstored.append(share)
+            share.changed()
+
+    def settle(self, outcomes: Mapping[SharePartition, ErrorCode]) -> None:
+        for share in self.unstored:
+            self.verdicts[share.partition.topic_partition] = verdict_of(outcomes.get(share, NOT_STORED))
+        self.unstored = []

@@ -1,0 +1,328 @@
+"""One ShareFetch, from its acknowledgements to its response.
+
+Layer 3. Invariants: records leave only after an exchange with the coordinator that began after they were acquired, so a
+deposed leader delivers nothing (S3, S6). That exchange also stores the request's acknowledgements. Records that do not
+leave are taken back, and their delivery does not count.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from asyncio.tasks import sleep
+from typing import Final
+
+from raftkafka.broker.fetch.memory import Reservation
+from raftkafka.broker.fetch.records import trimmed
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
+from raftkafka.broker.requests.pending import Pending
+from raftkafka.broker.shares import acknowledging
+from raftkafka.broker.shares.acknowledging import FINE, Acknowledging, Verdict, check_right, verdict_of
+from raftkafka.broker.shares.reading import ShareReader, Taken
+from raftkafka.broker.shares.sessions import Row, Session
+from raftkafka.broker.shares.share_partition import SharePartition
+from raftkafka.broker.shares.syncing import NOT_STORED, synced
+from raftkafka.broker.shares.table import ShareTable
+from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.image import Image
+from raftkafka.model.api.share_fetch import AcquiredRecords, ShareFetch, ShareFetchPartitionResponse, ShareFetchResponse
+from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
+from raftkafka.model.ids import NO_EPOCH, NO_NODE, LeaderEpoch, NodeId, Offset, TopicIdPartition
+from raftkafka.model.slices import sliced_rows
+
+LOAD_TIMEOUT_S: Final = 5.0
+LOADS_MAX: Final = 3
+"""One exchange may find a state void, the next one loads it, and the last one stores its start offset."""
+POLL_S: Final = 0.01
+"""How often a fetch looks again at a partition that gives no notice: it has too few bytes, or no start offset yet."""
+
+_NONE: Final = ErrorCode.NONE
+_MOVED: Final = (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH)
+
+
+def leader_hint(image: Image, key: TopicIdPartition, *codes: ErrorCode) -> tuple[NodeId, LeaderEpoch]:
+    """Where a client with one of these errors should ask (KIP-951)."""
+    state = image.partition(key) if any(each in _MOVED for each in codes) else None
+    return (NO_NODE, NO_EPOCH) if state is None else (state.leader, state.leader_epoch)
+
+
+class ShareFetching:
+    """Implements `sessions.Fetching`."""
+
+    def __init__(
+        self,
+        table: ShareTable,
+        store: MetadataStore,
+        context: RequestContext,
+        request: ShareFetch,
+        *,
+        session: Session,
+        acknowledged: Acknowledging,
+        reservation: Reservation,
+    ) -> None:
+        self._table = table
+        self._store = store
+        self._context = context
+        self._request = request
+        self._session = session
+        self._acknowledged = acknowledged
+        self._reader = ShareReader(request, reservation, table.around)
+        self._loop = asyncio.get_running_loop()
+        self._deadline = self._loop.time() + min(WAIT_MAX_S, request.max_wait_ms / 1000)
+        self._lock_ms = table.around.settings_of(request.group_id).record_lock_duration_ms
+        self._errors: dict[TopicIdPartition, Verdict] = {}
+        self._opened: list[SharePartition] = []
+        """New in the session. A reset may have voided their states, so they are checked even if they have no records."""
+        self._woken_by: list[SharePartition] = []
+        self._waiting: asyncio.Future[None] | None = None
+        self._has_news = self._must_poll = self._has_new_error = False
+        self._is_over = session.is_closed or request.is_renew_ack or request.max_records <= 0
+        if not session.is_closed:
+            session.fetch = self
+
+    # For the session
+
+    def wake(self, share: SharePartition) -> bool:
+        is_waiting = self._waiting is not None and not self._is_over
+        if is_waiting:
+            self._woken_by.append(share)
+        self._rouse()
+        return is_waiting
+
+    def hurry(self) -> None:
+        self._is_over = True
+        self._rouse()
+
+    def abandon(self) -> None:
+        self._reader.reservation.release()
+        self._take_back(self._reader.taken)
+        self.hurry()
+
+    def _rouse(self) -> None:
+        self._has_news = True
+        if self._waiting is not None and not self._waiting.done():
+            self._waiting.set_result(None)
+
+    # The request
+
+    def start(self) -> Pending[ShareFetchResponse]:
+        """The end of the connection abandons the fetch, which still stores its acknowledgements."""
+        pending = Pending.of(self._run())
+        pending.listen(lambda done: self.abandon() if done.cancelled() else None)
+        return pending
+
+    async def _run(self) -> ShareFetchResponse:
+        try:
+            await self._collect()
+            await self._confirm()
+            return await in_slices(self._response)
+        except BaseException:
+            self.abandon()
+            raise
+        finally:
+            if self._session.fetch is self:
+                self._session.fetch = None
+            self._pass_on()
+
+    async def _collect(self) -> None:
+        reader, loads = self._reader, 0
+        while not self._is_over:
+            self._has_news = self._must_poll = False
+            await in_slices(self._attempt)
+            self._pass_on()
+            if reader.taken or self._has_new_error:
+                return
+            if reader.cold is not None and reader.cold.result is None:
+                await self._read_cold()
+            elif self._opened and loads < LOADS_MAX:
+                opened, self._opened, loads = self._opened, [], loads + 1
+                if NOT_STORED in (await self._sync(opened, LOAD_TIMEOUT_S)).values():
+                    return
+            elif self._acknowledged.unstored:
+                await self._sync([], acknowledging.TIMEOUT_S)
+            elif self._loop.time() >= self._deadline:
+                return
+            else:
+                await self._wait()
+
+    def _attempt(self) -> None:
+        session, reader, request = self._session, self._reader, self._request
+        reader.lacks_memory = False
+        if reader.cold is not None and reader.cold.result is None:
+            reader.cold = None
+        lacking = request.min_bytes if request.min_bytes > 1 and self._loop.time() < self._deadline else 0
+        held_back: list[tuple[Row, SharePartition]] = []
+        for row in sliced_rows(list(session.due)):
+            has_start = row.share is not None and row.share.stored.deliveries is not None
+            if row not in session.due or self._is_over or (has_start and reader.is_full):
+                continue
+            try:
+                if (share := self._open(row)) is None:
+                    continue
+                lacking -= reader.readable_bytes(share) if lacking > 0 else 0
+            except (ApiError, CorruptionError, StorageError) as error:
+                self._fail(row, error)
+                continue
+            held_back.append((row, share))
+            while lacking <= 0 and held_back:
+                self._read(*held_back.pop())
+        self._must_poll = self._must_poll or bool(held_back)
+        reader.reservation.shrink(max(reader.size_bytes, 0 if reader.cold is None else reader.cold.max_bytes))
+
+    def _open(self, row: Row) -> SharePartition | None:
+        """The row's share-partition, if it has a start offset."""
+        check_right(self._context, self._store.image, row.key)
+        share = row.share
+        if share is not None and not share.stored.is_open():
+            row.attach(None)
+            if not share.stored.is_loaded and share.partition.leader is not None:
+                code, message = verdict_of(share.stored.error)
+                raise ApiError(code, message or "")
+            share = None
+        if share is None:
+            row.attach(share := self._table.open(self._session.group_id, row.key))
+            self._opened.append(share)
+        if share.stored.deliveries is None:
+            if not share.find_start():
+                self._must_poll = True
+                return None
+            self._opened.append(share)
+        self._errors.pop(row.key, None)
+        row.error = _NONE
+        return share
+
+    def _read(self, row: Row, share: SharePartition) -> None:
+        session, count = self._session, len(self._reader.taken)
+        try:
+            has_more = self._reader.read(share)
+        except (ApiError, CorruptionError, StorageError) as error:
+            self._fail(row, error)
+            has_more = True
+        has_taken = len(self._reader.taken) > count
+        if has_taken:
+            session.holds[row.key] = share
+        else:
+            share.stored.store_changes()  # it may have skipped offsets
+        if row in session.due and row.share is share and share.stored.is_open():
+            if has_taken or not has_more:
+                del session.due[row]
+            if has_taken and has_more:
+                session.due[row] = None  # the partitions take turns
+            elif not has_more:
+                share.sleep(row)
+            else:
+                self._has_news = self._has_news or not self._reader.is_full
+        if has_taken:
+            share.changed()
+
+    def _fail(self, row: Row, error: ApiError | CorruptionError | StorageError) -> None:
+        """An error that the member already knows does not end the wait."""
+        if not isinstance(error, ApiError):
+            if row.share is not None:
+                row.share.partition.take_offline(error)
+            error = ApiError(ErrorCode.KAFKA_STORAGE_ERROR, "The partition's log cannot be read.")
+        self._errors[row.key] = error.code, error.message
+        self._has_new_error = self._has_new_error or row.error is not error.code
+        row.error = error.code
+
+    def _pass_on(self) -> None:
+        woken_by, self._woken_by = self._woken_by, []
+        for share in woken_by:
+            share.offer()
+
+    async def _read_cold(self) -> None:
+        cold = self._reader.cold
+        assert cold is not None
+        partition = cold.share.partition
+        try:
+            cold.result = await partition.log.read_cold(
+                cold.offset, max_bytes=cold.max_bytes, end=cold.end, min_one=False
+            )
+        except (ApiError, CorruptionError, StorageError) as error:
+            # The next attempt finds the new log start or the new leader.
+            self._reader.cold = None
+            if not isinstance(error, ApiError):
+                partition.take_offline(error)
+            self._is_over = self._is_over or self._loop.time() >= self._deadline
+            self._has_news, self._must_poll = False, True
+            await self._wait()
+
+    async def _wait(self) -> None:
+        reservation, lacks_memory = self._reader.reservation, self._reader.lacks_memory
+        if self._has_news and not lacks_memory:
+            await sleep(0)
+            return
+        self._waiting = self._loop.create_future()
+        until = min(self._deadline, self._loop.time() + POLL_S) if self._must_poll else self._deadline
+        timer = self._loop.call_at(until, self._rouse)
+        if lacks_memory:
+            reservation.wait(self._rouse)
+        try:
+            await self._waiting
+        finally:
+            self._waiting = None
+            timer.cancel()
+            if lacks_memory:
+                reservation.give_up()
+
+    async def _sync(self, shares: list[SharePartition], timeout_s: float) -> dict[SharePartition, ErrorCode]:
+        """It also stores the acknowledgements."""
+        unstored = self._acknowledged.unstored
+        outcomes = await synced([*unstored, *shares], acknowledging.TIMEOUT_S if unstored else timeout_s)
+        self._acknowledged.settle(outcomes)
+        return outcomes
+
+    async def _confirm(self) -> None:
+        reader = self._reader
+        shares, half_lock_s = [each.share for each in reader.taken], self._lock_ms / 2000
+        # A lock must not end before the member has its records: that delivery would count.
+        timer = self._loop.call_later(half_lock_s, self._take_back, reader.taken) if shares else None
+        try:
+            outcomes = await self._sync(shares + self._opened, min(LOAD_TIMEOUT_S, half_lock_s))
+        finally:
+            if timer is not None:
+                timer.cancel()
+        self._take_back([each for each in reader.taken if outcomes[each.share] is not _NONE])
+
+    def _take_back(self, taken: list[Taken]) -> None:
+        for each in list(taken):
+            self._reader.taken.remove(each)
+            if (deliveries := each.share.stored.deliveries) is not None:
+                deliveries.take_back(each.delivery)
+                each.share.changed()
+
+    def _response(self) -> ShareFetchResponse:
+        reader, verdicts, image = self._reader, self._acknowledged.verdicts, self._store.image
+        taken, reader.taken = {each.share.partition.topic_partition: each for each in reader.taken}, []
+        rows = []
+        for key in sliced_rows(list({**verdicts, **self._errors, **taken})):
+            (code, message), (ack_code, ack_message) = self._errors.get(key, FINE), verdicts.get(key, FINE)
+            records: bytes | memoryview = b""
+            acquired: list[AcquiredRecords] = []
+            if (found := taken.get(key)) is not None:
+                code, message = FINE
+                records = trimmed(found.pieces[0])[0] if len(found.pieces) == 1 else b"".join(found.pieces)
+                acquired = [
+                    AcquiredRecords(first_offset=Offset(first), last_offset=Offset(last), delivery_count=count)
+                    for first, last, count in found.delivery.acquired
+                ]
+            leader, epoch = leader_hint(image, key, code, ack_code) if code or ack_code else (NO_NODE, NO_EPOCH)
+            rows.append(
+                ShareFetchPartitionResponse(
+                    topic_id=key.topic_id,
+                    partition=key.partition,
+                    error_code=code,
+                    error_message=message,
+                    acknowledge_error_code=ack_code,
+                    acknowledge_error_message=ack_message,
+                    current_leader=leader,
+                    current_leader_epoch=epoch,
+                    acquired=tuple(acquired),
+                    records=records,
+                )
+            )
+        reader.reservation.shrink(reader.size_bytes if taken else 0)
+        return ShareFetchResponse(
+            lock_timeout_ms=self._lock_ms, partitions=tuple(rows), reserved=reader.reservation.answered()
+        )

@@ -1,0 +1,233 @@
+"""Writes the dead letters of share-partitions (KIP-1191).
+
+Layer 3. Invariant (S8): a failed record is stored as such, then its letter is committed, and only then is it archived.
+Whatever keeps a letter from being written, the record waits. A failover may therefore repeat a letter, and loses none.
+"""
+
+from __future__ import annotations
+
+import logging
+from asyncio.tasks import sleep
+from collections.abc import Callable, Sequence
+from typing import Final, cast
+
+from raftkafka.broker.membership.controller_channel import ControllerChannel
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.partitions.commits import PendingProduce, PendingProduces
+from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.requests.pending import Pending
+from raftkafka.broker.shares.share_partition import SharePartition
+from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.image import Topic
+from raftkafka.model import dead_letters
+from raftkafka.model.api.produce import Produce, ProducePartition, ProducePartitionResponse, ProduceResponse
+from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, NewTopic
+from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
+from raftkafka.model.ids import NO_EPOCH, NO_NODE, NodeId, Offset, PartitionIndex
+from raftkafka.model.settings.values import ShareGroupSettings
+from raftkafka.model.slices import sliced, sliced_sparsely
+from raftkafka.ports.clock import Clock
+from raftkafka.ports.peer import Peers, PeerUnavailableError
+from raftkafka.record.build import encode_records, estimated_size
+from raftkafka.record.header import iter_headers
+from raftkafka.record.iterate import Record, decode_records
+from raftkafka.record.layout import RecordFields
+from raftkafka.share.spans import Span, State
+
+_log = logging.getLogger("raftkafka.shares")
+
+TOPIC_CONFIG: Final = "errors.deadletterqueue.group.enable"
+PURPOSE: Final = "dead letters"
+LETTERS_MAX: Final = 500
+STEP_BYTES: Final = 256 << 10
+"""One step reads about this much of the source, and sends about this much."""
+TIMEOUT_S: Final = 5.0
+RETRY_MIN_S: Final = 0.05
+RETRY_MAX_S: Final = 2.0
+
+_CAUSES: Final = {
+    # Programs that read Kafka's dead letters tell the two causes apart by these values.
+    State.REJECTED: b"Offset rejected by client.",
+    State.EXHAUSTED: b"Offset delivery count exceeded the threshold.",
+}
+_TOO_LARGE: Final = (ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE)
+_OWN_HEADERS: Final = 6
+
+_Letter = tuple[int, RecordFields]
+"""With the offset of its record."""
+
+
+class DeadLetters:
+    def __init__(
+        self,
+        *,
+        node_id: NodeId,
+        store: MetadataStore,
+        replicas: ReplicaTable,
+        peers: Peers,
+        channel: ControllerChannel,
+        clock: Clock,
+        has_lease: Callable[[], bool],
+    ) -> None:
+        self._node_id = node_id
+        self._store = store
+        self._replicas = replicas
+        self._peers = peers
+        self._channel = channel
+        self._clock = clock
+        self._commits = PendingProduces(has_lease)
+
+    async def write_all(self, share: SharePartition) -> None:
+        """Returns when no letter is due. The share-partition cancels it when it closes."""
+        retry_s, deliveries = RETRY_MIN_S, share.stored.deliveries
+        while deliveries is not None and (failed := deliveries.failed()):
+            if await share.stored.synced() is not ErrorCode.NONE:
+                return
+            try:
+                done = await self._step(share, failed)
+            except (ApiError, PeerUnavailableError) as error:
+                share.obstacle = error.message if isinstance(error, ApiError) else str(error)
+                if retry_s < RETRY_MAX_S <= 2 * retry_s:
+                    _log.error("%s, group %s: dead letters wait: %s", share.partition, share.group_id, share.obstacle)
+                await sleep(retry_s)
+                retry_s = min(2 * retry_s, RETRY_MAX_S)
+                continue
+            except (CorruptionError, StorageError) as error:
+                share.partition.take_offline(error)
+                return
+            share.obstacle, retry_s = None, RETRY_MIN_S
+            for span in failed:
+                if span.first <= done:
+                    deliveries.archive(span.first, min(span.last, done))
+            share.stored.store_changes()
+            share.changed()
+
+    async def _step(self, share: SharePartition, failed: list[Span]) -> int:
+        """Write the letters of the first failed records, and return the offset up to which all have one."""
+        settings = share.settings
+        if not settings.dead_letter_topic:
+            return failed[-1].last  # the operator has taken the topic from the group
+        topic = await self._topic(settings)
+        log, first = share.partition.log, failed[0].first
+        records: bytes | memoryview = b""
+        last = log.log_start_offset - 1
+        if first > last:
+            read = await log.read_cold(Offset(first), max_bytes=STEP_BYTES, end=share.partition.high_watermark)
+            if not len(read.records) and first >= share.partition.high_watermark and first < log.log_end_offset:
+                raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE, "the new leader does not serve the record yet")
+            records, last = read.records, max(first, read.next_offset - 1)
+        letters = await in_slices(self._letters, share, failed, records, last)
+        await self._send(
+            topic, PartitionIndex(share.partition.topic_partition.partition % len(topic.partitions)), letters
+        )
+        if share.stored.deliveries is not None:
+            share.stored.deliveries.outcomes["dead_letters"] += len(letters)
+        return letters[-1][0]
+
+    def _letters(
+        self, share: SharePartition, failed: list[Span], records: bytes | memoryview, last: int
+    ) -> list[_Letter]:
+        """Of the first failed records up to `last`. `records` has those that the log still has."""
+        wanted: dict[int, Span] = {}
+        for span in failed:
+            count = min(min(span.last, last) - span.first + 1, LETTERS_MAX - len(wanted))
+            wanted |= dict.fromkeys(range(span.first, span.first + count), span)
+        sources: dict[int, Record] = {}
+        for position, header in sliced(iter_headers(records)):
+            if any(header.base_offset <= each <= header.last_offset for each in wanted):
+                try:
+                    found = decode_records(records, position, check_crc=False)
+                except (ApiError, CorruptionError):
+                    continue  # a producer has written it this way, and no worker can read it either
+                sources |= {each.offset: each for each in found if each.offset in wanted}
+        letters: list[_Letter] = []
+        size, now_ms = 0, self._clock.now_ms()
+        for offset, span in sliced_sparsely(list(wanted.items())):
+            letter = _letter(share, offset, span, sources.get(offset), now_ms)
+            if (size := size + estimated_size(letter[0], letter[1], letter[3])) > STEP_BYTES and letters:
+                break
+            letters.append((offset, letter))
+        return letters
+
+    async def _topic(self, settings: ShareGroupSettings) -> Topic:
+        """The broker writes without the rights of any user, so the prefix and the topic's config are the only guards."""
+        name, prefix = settings.dead_letter_topic, settings.dead_letter_prefix
+        if not name.startswith(prefix):
+            raise _obstacle(f"the name {name} does not begin with {prefix} (errors.deadletterqueue.topic.name.prefix)")
+        if name not in self._store.image.topic_ids and settings.creates_dead_letter_topics:
+            request = CreateTopics(topics=(NewTopic(name=name, configs=((TOPIC_CONFIG, "true"),)),))
+            response = await self._channel.ask(request, timeout_s=TIMEOUT_S, purpose="forward")
+            (created,) = cast(CreateTopicsResponse, response).topics
+            if created.error_code not in (ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS):
+                raise _obstacle(f"{name} cannot be created: {created.error_message or created.error_code.name}")
+        if (topic := self._store.image.topic_by_name(name)) is None:
+            raise _obstacle(f"the topic {name} does not exist")
+        if topic.configs.get(TOPIC_CONFIG, "").strip().lower() != "true":
+            raise _obstacle(f"the topic {name} lacks the config {TOPIC_CONFIG}=true")
+        return topic
+
+    async def _send(self, topic: Topic, index: PartitionIndex, letters: Sequence[_Letter]) -> None:
+        """A letter that the topic cannot take even alone is sent without the contents of its record."""
+        outcome = await self._produce(topic, index, [fields for _, fields in letters])
+        if outcome.error_code in _TOO_LARGE and len(letters) > 1:
+            await self._send(topic, index, letters[: len(letters) // 2])
+            await self._send(topic, index, letters[len(letters) // 2 :])
+            return
+        if outcome.error_code in _TOO_LARGE:
+            _, _, now_ms, headers = letters[0][1]
+            own = [each for each in headers if each[0] != dead_letters.OMITTED][-_OWN_HEADERS:]
+            omitted = (dead_letters.OMITTED, b"the record is too large for this topic")
+            outcome = await self._produce(topic, index, [(None, None, now_ms, (*own, omitted))])
+        if outcome.error_code is not ErrorCode.NONE:
+            raise _obstacle(f"{topic.name}-{index} refuses them: {outcome.error_message or outcome.error_code.name}")
+
+    async def _produce(self, topic: Topic, index: PartitionIndex, rows: list[RecordFields]) -> ProducePartitionResponse:
+        batch, leader = memoryview(encode_records(rows)), topic.partitions[index].leader
+        if leader == NO_NODE:
+            raise _obstacle(f"{topic.name}-{index} has no leader")
+        if leader != self._node_id:
+            row = ProducePartition(topic_id=topic.topic_id, partition=index, records=batch)
+            request = Produce(acks=-1, timeout_ms=int(TIMEOUT_S * 1000), partitions=(row,))
+            response = await self._peers.request(leader, request, timeout_s=TIMEOUT_S + 1, purpose=PURPOSE)
+            return cast(ProduceResponse, response).partitions[0]
+        try:
+            partition = self._replicas.require(topic.topic_id, index)
+            if not self._commits.has_lease():
+                raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker has lost touch with the controller")
+            end = partition.append(batch, NO_EPOCH, True, self._clock.now_ms()).last_offset + 1
+        except ApiError as error:
+            return ProducePartitionResponse(
+                topic_id=topic.topic_id, partition=index, error_code=error.code, error_message=error.message
+            )
+        waiting = PendingProduce([ProducePartitionResponse(topic_id=topic.topic_id, partition=index)], self._commits)
+        if partition.high_watermark < end:
+            waiting.await_commit(partition, 0, end)
+        answer = waiting.start(TIMEOUT_S)
+        return (await answer if isinstance(answer, Pending) else answer).partitions[0]
+
+
+def _obstacle(why: str) -> ApiError:
+    return ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, why)
+
+
+def _letter(share: SharePartition, offset: int, span: Span, source: Record | None, now_ms: int) -> RecordFields:
+    """The time is the present, so that retention counts from the failure."""
+    own = (
+        (dead_letters.TOPIC, share.partition.topic.encode()),
+        (dead_letters.PARTITION, b"%d" % share.partition.topic_partition.partition),
+        (dead_letters.OFFSET, b"%d" % offset),
+        (dead_letters.GROUP, share.group_id.encode()),
+        (dead_letters.DELIVERY_COUNT, b"%d" % span.deliveries),
+        (dead_letters.MESSAGE, _CAUSES[span.state]),
+    )
+    if source is None:
+        return None, None, now_ms, (*own, (dead_letters.OMITTED, b"the record is deleted or unreadable"))
+    kept = [each for each in source.headers if not each[0].startswith(dead_letters.PREFIX)]
+    if share.settings.copies_records:
+        return source.key, source.value, now_ms, (*kept, *own)
+    return (
+        None,
+        None,
+        now_ms,
+        (*kept, *own, (dead_letters.OMITTED, b"errors.deadletterqueue.copy.record.enable is false")),
+    )

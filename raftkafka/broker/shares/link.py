@@ -1,0 +1,118 @@
+"""Carries the states of share-partitions between this leader and the coordinators of their groups (ADR 46).
+
+Layer 3. The rows of one loop iteration travel together. Invariant: every row gets exactly one result.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from asyncio.tasks import sleep
+from collections.abc import Callable
+from typing import Final, Protocol, cast
+
+from raftkafka.broker import background
+from raftkafka.broker.groups.coordinator import GroupCoordinator
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.turns import in_slices
+from raftkafka.model.api.share_state import (
+    ExchangeShareState,
+    ExchangeShareStateResponse,
+    ShareStateResult,
+    ShareStateRow,
+)
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import NO_NODE, NodeId
+from raftkafka.model.slices import sliced_rows
+from raftkafka.ports.peer import Peers, PeerUnavailableError
+
+PURPOSE: Final = "shares"
+ROWS_MAX: Final = 200
+BYTES_MAX: Final = 256 << 10
+"""A request takes no further row once its snapshots have this size."""
+TIMEOUT_S: Final = 2.0
+"""The leader then asks again, perhaps another coordinator."""
+RETRY_S: Final = 0.05
+
+_UNAVAILABLE: Final = ShareStateResult(error_code=ErrorCode.COORDINATOR_NOT_AVAILABLE)
+
+
+class Sender(Protocol):
+    """A share-partition."""
+
+    def next_row(self) -> ShareStateRow | None:
+        """Called when the row is about to leave, so that it covers the latest changes."""
+        ...
+
+    def on_result(self, row: ShareStateRow, result: ShareStateResult) -> bool:
+        """Returns whether the row has failed and must be sent again."""
+        ...
+
+
+_Sent = list[tuple[Sender, ShareStateRow]]
+
+
+class StateLink:
+    def __init__(self, *, node_id: NodeId, store: MetadataStore, groups: GroupCoordinator, peers: Peers) -> None:
+        self._node_id = node_id
+        self._store = store
+        self._groups = groups
+        self._peers = peers
+        self._loop = asyncio.get_running_loop()
+        self._queued: list[Sender] = []
+        self._tasks = background.Tasks("the states of share groups")
+        self._is_stopped = False
+
+    def send(self, sender: Sender) -> None:
+        if not self._queued:
+            self._loop.call_soon(self._step, self._flush)
+        self._queued.append(sender)
+
+    def stop(self) -> None:
+        self._is_stopped = True
+        self._tasks.cancel()
+
+    def _step(self, work: Callable[[], None]) -> None:
+        if not self._is_stopped:
+            in_slices(work).add_done_callback(asyncio.Future.result)  # so that a bug reaches the loop's handler
+
+    def _flush(self) -> None:
+        queued, self._queued = self._queued, []
+        requests: dict[NodeId, _Sent] = {}
+        sizes: dict[NodeId, int] = {}
+        for sender in sliced_rows(queued):
+            if (row := sender.next_row()) is None:
+                continue
+            key = self._groups.topic.partition_of(row.group_id)
+            state = None if key is None else self._store.image.partition(key)
+            node_id = NO_NODE if state is None else state.leader
+            (sent := requests.setdefault(node_id, [])).append((sender, row))
+            sizes[node_id] = sizes.get(node_id, 0) + len(row.snapshot) + len(row.group_id)
+            if len(sent) >= ROWS_MAX or sizes[node_id] >= BYTES_MAX:
+                del sizes[node_id]
+                self._tasks.start(self._exchange(node_id, requests.pop(node_id)))
+        for node_id, sent in requests.items():
+            self._tasks.start(self._exchange(node_id, sent))
+
+    async def _exchange(self, node_id: NodeId, sent: _Sent) -> None:
+        request = ExchangeShareState(broker_id=self._node_id, rows=tuple([row for _, row in sent]))
+        results: tuple[ShareStateResult, ...] = ()
+        try:
+            if node_id == self._node_id:
+                results = (await self._groups.exchange_share_state(request)).results
+            elif node_id != NO_NODE:
+                response = await self._peers.request(node_id, request, timeout_s=TIMEOUT_S, purpose=PURPOSE)
+                results = cast(ExchangeShareStateResponse, response).results
+            elif not self._groups.topic.exists:
+                results = (ShareStateResult(error_code=ErrorCode.UNKNOWN_TOPIC_OR_PARTITION),) * len(sent)
+        except (PeerUnavailableError, ApiError):
+            pass
+        if len(results) != len(sent):
+            results = (_UNAVAILABLE,) * len(sent)
+        rows = list(zip(sent, results, strict=True))
+        failed = await in_slices(
+            lambda: [one for (one, row), result in sliced_rows(rows) if one.on_result(row, result)]
+        )
+        if failed:
+            await sleep(RETRY_S)
+            for sender in failed:
+                self.send(sender)

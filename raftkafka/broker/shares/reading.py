@@ -1,0 +1,171 @@
+"""Reads records for one ShareFetch, and acquires them.
+
+Layer 3. Reads go through the planned reads of the log, which verify every batch (I15), within the memory of fetches
+(ADR 40). Invariant: a record is acquired only from bytes that were read in this leadership, below the end offset (S5).
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from raftkafka.broker.fetch.answer import ON_LOOP_BYTES
+from raftkafka.broker.fetch.memory import Reservation
+from raftkafka.broker.shares.batches import Batches
+from raftkafka.broker.shares.share_partition import SharePartition, Surroundings
+from raftkafka.model.api.share_fetch import RECORD_LIMIT, ShareFetch
+from raftkafka.model.frozen import mutable
+from raftkafka.model.ids import Offset
+from raftkafka.record.header import iter_headers
+from raftkafka.share.deliveries import Delivery
+from raftkafka.storage.planned_read import ReadResult
+
+READS_MAX: Final = 64
+"""Of one partition in one attempt. Records that are delivered again may lie far apart."""
+READ_MIN_BYTES: Final = 4 << 10
+
+
+@mutable
+class Taken:
+    """What a fetch has of one share-partition."""
+
+    share: SharePartition
+    delivery: Delivery
+    pieces: list[memoryview]
+
+
+@mutable
+class ColdRead:
+    """A read that needs the device, or is too large for the event loop. The fetch carries it out and tries again."""
+
+    share: SharePartition
+    offset: Offset
+    end: Offset
+    max_bytes: int
+    result: ReadResult | None = None
+
+
+class ShareReader:
+    """`size_bytes` counts the records that were taken. After `read`, the fetch looks at `cold` and `lacks_memory`."""
+
+    __slots__ = (
+        "_around", "_left_records", "_max_bytes", "_request", "cold", "lacks_memory", "reservation", "size_bytes", "taken",
+    )  # fmt: skip
+
+    def __init__(self, request: ShareFetch, reservation: Reservation, around: Surroundings) -> None:
+        self._request = request
+        self._around = around
+        self._max_bytes = max(1, min(request.max_bytes, ON_LOOP_BYTES))
+        self._left_records = request.max_records
+        self.reservation = reservation
+        self.taken: list[Taken] = []
+        self.size_bytes = 0
+        self.cold: ColdRead | None = None
+        self.lacks_memory = False
+
+    @property
+    def is_full(self) -> bool:
+        is_waiting = self.lacks_memory or (self.cold is not None and self.cold.result is None)
+        return self._left_records <= 0 or self.size_bytes >= self._max_bytes or is_waiting
+
+    def readable_bytes(self, share: SharePartition) -> int:
+        """Roughly, for `min_bytes`. Raises as `read`."""
+        settings, deliveries = share.settings, share.ready()
+        end = share.end_offset(settings)
+        if deliveries is None or (wanted := deliveries.wanted(0, end, settings)) is None:
+            return 0
+        planned = share.partition.log.plan_read(Offset(wanted.start), end)
+        return self._max_bytes if planned is None or not planned.reaches_end else planned.available_bytes
+
+    def read(self, share: SharePartition) -> bool:
+        """Take what the partition has. Returns False if it has nothing left. May pause.
+
+        Raises:
+            ApiError, CorruptionError, StorageError: as `Log.read`.
+        """
+        request, first, taken = self._request, 0, None
+        for _ in range(READS_MAX):
+            settings, deliveries = share.settings, share.ready()
+            end = share.end_offset(settings)
+            if deliveries is None or (wanted := deliveries.wanted(first, end, settings)) is None:
+                return deliveries is not None and first > 0 and deliveries.wanted(0, end, settings) is not None
+            if self.is_full or (taken is not None and taken.delivery.left <= 0):
+                break
+            if (read := self._read(share, wanted, end)) is None:
+                break
+            if not len(read.records):
+                # Compaction has removed every batch from here to the end.
+                deliveries.skip(range(wanted.start, end))
+                continue
+            is_committed = settings.isolation_level == "read_committed"
+            aborted = share.partition.log.aborted.between(wanted.start, read.next_offset) if is_committed else ()
+            batches = Batches(read.records, wanted.start, aborted)
+            if share.ready() is not deliveries or self.reservation.is_released:
+                break
+            if taken is None:
+                delivery = Delivery(
+                    member_id=request.member_id,
+                    left=self._left_records,
+                    finishes_batches=request.acquire_mode != RECORD_LIMIT,
+                    acquired=[],
+                )
+                taken = Taken(share=share, delivery=delivery, pieces=[])
+            self._acquire(taken, batches)
+            share.record_bytes = len(read.records) / (read.next_offset - read.first_offset)
+            first = read.next_offset
+        return True
+
+    def _acquire(self, taken: Taken, batches: Batches) -> None:
+        share, delivery = taken.share, taken.delivery
+        deliveries, settings, now_s = share.stored.deliveries, share.settings, self._around.now_s()
+        assert deliveries is not None
+        left, begin = delivery.left, batches.stretches[0][0].start
+        for offsets, has_records in batches.stretches:
+            if not has_records:
+                deliveries.skip(offsets)
+            elif delivery.left > 0:
+                deliveries.acquire(delivery, offsets, batches.end_of, settings, now_s)
+        added = [(max(first, begin), last) for first, last, _ in delivery.acquired if last >= begin]
+        if added:
+            if not taken.pieces:
+                self.taken.append(taken)
+            pieces = batches.containing(added)
+            taken.pieces += pieces
+            self.size_bytes += sum(map(len, pieces))
+        self._left_records -= left - delivery.left
+
+    def _read(self, share: SharePartition, wanted: range, end: Offset) -> ReadResult | None:
+        """None if the records must wait. As in a fetch, only the first batch of a response may exceed its limits."""
+        offset, cold, reservation = Offset(wanted.start), self.cold, self.reservation
+        if cold is not None and cold.share is share:
+            self.cold, result = None, cold.result
+            if result is not None and cold.offset <= offset < result.next_offset <= end and not result.unfit_bytes:
+                return result if cold.offset == offset else _from(result, offset)
+            if result is not None and cold.offset == offset and not result.unfit_bytes and cold.end == end:
+                return result
+        reservation.take(self._max_bytes)
+        room = min(reservation.size_bytes, self._max_bytes) - self.size_bytes
+        expected = int(min(len(wanted), self._left_records) * share.record_bytes * 1.1)
+        size = max(0, min(room, expected + READ_MIN_BYTES))
+        planned = share.partition.log.plan_read(offset, end)
+        read = None if planned is None else planned.read_cached(size)
+        if read is None and cold is not None and cold.share is share and cold.offset == offset:
+            read = cold.result if cold.result is not None and cold.result.unfit_bytes else None
+        if read is not None and read.unfit_bytes:
+            size = read.unfit_bytes
+            if size > room and self.taken:
+                self._left_records = 0
+                return None
+            if size > reservation.size_bytes and not reservation.grow(size):
+                self.lacks_memory = True
+                return None
+            read = planned.read_cached(size) if planned is not None and size <= ON_LOOP_BYTES else None
+        if read is None:
+            self.cold = ColdRead(share=share, offset=offset, end=end, max_bytes=size)
+        return read
+
+
+def _from(result: ReadResult, offset: Offset) -> ReadResult:
+    """Without the batches below `offset`, which another member has acquired during the read."""
+    position, header = next(each for each in iter_headers(result.records) if each[1].last_offset >= offset)
+    records = memoryview(result.records)[position:]
+    return ReadResult(records=records, first_offset=Offset(header.base_offset), next_offset=result.next_offset)

@@ -1,0 +1,160 @@
+"""Share sessions: the partitions that one member reads on this broker, and the order of its requests.
+
+Layer 3. Invariants (S7): the end of a session or of its connection releases the member's records, and the number of
+sessions is bounded. Each row is either due, so that the next fetch looks at it, or asleep in its share-partition.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final, Protocol
+
+from raftkafka.broker.shares.share_partition import SharePartition
+from raftkafka.broker.turns import in_slices
+from raftkafka.model.api.share_fetch import CLOSE_EPOCH, OPEN_EPOCH
+from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.fields import INT32_MAX
+from raftkafka.model.ids import GroupId, MemberId, TopicIdPartition
+from raftkafka.model.slices import sliced, sliced_rows
+
+IDLE_S: Final = 3_600.0
+"""A session without a request for this long is closed. It is the longest lock that Kafka allows."""
+ROWS_MAX: Final = 100_000
+
+
+class Fetching(Protocol):
+    """The fetch that a session is serving."""
+
+    def wake(self, share: SharePartition) -> bool: ...
+
+    def hurry(self) -> None:
+        """Acquire nothing more, and respond soon."""
+
+    def abandon(self) -> None:
+        """The member will not get the response."""
+
+
+class Row:
+    """One partition of a session. `share` is None until a fetch has opened it. `error` is the last one that was sent."""
+
+    __slots__ = ("error", "key", "session", "share")
+
+    def __init__(self, session: Session, key: TopicIdPartition) -> None:
+        self.session = session
+        self.key = key
+        self.share: SharePartition | None = None
+        self.error = ErrorCode.NONE
+
+    def attach(self, share: SharePartition | None) -> None:
+        old, self.share = self.share, share
+        if old is not None:
+            old.sessions -= 1
+            old.forget(self)
+        if share is not None:
+            share.sessions += 1
+
+    def wake(self) -> bool:
+        self.session.due[self] = None
+        fetch = self.session.fetch
+        return fetch is not None and self.share is not None and fetch.wake(self.share)
+
+
+class Session:
+    """`holds` has the share-partitions in which the member may hold records, including those that it has forgotten."""
+
+    def __init__(self, group_id: GroupId, member_id: MemberId) -> None:
+        self.group_id = group_id
+        self.member_id = member_id
+        self.epoch = OPEN_EPOCH
+        self.rows: dict[TopicIdPartition, Row] = {}
+        self.due: dict[Row, None] = {}
+        self.holds: dict[TopicIdPartition, SharePartition] = {}
+        self.fetch: Fetching | None = None
+        self.is_closed = False
+        self.used_at_s = 0.0
+        self.on_close: dict[object, Callable[[], None]] = {}
+        """That of the connection which has opened it."""
+
+    def add(self, key: TopicIdPartition) -> None:
+        if key not in self.rows and len(self.rows) < ROWS_MAX:
+            self.due[self.rows.setdefault(key, Row(self, key))] = None
+
+    def remove(self, key: TopicIdPartition) -> None:
+        if (row := self.rows.pop(key, None)) is not None:
+            self.due.pop(row, None)
+            row.attach(None)
+
+    def clear(self) -> None:
+        """May pause."""
+        for key in sliced_rows(list(self.rows)):
+            self.remove(key)
+
+    def release(self) -> None:
+        """May pause."""
+        self.clear()
+        for share in sliced_rows(list(self.holds.values())):
+            share.release_all(self.member_id)
+        self.holds.clear()
+
+
+class Sessions:
+    def __init__(self, now_s: Callable[[], float]) -> None:
+        self._now_s = now_s
+        self._sessions: dict[tuple[GroupId, MemberId], Session] = {}
+
+    def __len__(self) -> int:
+        return len(self._sessions)
+
+    def open(self, group_id: GroupId, member_id: MemberId, context: RequestContext, limit: int) -> Session:
+        """As in Kafka, a member that replaces its session keeps its records. May pause. Raises ApiError."""
+        old = self._sessions.get((group_id, member_id))
+        if old is None and len(self._sessions) >= limit:
+            raise ApiError(ErrorCode.SHARE_SESSION_LIMIT_REACHED, f"group.share.max.share.sessions is {limit}.")
+        session = self._sessions[group_id, member_id] = Session(group_id, member_id)
+        session.on_close = context.on_close
+        session.on_close[session] = lambda: self._lose(session)
+        self._used(session)
+        if old is not None:
+            session.holds, old.holds = old.holds, {}
+            self.close(old)
+            old.clear()
+        return session
+
+    def resume(self, group_id: GroupId, member_id: MemberId, epoch: int) -> Session:
+        """The session of a request with any epoch but the first. Raises ApiError."""
+        session = self._sessions.get((group_id, member_id))
+        if session is None:
+            raise ApiError(ErrorCode.SHARE_SESSION_NOT_FOUND, "The member has no share session on this broker.")
+        if epoch not in (session.epoch, CLOSE_EPOCH):
+            raise ApiError(
+                ErrorCode.INVALID_SHARE_SESSION_EPOCH, f"The session's epoch is {session.epoch}, not {epoch}."
+            )
+        self._used(session)
+        if session.fetch is not None:
+            session.fetch.hurry()
+        return session
+
+    def _used(self, session: Session) -> None:
+        session.epoch = session.epoch % INT32_MAX + 1
+        session.used_at_s = self._now_s()
+
+    def close(self, session: Session) -> None:
+        """The caller releases the records."""
+        if not session.is_closed:
+            session.is_closed = True
+            session.on_close.pop(session, None)
+            if self._sessions.get((session.group_id, session.member_id)) is session:
+                del self._sessions[session.group_id, session.member_id]
+            if session.fetch is not None:
+                session.fetch.abandon()
+
+    def _lose(self, session: Session) -> None:
+        self.close(session)
+        in_slices(session.release)
+
+    def tidy(self) -> None:
+        """May pause."""
+        for session in sliced(list(self._sessions.values())):
+            if session.used_at_s + IDLE_S < self._now_s():
+                self._lose(session)

@@ -1,0 +1,192 @@
+"""One share group's view of one partition that this broker leads: its timer, its waiting members and its dead letters.
+
+Layer 3. Members that have found nothing sleep in a queue. New work wakes only the first of them, and that one wakes the
+next if it has left any. Invariant: while a member sleeps, every change that may bring work ends in `offer`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Callable, Coroutine
+from math import inf
+from typing import Any, Final, Protocol
+
+from raftkafka.broker import background
+from raftkafka.broker.coordinators.timers import Timers
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.shares.link import StateLink
+from raftkafka.broker.shares.stored import StoredDeliveries
+from raftkafka.metadata.group_configs import reset_age_ms
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.frozen import mutable
+from raftkafka.model.ids import GroupId, MemberId, Offset, TimestampMs
+from raftkafka.model.settings.values import ShareGroupSettings
+from raftkafka.ports.clock import Clock
+from raftkafka.share.deliveries import Deliveries
+from raftkafka.storage.log_reads import LogChangedError
+
+SCAN_GAP_S: Final = 0.000_01
+"""For each span, the least time between two searches for what is due."""
+
+
+class Sleeper(Protocol):
+    def wake(self) -> bool:
+        """Returns whether a fetch will look at the partition now, and call `offer` afterwards."""
+        ...
+
+
+@mutable
+class Surroundings:
+    """What all share-partitions of a node have in common. `skew_s` lets a test cluster move their time forward."""
+
+    link: StateLink
+    clock: Clock
+    timers: Timers[str]
+    settings_of: Callable[[GroupId], ShareGroupSettings]
+    write_letters: Callable[[SharePartition], Coroutine[Any, Any, None]]
+    loop_time: Callable[[], float]
+    outcomes: Counter[str]
+    skew_s: float = 0.0
+
+    def now_s(self) -> float:
+        return self.loop_time() + self.skew_s
+
+
+def name_of(group_id: GroupId, partition: Partition) -> str:
+    topic_id, index = partition.topic_partition
+    return f"{topic_id.hex()}:{index}:{group_id}"
+
+
+class SharePartition:
+    """`sessions` counts the sessions that use it. `obstacle` says why its dead letters cannot be written."""
+
+    def __init__(self, group_id: GroupId, partition: Partition, around: Surroundings) -> None:
+        self.group_id = group_id
+        self.partition = partition
+        self.name = name_of(group_id, partition)
+        self.stored = StoredDeliveries(group_id, partition, around.link, around.outcomes, self._loaded_or_closed)
+        self.sessions = 0
+        self.used_at_s = around.now_s()
+        self.obstacle: str | None = None
+        self.record_bytes = 1_000.0
+        """The recent size of a record, by which a read is sized."""
+        self._around = around
+        self._asleep: dict[Sleeper, None] = {}
+        self._letters: asyncio.Task[None] | None = None
+
+    @property
+    def settings(self) -> ShareGroupSettings:
+        return self._around.settings_of(self.group_id)
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether nothing would be lost without this object."""
+        deliveries = self.stored.deliveries
+        is_quiet = deliveries is None or (deliveries.due_s == inf and not deliveries.letters_due)
+        return is_quiet and not self.sessions and self.stored.is_at_rest
+
+    def end_offset(self, settings: ShareGroupSettings) -> Offset:
+        """Records below it may be delivered (S5)."""
+        partition = self.partition
+        return (
+            partition.last_stable_offset if settings.isolation_level == "read_committed" else partition.high_watermark
+        )
+
+    def ready(self) -> Deliveries | None:
+        """The state, if records may be delivered now. It has dropped the records that the log has deleted."""
+        deliveries, leader = self.stored.deliveries, self.partition.leader
+        if not self.stored.is_open() or deliveries is None or leader is None or not leader.hw_serves_consumers():
+            return None
+        if (log_start := self.partition.log.log_start_offset) > deliveries.start_offset:
+            deliveries.skip(range(log_start))
+            self.stored.store_changes()
+        return deliveries
+
+    def find_start(self) -> bool:
+        """Apply `share.auto.offset.reset` if the state has no start offset. False if that must be repeated. May pause.
+
+        Raises:
+            ApiError, CorruptionError, StorageError: as `Log.offset_for_timestamp`.
+        """
+        stored, settings, leader = self.stored, self.settings, self.partition.leader
+        if not (stored.is_loaded and stored.deliveries is None and leader is not None and leader.hw_serves_consumers()):
+            return False
+        # With read_committed, an open transaction belongs to the future.
+        log, start = self.partition.log, int(self.end_offset(settings))
+        if settings.auto_offset_reset == "earliest":
+            start = log.log_start_offset
+        elif settings.auto_offset_reset != "latest":
+            since_ms = max(0, self._around.clock.now_ms() - reset_age_ms(settings.auto_offset_reset))
+            try:
+                found = log.offset_for_timestamp(TimestampMs(since_ms), end=Offset(start))
+            except LogChangedError:
+                return False
+            start = start if found is None else found[1]
+        if stored.is_open() and stored.deliveries is None:
+            stored.begin_at(start)
+            stored.store_changes()
+            self.offer()
+        return stored.deliveries is not None
+
+    # Waiting members
+
+    def sleep(self, sleeper: Sleeper) -> None:
+        self._asleep[sleeper] = None
+        self.partition.waiting_fetches.join(self, follower=False)
+
+    def forget(self, sleeper: Sleeper) -> None:
+        self._asleep.pop(sleeper, None)
+
+    def news(self, *, urgent: bool) -> None:
+        """The high watermark, the log start or the role of the partition has changed."""
+        self.stored.is_open()
+        self.offer()
+
+    def offer(self) -> None:
+        asleep = self._asleep
+        if asleep and (deliveries := self.ready()) is not None:
+            settings = self.settings
+            if deliveries.wanted(0, self.end_offset(settings), settings) is not None:
+                while asleep:
+                    del asleep[sleeper := next(iter(asleep))]
+                    if sleeper.wake():
+                        break
+        if asleep:
+            self.partition.waiting_fetches.join(self, follower=False)
+
+    # Changes
+
+    def changed(self) -> None:
+        """Follows each change of the state. The caller sees to it that the change is stored."""
+        if (deliveries := self.stored.deliveries) is None:
+            return
+        if deliveries.due_s < inf:
+            self._around.timers.set(self.name, deliveries.due_s - self._around.skew_s)
+        if deliveries.letters_due and (self._letters is None or self._letters.done()):
+            self._letters = background.start(self._around.write_letters(self), name="dead letters")
+        self.offer()
+
+    def release_all(self, member_id: MemberId) -> None:
+        if (deliveries := self.stored.deliveries) is not None:
+            deliveries.release_all(member_id, self.settings, self._around.now_s())
+            self.stored.store_changes()
+            self.changed()
+
+    def time_is_up(self) -> None:
+        if (deliveries := self.stored.deliveries) is not None:
+            deliveries.expire(self.settings, now_s := self._around.now_s())
+            deliveries.due_s = max(deliveries.due_s, now_s + SCAN_GAP_S * len(deliveries.spans))
+            self.stored.store_changes()
+            self.changed()
+
+    def _loaded_or_closed(self) -> None:
+        if self.stored.error is ErrorCode.NONE:
+            self.changed()
+            return
+        self.partition.waiting_fetches.leave(self)
+        if self._letters is not None:
+            self._letters.cancel()
+        asleep, self._asleep = self._asleep, {}
+        for sleeper in asleep:
+            sleeper.wake()

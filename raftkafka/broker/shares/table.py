@@ -1,0 +1,118 @@
+"""The share-partitions that this broker has in memory.
+
+Layer 3. One is loaded when a member or an operator first asks for it, and is dropped when it has been idle for a while.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Iterator
+from typing import Final
+
+from raftkafka.broker.coordinators.timers import Timers
+from raftkafka.broker.groups.coordinator import GroupCoordinator
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.shares.letters import DeadLetters
+from raftkafka.broker.shares.link import StateLink
+from raftkafka.broker.shares.share_partition import SharePartition, Surroundings, name_of
+from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.changes import Changes
+from raftkafka.metadata.image import Image
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import NO_EPOCH, GroupId, TopicIdPartition
+from raftkafka.model.slices import sliced
+from raftkafka.ports.clock import Clock
+
+IDLE_S: Final = 60.0
+
+
+class ShareTable:
+    def __init__(
+        self,
+        *,
+        store: MetadataStore,
+        replicas: ReplicaTable,
+        groups: GroupCoordinator,
+        link: StateLink,
+        letters: DeadLetters,
+        clock: Clock,
+    ) -> None:
+        self._store = store
+        self._replicas = replicas
+        self._by_name: dict[str, SharePartition] = {}
+        self._configs = store.image.group_configs
+        self.around = Surroundings(
+            link=link,
+            clock=clock,
+            timers=Timers(self._time_is_up),
+            settings_of=lambda group_id: groups.parts.configs.share_of(store.image, group_id),
+            write_letters=letters.write_all,
+            loop_time=asyncio.get_running_loop().time,
+            outcomes=Counter(),
+        )
+        store.subscribe(self._on_change)
+
+    def __iter__(self) -> Iterator[SharePartition]:
+        return iter(list(self._by_name.values()))
+
+    def led(self, key: TopicIdPartition) -> Partition:
+        """The partition, if this broker leads it. Raises ApiError."""
+        image = self._store.image
+        if key.topic_id not in image.topics:
+            raise ApiError(ErrorCode.UNKNOWN_TOPIC_ID, "The topic does not exist.")
+        if image.partition(key) is None:
+            raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "The partition does not exist.")
+        partition = self._replicas.require(*key)
+        partition.check_leader(NO_EPOCH)
+        return partition
+
+    def find(self, group_id: GroupId, partition: Partition) -> SharePartition | None:
+        share = self._by_name.get(name_of(group_id, partition))
+        return share if share is not None and share.stored.is_open() else None
+
+    def open(self, group_id: GroupId, key: TopicIdPartition) -> SharePartition:
+        """A new one is loaded by its first `sync`. Raises ApiError."""
+        partition = self.led(key)
+        share = self.find(group_id, partition)
+        if share is None:
+            share = SharePartition(group_id, partition, self.around)
+            self._by_name[share.name] = share
+        share.used_at_s = self.around.now_s()
+        return share
+
+    def advance(self, seconds: float) -> None:
+        """For a test cluster: let this much time pass for locks and back-offs."""
+        self.around.skew_s += seconds
+        for share in self:
+            share.time_is_up()
+
+    def tidy(self) -> None:
+        """May pause."""
+        for share in sliced(self):
+            if share.is_idle and share.used_at_s + IDLE_S < self.around.now_s():
+                share.stored.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+            if not share.stored.is_open() and self._by_name.get(share.name) is share:
+                del self._by_name[share.name]
+
+    def stop(self) -> None:
+        self.around.timers.stop()
+        self.around.link.stop()
+        for share in self:
+            share.stored.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+
+    def _time_is_up(self, name: str) -> None:
+        if (share := self._by_name.get(name)) is not None:
+            share.time_is_up()
+
+    def _on_change(self, image: Image, changes: Changes) -> None:
+        """A new limit or isolation level may bring work."""
+        if image.group_configs is not self._configs and self._by_name:
+            in_slices(self._offer_all)
+        self._configs = image.group_configs
+
+    def _offer_all(self) -> None:
+        for share in sliced(self):
+            share.offer()

@@ -1,0 +1,154 @@
+"""The requests of a share group's members to a partition's leader (KIP-932): ShareFetch (key 78) and ShareAcknowledge (79).
+
+Layer 0. Both belong to a *share session* of one member on one broker. `session_epoch` 0 opens it, and only ShareFetch
+without acknowledgements may do that. Each later request has the next epoch, and -1 closes the session. The end of the
+session or of its connection releases the member's records.
+"""
+
+from __future__ import annotations
+
+from dataclasses import field
+from enum import IntEnum
+from typing import Annotated, ClassVar, Final
+
+from raftkafka.model.api import Request, Response
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.fetch_memory import Reserved
+from raftkafka.model.fields import COUNT, KAFKA_ONLY, AnyPartition, Int8, Int32, Int64
+from raftkafka.model.frozen import frozen
+from raftkafka.model.ids import NO_EPOCH, NO_NODE, GroupId, LeaderEpoch, MemberId, NodeId, Offset, TopicId
+
+OPEN_EPOCH: Final = 0
+CLOSE_EPOCH: Final = -1
+MEMBER_ID_MAX_CHARS: Final = 36
+
+BATCH_OPTIMIZED: Final = 0
+RECORD_LIMIT: Final = 1
+
+
+class AcknowledgeType(IntEnum):
+    """GAP says that an acquired offset has no record."""
+
+    GAP = 0
+    ACCEPT = 1
+    RELEASE = 2
+    REJECT = 3
+    RENEW = 4
+
+
+@frozen
+class AcknowledgementBatch:
+    """`acknowledge_types` has one byte for the whole range, or one for each offset: 0 gap, 1 accept, 2 release, 3 reject
+    or 4 renew.
+    """
+
+    first_offset: Int64
+    last_offset: Int64
+    acknowledge_types: bytes
+
+
+@frozen
+class SharePartitionRow:
+    """The batches are in ascending order. They succeed or fail together."""
+
+    topic_id: TopicId
+    partition: AnyPartition
+    acknowledgements: tuple[AcknowledgementBatch, ...] = ()
+
+
+@frozen
+class ShareFetch(Request):
+    """Acknowledges records, and acquires others. `partitions` are added to the session, and `forgotten` ones leave it.
+
+    `acquire_mode` 0 may exceed `max_records` to finish a batch, and 1 may not. A request that renews locks needs
+    `is_renew_ack`. It acquires nothing, so its wait and its three limits must be 0.
+    """
+
+    api_key: ClassVar[int] = 78
+
+    group_id: GroupId
+    member_id: MemberId
+    session_epoch: Int32
+    max_wait_ms: Int32 = 500
+    min_bytes: Int32 = 1
+    max_bytes: Int32 = 50 << 20
+    max_records: Int32 = 500
+    acquire_mode: Int8 = BATCH_OPTIMIZED
+    is_renew_ack: bool = False
+    partitions: tuple[SharePartitionRow, ...] = ()
+    forgotten: tuple[SharePartitionRow, ...] = ()
+
+
+@frozen
+class AcquiredRecords:
+    first_offset: Offset
+    last_offset: Offset
+    delivery_count: int
+
+
+@frozen
+class ShareFetchPartitionResponse:
+    """`records` holds whole batches. Only the records in the `acquired` ranges are the member's."""
+
+    topic_id: TopicId
+    partition: AnyPartition
+    error_code: ErrorCode = ErrorCode.NONE
+    error_message: str | None = None
+    acknowledge_error_code: ErrorCode = ErrorCode.NONE
+    acknowledge_error_message: str | None = None
+    current_leader: NodeId = NO_NODE
+    current_leader_epoch: LeaderEpoch = NO_EPOCH
+    acquired: tuple[AcquiredRecords, ...] = ()
+    records: Annotated[memoryview | bytes, COUNT, "bytes, which follow the header"] = b""
+
+
+@frozen
+class ShareFetchResponse(Response):
+    """It has an entry for each partition of the request, and for those of the session that have records or an error.
+
+    After SHARE_SESSION_NOT_FOUND or INVALID_SHARE_SESSION_EPOCH, the member opens a new session.
+    """
+
+    error_code: ErrorCode = ErrorCode.NONE
+    error_message: str | None = None
+    lock_timeout_ms: int = 0
+    partitions: tuple[ShareFetchPartitionResponse, ...] = ()
+    throttle_time_ms: int = 0
+    reserved: Annotated[Reserved | None, KAFKA_ONLY] = field(default=None, compare=False, repr=False)
+    """As in `FetchResponse`."""
+
+
+@frozen
+class ShareAcknowledge(Request):
+    """The response waits until the acknowledgements are stored."""
+
+    api_key: ClassVar[int] = 79
+
+    group_id: GroupId
+    member_id: MemberId
+    session_epoch: Int32
+    is_renew_ack: bool = False
+    partitions: tuple[SharePartitionRow, ...] = ()
+
+
+@frozen
+class ShareAcknowledgePartitionResponse:
+    """INVALID_RECORD_STATE: the member does not hold one of the records. After COORDINATOR_NOT_AVAILABLE or
+    NOT_LEADER_OR_FOLLOWER, the acknowledgements may or may not count.
+    """
+
+    topic_id: TopicId
+    partition: AnyPartition
+    error_code: ErrorCode = ErrorCode.NONE
+    error_message: str | None = None
+    current_leader: NodeId = NO_NODE
+    current_leader_epoch: LeaderEpoch = NO_EPOCH
+
+
+@frozen
+class ShareAcknowledgeResponse(Response):
+    error_code: ErrorCode = ErrorCode.NONE
+    error_message: str | None = None
+    lock_timeout_ms: int = 0
+    partitions: tuple[ShareAcknowledgePartitionResponse, ...] = ()
+    throttle_time_ms: int = 0

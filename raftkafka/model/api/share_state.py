@@ -1,0 +1,139 @@
+"""The state of share-partitions, in the native protocol only: ExchangeShareState (key 10009) and
+DescribeSharePartitions (10010).
+
+Layer 0. A *share-partition* is one share group's view of one partition. The partition's leader keeps it in memory, and
+the group's coordinator stores it (ADR 46).
+"""
+
+from __future__ import annotations
+
+from enum import IntEnum
+from typing import Annotated, ClassVar, Final
+
+from raftkafka.model.api import Request, Response
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.fields import AnyPartition, Int8, Size
+from raftkafka.model.frozen import frozen
+from raftkafka.model.ids import (
+    NO_MEMBER,
+    NO_OFFSET,
+    GroupId,
+    LeaderEpoch,
+    MemberId,
+    NodeId,
+    Offset,
+    PartitionIndex,
+    TopicId,
+)
+
+NO_CLAIM: Final = ""
+
+
+class RecordState(IntEnum):
+    """The states of an unfinished record, with Kafka's numbers. An ARCHIVING one waits for its dead letter."""
+
+    AVAILABLE = 0
+    ACQUIRED = 1
+    ARCHIVING = 3
+
+
+@frozen
+class ShareStateRow:
+    """Without a `claim`, the leader asks for the state and a new claim, which voids all earlier ones. With a claim, it
+    stores `snapshot`, unless the coordinator has this `number` or a higher one. A row with a claim and no snapshot only
+    checks the claim.
+    """
+
+    group_id: GroupId
+    topic_id: TopicId
+    partition: PartitionIndex
+    leader_epoch: LeaderEpoch
+    claim: str = NO_CLAIM
+    number: Size = 0
+    snapshot: bytes = b""
+
+
+@frozen
+class ExchangeShareState(Request):
+    """From the leader of partitions to the coordinator of groups. Only nodes may send it."""
+
+    api_key: ClassVar[int] = 10_009
+
+    broker_id: NodeId
+    rows: tuple[ShareStateRow, ...]
+
+
+@frozen
+class ShareStateResult:
+    """`snapshot` comes with a new claim, and is empty if the group has no start offset yet.
+
+    FENCED_STATE_EPOCH: the claim is void. FENCED_LEADER_EPOCH: a later leader has claimed the state.
+    UNKNOWN_TOPIC_OR_PARTITION: the group does not exist, or has not subscribed to the topic.
+    """
+
+    error_code: ErrorCode = ErrorCode.NONE
+    claim: str = NO_CLAIM
+    snapshot: bytes = b""
+
+
+@frozen
+class ExchangeShareStateResponse(Response):
+    """A result for each row, in their order. It is sent when the state is committed."""
+
+    results: tuple[ShareStateResult, ...]
+
+
+@frozen
+class SharePlace:
+    topic_id: TopicId
+    partition: AnyPartition
+
+
+@frozen
+class DescribeSharePartitions(Request):
+    """Sent to the partitions' leader. Without `include_records`, it gives only the two ends of each log."""
+
+    api_key: ClassVar[int] = 10_010
+
+    group_id: GroupId
+    partitions: tuple[SharePlace, ...]
+    include_records: bool = True
+
+
+@frozen
+class UnfinishedRecords:
+    """`member_id` holds acquired records. `due_in_ms` is the time until their lock ends, or until the back-off of
+    available ones does.
+    """
+
+    first_offset: Offset
+    last_offset: Offset
+    state: Annotated[Int8, "0 available, 1 acquired or 3 waiting for a dead letter"]
+    delivery_count: int
+    member_id: MemberId = NO_MEMBER
+    due_in_ms: Size = 0
+
+
+@frozen
+class DescribedSharePartition:
+    """No record from `next_offset` on was delivered yet. A record below it is finished unless it is in `unfinished`.
+    `next_offset` is -1 before the group's first fetch. `end_offset` is the high watermark.
+
+    `is_full`: no new record is delivered, because `share.partition.max.record.locks` records are unfinished.
+    `obstacle` says why dead letters cannot be written. MESSAGE_TOO_LARGE: the preceding partitions filled the response.
+    """
+
+    topic_id: TopicId
+    partition: AnyPartition
+    error_code: ErrorCode = ErrorCode.NONE
+    log_start_offset: Offset = NO_OFFSET
+    end_offset: Offset = NO_OFFSET
+    next_offset: Offset = NO_OFFSET
+    unfinished: tuple[UnfinishedRecords, ...] = ()
+    is_full: bool = False
+    obstacle: str | None = None
+
+
+@frozen
+class DescribeSharePartitionsResponse(Response):
+    partitions: tuple[DescribedSharePartition, ...]

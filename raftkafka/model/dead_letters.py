@@ -1,0 +1,13 @@
+"""The headers of a dead letter (KIP-1191). Their values are text. Layer 0."""
+
+from typing import Final
+
+PREFIX: Final = "__dlq.errors."
+TOPIC: Final = f"{PREFIX}topic"
+PARTITION: Final = f"{PREFIX}partition"
+OFFSET: Final = f"{PREFIX}offset"
+GROUP: Final = f"{PREFIX}group"
+DELIVERY_COUNT: Final = f"{PREFIX}delivery.count"
+MESSAGE: Final = f"{PREFIX}message"
+OMITTED: Final = f"{PREFIX}omitted"
+"""A raftkafka extension. It says why the letter lacks the key and value, and is absent if the letter has them."""

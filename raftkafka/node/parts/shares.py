@@ -1,0 +1,39 @@
+"""What serves share groups at the leaders of their partitions. Layer 5."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from raftkafka.broker.groups.coordinator import GroupCoordinator
+from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.shares.descriptions import ShareDescriptions
+from raftkafka.broker.shares.letters import DeadLetters
+from raftkafka.broker.shares.link import StateLink
+from raftkafka.broker.shares.sessions import Sessions
+from raftkafka.broker.shares.shares import Shares
+from raftkafka.broker.shares.table import ShareTable
+from raftkafka.node.parts.given import Given
+from raftkafka.node.parts.raft import Raft
+
+
+def build_shares(
+    given: Given, *, raft: Raft, replicas: ReplicaTable, groups: GroupCoordinator, has_lease: Callable[[], bool]
+) -> Shares:
+    node_id, store = given.settings.node_id, given.store
+    letters = DeadLetters(
+        node_id=node_id,
+        store=store,
+        replicas=replicas,
+        peers=raft.peers,
+        channel=raft.channel,
+        clock=given.clock,
+        has_lease=has_lease,
+    )
+    link = StateLink(node_id=node_id, store=store, groups=groups, peers=raft.peers)
+    table = ShareTable(store=store, replicas=replicas, groups=groups, link=link, letters=letters, clock=given.clock)
+    return Shares(
+        table=table,
+        sessions=Sessions(table.around.loop_time),
+        descriptions=ShareDescriptions(node_id=node_id, store=store, peers=raft.peers, table=table),
+        groups=groups,
+    )
