@@ -1,4 +1,4 @@
-"""The configs of a group, with Kafka's names, types, defaults and bounds: one row per config.
+"""The configs of a group, with Kafka's names, types, defaults and bounds, and our own for back-off: one row per config.
 
 Layer 1, pure. A group need not exist to have configs, and they outlive it. The controller validates them against its own
 settings. `apply` checks only the limits below, which are the same on every node, so a new row needs no feature level.
@@ -8,14 +8,17 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from typing import Final
+from dataclasses import replace
+from typing import Any, Final, TypeVar
 
 from raftkafka.model.api.configs import ConfigType
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings import parsers
 from raftkafka.model.settings.keys import BY_NAME
 from raftkafka.model.settings.parsers import INT32_MAX, INT64_MAX, Parser
-from raftkafka.model.settings.values import ConsumerGroupSettings
+from raftkafka.model.settings.values import ConsumerGroupSettings, GroupSettings, Overridable, ShareGroupSettings
+
+_Settings = TypeVar("_Settings", ConsumerGroupSettings, ShareGroupSettings)
 
 GROUPS_MAX: Final = 10_000
 """Maximum groups with configs in the cluster."""
@@ -32,28 +35,56 @@ _DURATION: Final = re.compile(
 class GroupConfig:
     """`broker_key` names the broker setting that supplies the default, if Kafka has one.
 
-    A config with a `field` overrides that field of `ConsumerGroupSettings`, which also has its default and bounds. The
-    others are stored and have no effect. `is_hidden`: Kafka describes it only if the group sets it.
+    A config with a `field` overrides that field of the `section` of `GroupSettings`, which also has its default. If it
+    has a `broker_key` too, the section has its bounds. The others are stored and have no effect.
+
+    `is_hidden`: Kafka describes it only if the group sets it. `ours`: Kafka has no such config.
     """
 
     kind: ConfigType
     parse: Parser
     default: str = ""
     broker_key: str = ""
+    section: str = ""
     field: str = ""
+    meaning: str = "stored for compatibility; has no effect"
     is_hidden: bool = False
+    ours: bool = False
 
     @property
-    def meaning(self) -> str:
-        return BY_NAME[self.broker_key].meaning if self.field else "stored for compatibility; has no effect"
+    def is_bounded(self) -> bool:
+        return bool(self.field and self.broker_key)
+
+    def is_shown(self, *, is_named: bool) -> bool:
+        """Whether it is described while it is not set. A request that names no configs gets the same ones as from Kafka."""
+        return is_named if self.ours else not self.is_hidden
 
 
 _Row = tuple[str, GroupConfig]
 
 
-def _consumer(name: str) -> _Row:
-    field = name.removeprefix("consumer.").replace(".", "_")
-    return name, GroupConfig(kind=ConfigType.INT, parse=parsers.integer(0), broker_key=f"group.{name}", field=field)
+def _bounded(name: str) -> _Row:
+    key = BY_NAME[f"group.{name}"]
+    return name, GroupConfig(
+        kind=ConfigType.INT,
+        parse=parsers.integer(0),
+        broker_key=key.name,
+        section=name.partition(".")[0],
+        field=key.field,
+        meaning=key.meaning,
+    )
+
+
+def _share_only(name: str, kind: ConfigType, parse: Parser, meaning: str, *, field: str = "") -> _Row:
+    """A config of share groups that has no broker setting."""
+    field = field or name.removeprefix("share.").replace(".", "_")
+    default = str(getattr(GroupSettings().share, field)).lower()
+    return name, GroupConfig(kind=kind, parse=parse, default=default, section="share", field=field, meaning=meaning)
+
+
+def _backoff(name: str, meaning: str) -> _Row:
+    _, config = _share_only(name, ConfigType.INT, parsers.integer(0), meaning)
+    return name, replace(config, ours=True)
 
 
 def _number(name: str, default: int, low: int, high: int = INT32_MAX, *, is_hidden: bool = False) -> _Row:
@@ -61,10 +92,6 @@ def _number(name: str, default: int, low: int, high: int = INT32_MAX, *, is_hidd
     return name, GroupConfig(
         kind=kind, parse=parse, default=str(default), broker_key=f"group.{name}", is_hidden=is_hidden
     )
-
-
-def _switch(name: str, default: str) -> _Row:
-    return name, GroupConfig(kind=ConfigType.BOOLEAN, parse=parsers.boolean, default=default)
 
 
 def _offload(protocol: str) -> _Row:
@@ -105,28 +132,60 @@ def _tags(text: str) -> str:
     return ",".join(tags)
 
 
-_TIMES: Final = frozenset({"consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"})
 _TAGS: Final = "streams.rack.aware.assignment.tags"
 GROUP_CONFIGS: Final[Mapping[str, GroupConfig]] = dict(
     [
-        _consumer("consumer.assignment.interval.ms"),
+        _bounded("consumer.assignment.interval.ms"),
         _offload("consumer"),
-        _consumer("consumer.heartbeat.interval.ms"),
-        _consumer("consumer.session.timeout.ms"),
-        _switch("errors.deadletterqueue.copy.record.enable", "false"),
-        _text("errors.deadletterqueue.topic.name", "", _dead_letter_topic),
+        _bounded("consumer.heartbeat.interval.ms"),
+        _bounded("consumer.session.timeout.ms"),
+        _share_only(
+            "errors.deadletterqueue.copy.record.enable",
+            ConfigType.BOOLEAN,
+            parsers.boolean,
+            "copy the key and value of a failed record into its dead letter",
+            field="copies_records",
+        ),
+        _share_only(
+            "errors.deadletterqueue.topic.name",
+            ConfigType.STRING,
+            _dead_letter_topic,
+            "topic that gets a dead letter for each record that a share group rejects or gives up; empty: none",
+            field="dead_letter_topic",
+        ),
         _number("share.assignment.interval.ms", 1_000, 0, 15_000),
         _offload("share"),
-        _text("share.auto.offset.reset", "latest", _offset_reset),
-        _number("share.delivery.count.limit", 5, 2, 10),
-        _number("share.heartbeat.interval.ms", 5_000, 5_000, 15_000),
-        _text("share.isolation.level", "read_uncommitted", parsers.one_of("read_committed", "read_uncommitted")),
-        _number("share.partition.max.record.locks", 2_000, 100, 4_000),
-        _number("share.record.lock.duration.ms", 30_000, 15_000, 60_000),
-        _switch("share.renew.acknowledge.enable", "true"),
-        _number("share.retry.backoff.max.ms", 300_000, 0),
-        _number("share.retry.backoff.ms", 0, 0),
-        _number("share.session.timeout.ms", 45_000, 45_000, 60_000),
+        _share_only(
+            "share.auto.offset.reset",
+            ConfigType.STRING,
+            _offset_reset,
+            "where a new share group starts: `latest`, `earliest`, or an age such as `by_duration:PT1H`",
+        ),
+        _bounded("share.delivery.count.limit"),
+        _bounded("share.heartbeat.interval.ms"),
+        _share_only(
+            "share.isolation.level",
+            ConfigType.STRING,
+            parsers.one_of("read_committed", "read_uncommitted"),
+            "`read_committed` keeps the records of open and aborted transactions from a share group",
+        ),
+        _bounded("share.partition.max.record.locks"),
+        _bounded("share.record.lock.duration.ms"),
+        _share_only(
+            "share.renew.acknowledge.enable",
+            ConfigType.BOOLEAN,
+            parsers.boolean,
+            "allow the members of a share group to renew their locks",
+        ),
+        _backoff(
+            "share.retry.backoff.max.ms",
+            "limit for the doubling of `share.retry.backoff.ms`; a lower value keeps the wait constant",
+        ),
+        _backoff(
+            "share.retry.backoff.ms",
+            "wait before the second delivery of a record, doubled for each further delivery; 0: no wait",
+        ),
+        _bounded("share.session.timeout.ms"),
         _number("streams.acceptable.recovery.lag", 10_000, 0, INT64_MAX, is_hidden=True),
         _number("streams.assignment.interval.ms", 1_000, 0, 15_000),
         _text("streams.assignor.name", "sticky", parsers.one_of("sticky"), "group.streams.assignors"),
@@ -150,37 +209,60 @@ def why_too_large(group_id: str, configs: Mapping[str, str | None]) -> str | Non
     return None if name is None else f"{name}: a value has at most {VALUE_CHARS_MAX} characters."
 
 
-def why_not_for_group(configs: Mapping[str, str], consumer: ConsumerGroupSettings) -> str | None:
-    """Why a group may not have these values under the broker settings `consumer`; None when it may."""
-    times = {name: consumer.nominal(name) for name in ("session_timeout_ms", "heartbeat_interval_ms")}
+def why_not_for_group(configs: Mapping[str, str], settings: GroupSettings) -> str | None:
+    """Why a group may not have these values under these broker settings; None when it may."""
     for name, value in configs.items():
         config = GROUP_CONFIGS.get(name)
         if config is None:
             continue  # A later release has stored it.
-        parse = parsers.integer(*consumer.bounds(config.field)) if config.field else config.parse
+        parse, limits = config.parse, ""
+        if config.is_bounded:
+            parse = parsers.integer(*getattr(settings, config.section).bounds(config.field))
+            limits = f" (the broker settings group.{name.replace('.', '.{min,max}.', 1)})"
         try:
             parse(value)
         except ValueError as error:
-            limits = f" (the broker settings group.{name.replace('.', '.{min,max}.', 1)})" if config.field else ""
             return f"{name} {error}{limits}"
-        if config.field in times:
-            times[config.field] = int(value)
-    session_ms, heartbeat_ms = times.values()
-    if session_ms <= heartbeat_ms and not _TIMES.isdisjoint(configs):
-        return (
-            f"consumer.session.timeout.ms={session_ms} must be greater than "
-            f"consumer.heartbeat.interval.ms={heartbeat_ms}"
-        )
+    for section, part in (("consumer", settings.consumer), ("share", settings.share)):
+        session, heartbeat = f"{section}.session.timeout.ms", f"{section}.heartbeat.interval.ms"
+        session_ms = int(configs.get(session, part.session_timeout_ms))
+        heartbeat_ms = int(configs.get(heartbeat, part.nominal("heartbeat_interval_ms")))
+        if session_ms <= heartbeat_ms and (session in configs or heartbeat in configs):
+            return f"{session}={session_ms} must be greater than {heartbeat}={heartbeat_ms}"
     return None
 
 
-def value_in_force(name: str, text: str, consumer: ConsumerGroupSettings) -> object:
+def value_in_force(name: str, text: str, settings: GroupSettings) -> object:
     """The parsed value of a stored config, moved into this broker's bounds. They may differ from the controller's."""
     config = GROUP_CONFIGS[name]
     if config.field:
-        low, high = consumer.bounds(config.field)
-        return min(max(low, int(text)), high)
+        return _field_value(config, text, getattr(settings, config.section))
     try:
         return config.parse(text)
     except ValueError:
         return text  # A later release, with wider bounds, has accepted it.
+
+
+def overridden(settings: _Settings, configs: Mapping[str, str]) -> _Settings:
+    """The settings of a group with these stored configs. A heartbeat interval is shorter than the session timeout."""
+    section = "share" if isinstance(settings, ShareGroupSettings) else "consumer"
+    fields: dict[str, Any] = {
+        config.field: _field_value(config, text, settings)
+        for name, text in configs.items()
+        if (config := GROUP_CONFIGS.get(name)) is not None and config.section == section
+    }
+    found = replace(settings, **fields)
+    if (found.heartbeat_interval_ms or 0) >= found.session_timeout_ms:
+        return replace(found, heartbeat_interval_ms=None)
+    return found
+
+
+def _field_value(config: GroupConfig, text: str, settings: Overridable) -> object:
+    try:
+        value = config.parse(text)
+    except ValueError:
+        return getattr(settings, config.field)  # A later release has accepted a value that this one cannot apply.
+    if config.is_bounded and isinstance(value, int):
+        low, high = settings.bounds(config.field)
+        return min(max(low, value), high)
+    return value

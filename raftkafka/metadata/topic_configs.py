@@ -12,6 +12,7 @@ from collections.abc import Callable, Mapping
 from typing import Final, TypeVar
 
 from raftkafka.model.api.configs import ConfigType
+from raftkafka.model.features import SHARE_GROUPS
 from raftkafka.model.frozen import frozen
 
 _INT_MAX: Final = 2**31 - 1
@@ -38,6 +39,8 @@ class TopicConfig:
     chars_max: int = VALUE_CHARS_MAX
     meaning: str = ""
     """The description, if no broker key has one."""
+    since_level: int = 1
+    """Below this feature level only the default is accepted, and it is not stored: older nodes would refuse the command."""
 
 
 def is_known(key: str) -> bool:
@@ -45,13 +48,25 @@ def is_known(key: str) -> bool:
     return key in TOPIC_CONFIGS or key in WITHOUT_EFFECT
 
 
-def spelled(configs: Mapping[str, Value]) -> dict[str, Value]:
+def spelled(configs: Mapping[str, Value], feature_level: int) -> dict[str, Value]:
     """Normalize configs for storage. Kafka also accepts `True`, and whitespace around a value or within a list."""
     return {
         key: value if value is None else _spelled(TOPIC_CONFIGS[key].kind, value)
         for key, value in configs.items()
-        if key not in WITHOUT_EFFECT
+        if key not in WITHOUT_EFFECT and TOPIC_CONFIGS[key].since_level <= feature_level
     }
+
+
+def why_not_yet(configs: Mapping[str, str | None], feature_level: int) -> str | None:
+    """Why these valid values need a higher feature level, or None."""
+    for key, value in configs.items():
+        config = TOPIC_CONFIGS.get(key)
+        if config is None or value is None or config.since_level <= feature_level:
+            continue
+        if _spelled(config.kind, value) != config.default:
+            needs = f"{key}={value} needs feature level {config.since_level}, and the cluster has {feature_level}"
+            return f"{needs}: run rk cluster upgrade."
+    return None
 
 
 def _spelled(kind: ConfigType, value: str) -> str:
@@ -158,6 +173,13 @@ TOPIC_CONFIGS: Final[Mapping[str, TopicConfig]] = {
         "uncompressed", "zstd", "lz4", "snappy", "gzip", "producer", broker_keys=("compression.type",)
     ),
     "delete.retention.ms": _long(0, "log.cleaner.delete.retention.ms"),
+    "errors.deadletterqueue.group.enable": TopicConfig(
+        kind=ConfigType.BOOLEAN,
+        check=_one_of(*_BOOLEAN),
+        default="false",
+        meaning="allow share groups to write their dead letters to this topic",
+        since_level=SHARE_GROUPS,
+    ),
     "file.delete.delay.ms": _long(0, default=60_000, meaning="accepted for compatibility; has no effect"),
     "follower.replication.throttled.replicas": _REPLICA_LIST,
     "flush.messages": _long(
@@ -206,7 +228,6 @@ WITHOUT_EFFECT: Final[Mapping[str, TopicConfig]] = {
     "compression.gzip.level": TopicConfig(kind=ConfigType.INT, check=_integer(-1, 9), default="1"),
     "compression.lz4.level": TopicConfig(kind=ConfigType.INT, check=_integer(1, 17), default="9"),
     "compression.zstd.level": TopicConfig(kind=ConfigType.INT, check=_integer(-131_072, 22), default="3"),
-    "errors.deadletterqueue.group.enable": _choice(*_BOOLEAN),
     "local.retention.bytes": _long(-2, default=-2),
     "local.retention.ms": _long(-2, default=-2),
     "max.decompressed.message.bytes": _only("2147483639", "the limit is fixed", kind=ConfigType.INT),

@@ -57,7 +57,7 @@ class ConfigView:
     def group_config(self, name: str, own: str | None) -> DescribedConfig:
         """The config `name` of a group that sets it to `own`, or does not set it."""
         config = GROUP_CONFIGS[name]
-        if config.field:
+        if config.is_bounded:
             behind = self._behind((config.broker_key,))
             value = _text(_field(self.settings, BY_NAME[config.broker_key]))
         else:
@@ -65,7 +65,7 @@ class ConfigView:
             behind = [ConfigSynonym(name=config.broker_key or name, value=value, source=ConfigSource.DEFAULT_CONFIG)]
         if own is not None:
             behind = [ConfigSynonym(name=name, value=own, source=ConfigSource.DYNAMIC_GROUP_CONFIG), *behind]
-            value = _text(value_in_force(name, own, self.settings.groups.consumer))
+            value = _text(value_in_force(name, own, self.settings.groups))
         return DescribedConfig(
             name=name, value=value, source=behind[0].source, config_type=config.kind, synonyms=tuple(behind)
         )
@@ -170,9 +170,8 @@ class GroupConfigsView:
 
     def _made(self, items: tuple[tuple[str, str], ...], wanted: tuple[str, ...] | None) -> Shared[DescribedConfig]:
         own, names = dict(items), GROUP_CONFIGS if wanted is None else filter(set(wanted).__contains__, GROUP_CONFIGS)
-        return Shared(
-            [self._config(name, own.get(name)) for name in names if name in own or not GROUP_CONFIGS[name].is_hidden]
-        )
+        shown = [name for name in names if name in own or GROUP_CONFIGS[name].is_shown(is_named=wanted is not None)]
+        return Shared([self._config(name, own.get(name)) for name in shown])
 
 
 def documentation(resource_type: int, name: str) -> str | None:
@@ -229,6 +228,7 @@ def _derived(settings: Settings) -> dict[str, int]:
     return {
         "group.consumer.heartbeat.interval.ms": _DEFAULTS.groups.consumer.nominal("heartbeat_interval_ms"),
         "group.consumer.assignment.interval.ms": _DEFAULTS.groups.consumer.nominal("assignment_interval_ms"),
+        "group.share.heartbeat.interval.ms": _DEFAULTS.groups.share.nominal("heartbeat_interval_ms"),
         "offsets.topic.replication.factor": _DEFAULTS.groups.replication_factor(voters),
         "transaction.state.log.replication.factor": _DEFAULTS.transactions.replication_factor(voters),
         "transaction.state.log.min.isr": min(2, settings.transactions.replication_factor(voters)),
@@ -256,7 +256,7 @@ def _kind(key: Key) -> ConfigType:
         return ConfigType.BOOLEAN
     if isinstance(default, int):
         is_long = key.name.endswith((".ms", ".bytes", ".rate", ".hours", ".minutes"))
-        return ConfigType.LONG if is_long and key.section != "groups.consumer" else ConfigType.INT
+        return ConfigType.LONG if is_long and key.section not in ("groups.consumer", "groups.share") else ConfigType.INT
     if isinstance(default, float):
         return ConfigType.DOUBLE
     return ConfigType.LIST if isinstance(default, tuple) else ConfigType.STRING

@@ -254,7 +254,7 @@ class Controller:
             case ListPartitionReassignments():
                 return reassignments.decide_list_reassignments(request)
             case IncrementalAlterConfigs():
-                return configs.decide_alter_configs(image, request, consumer=settings.groups.consumer)
+                return configs.decide_alter_configs(image, request, settings=settings.groups)
             case AlterClientQuotas():
                 return quotas.decide_alter_quotas(image, request)
             case CreateAcls():

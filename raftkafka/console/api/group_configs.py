@@ -10,6 +10,7 @@ from raftkafka.console.api.config_values import ConfigValue, config_values
 from raftkafka.console.api.routes import Call, NoQuery, Route
 from raftkafka.console.api.schema import Says
 from raftkafka.console.api.topic_changes import AlterConfigs, alter_configs
+from raftkafka.metadata.group_configs import GROUP_CONFIGS
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.frozen import frozen
 
@@ -20,7 +21,7 @@ class GroupConfigs:
 
 
 async def get_group_configs(call: Call[NoQuery, None]) -> GroupConfigs:
-    found = await call.context.broker.configs(call.path["group"], kind=ResourceType.GROUP)
+    found = await call.context.broker.configs(call.path["group"], tuple(GROUP_CONFIGS), kind=ResourceType.GROUP)
     return GroupConfigs(configs=config_values(found or ()))
 
 

@@ -16,7 +16,7 @@ from raftkafka.metadata.configs import altered, why_not_for_broker, why_not_for_
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.group_configs import GROUP_CONFIGS, GROUPS_MAX, why_not_for_group, why_too_large
 from raftkafka.metadata.image import ALL_BROKERS, Image
-from raftkafka.metadata.topic_configs import TOPIC_CONFIGS, is_known, spelled
+from raftkafka.metadata.topic_configs import TOPIC_CONFIGS, is_known, spelled, why_not_yet
 from raftkafka.model.api.configs import (
     AlterableConfig,
     AlterConfigsResource,
@@ -30,7 +30,7 @@ from raftkafka.model.api.configs import (
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId
 from raftkafka.model.settings import dynamic
-from raftkafka.model.settings.values import ConsumerGroupSettings
+from raftkafka.model.settings.values import GroupSettings
 from raftkafka.model.slices import sliced, sliced_sparsely
 from raftkafka.model.topics import why_illegal
 
@@ -41,15 +41,15 @@ _TOPIC_LISTS: Final = frozenset(name for name, config in TOPIC_CONFIGS.items() i
 _TOPIC_DEFAULTS: Final = {name: config.default for name, config in TOPIC_CONFIGS.items()}
 _BROKER_DEFAULTS: Final = {"log.cleanup.policy": "delete"}
 
-_CONSUMER_DEFAULTS: Final = ConsumerGroupSettings()
+_GROUP_DEFAULTS: Final = GroupSettings()
 
 _Command = AlterTopicConfigs | AlterBrokerConfigs | AlterGroupConfigs
 
 
 def decide_alter_configs(
-    image: Image, request: IncrementalAlterConfigs, *, consumer: ConsumerGroupSettings = _CONSUMER_DEFAULTS
+    image: Image, request: IncrementalAlterConfigs, *, settings: GroupSettings = _GROUP_DEFAULTS
 ) -> Decision:
-    """Change configs, or with `validate_only` say whether that is possible. `consumer` bounds the configs of groups."""
+    """Change configs, or with `validate_only` say whether that is possible. `settings` bound the configs of groups."""
     groups = len(image.group_configs)
     commands: list[_Command] = []
     answers: list[AlteredResource] = []
@@ -64,7 +64,7 @@ def decide_alter_configs(
                 )
             if named[resource.resource_type, resource.resource_name] > 1:
                 raise ApiError(ErrorCode.INVALID_REQUEST, "Each resource must appear at most once.")
-            command = _command(image, resource, consumer)
+            command = _command(image, resource, settings)
             if _adds_group(image, command) and (groups := groups + 1) > GROUPS_MAX:
                 raise ApiError(ErrorCode.POLICY_VIOLATION, f"At most {GROUPS_MAX} groups can have configs.")
             if command.configs:
@@ -89,14 +89,14 @@ def decide_alter_configs(
     )
 
 
-def _command(image: Image, resource: AlterConfigsResource, consumer: ConsumerGroupSettings) -> _Command:
+def _command(image: Image, resource: AlterConfigsResource, settings: GroupSettings) -> _Command:
     """The command that makes these changes; raises ApiError if they are invalid."""
     if resource.resource_type == ResourceType.TOPIC:
         return _for_topic(image, resource)
     if resource.resource_type == ResourceType.BROKER:
         return _for_broker(image, resource)
     if resource.resource_type == ResourceType.GROUP:
-        return _for_group(image, resource, consumer)
+        return _for_group(image, resource, settings)
     raise ApiError(
         ErrorCode.INVALID_REQUEST,
         f"Resources of type {resource.resource_type} have no configs here: topics, groups and brokers do.",
@@ -115,8 +115,8 @@ def _for_topic(image: Image, resource: AlterConfigsResource) -> AlterTopicConfig
         if not is_known(config.name):
             raise ApiError(ErrorCode.INVALID_CONFIG, f"Unknown topic config name: {config.name}")
     changes = _changes(resource.configs, topic.configs, lists=_TOPIC_LISTS, defaults=_TOPIC_DEFAULTS)
-    _check(why_not_for_topic(altered(topic.configs, changes)))
-    return AlterTopicConfigs(topic_id=topic.topic_id, configs=spelled(changes))
+    _check(why_not_for_topic(altered(topic.configs, changes)) or why_not_yet(changes, image.feature_level))
+    return AlterTopicConfigs(topic_id=topic.topic_id, configs=spelled(changes, image.feature_level))
 
 
 def _for_broker(image: Image, resource: AlterConfigsResource) -> AlterBrokerConfigs:
@@ -135,7 +135,7 @@ def _for_broker(image: Image, resource: AlterConfigsResource) -> AlterBrokerConf
     return AlterBrokerConfigs(node_id=node_id, configs=changes)
 
 
-def _for_group(image: Image, resource: AlterConfigsResource, consumer: ConsumerGroupSettings) -> AlterGroupConfigs:
+def _for_group(image: Image, resource: AlterConfigsResource, settings: GroupSettings) -> AlterGroupConfigs:
     group_id = group_of(resource.resource_name)
     if image.feature_level < (needed := AlterGroupConfigs.since_level):
         text = f"Group configs need feature level {needed}, and the cluster has {image.feature_level}"
@@ -148,7 +148,7 @@ def _for_group(image: Image, resource: AlterConfigsResource, consumer: ConsumerG
             raise ApiError(ErrorCode.INVALID_CONFIG, f"Unknown group config name: {name}")
     changes = {name: value for name, value in sliced(asked.items()) if value != before.get(name)}
     _check(why_too_large(group_id, changes))
-    _check(why_not_for_group(altered(before, changes), consumer))
+    _check(why_not_for_group(altered(before, changes), settings))
     return AlterGroupConfigs(group_id=group_id, configs=changes)
 
 

@@ -30,7 +30,7 @@ from raftkafka.metadata.decide.topics import decide_create_topics
 from raftkafka.metadata.image import ALL_BROKERS, NO_NAME, Image, PartitionState, QuotaEntity
 from raftkafka.metadata.placement import RandomSource
 from raftkafka.metadata.quotas import KEYS, why_not_value
-from raftkafka.metadata.topic_configs import spelled
+from raftkafka.metadata.topic_configs import spelled, why_not_yet
 from raftkafka.metadata.znodes import formats, permissions, view
 from raftkafka.metadata.znodes.apply import NOWHERE, as_zookeepers
 from raftkafka.metadata.znodes.commands import ChangeZnodes
@@ -233,8 +233,8 @@ def _topic_configs(
     _check_permission(image, operation.path, permission.WRITE, who)
     _check_version(image, operation.path, operation.version)
     wanted = formats.parsed_configs(operation.data)
-    _check_configs(why_not_for_topic(wanted))
-    changes = _changes(topic.configs, spelled(wanted))
+    _check_configs(why_not_for_topic(wanted) or why_not_yet(wanted, image.feature_level))
+    changes = _changes(topic.configs, spelled(wanted, image.feature_level))
     return _Meaning(effects=(AlterTopicConfigs(topic_id=topic.topic_id, configs=changes),) if changes else ())
 
 

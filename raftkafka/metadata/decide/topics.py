@@ -17,7 +17,7 @@ from raftkafka.metadata.decide.available_brokers import brokers_for
 from raftkafka.metadata.decide.replica_lists import check_replicas
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.metadata.placement import RandomSource, place
-from raftkafka.metadata.topic_configs import spelled, why_invalid, why_not_together
+from raftkafka.metadata.topic_configs import spelled, why_invalid, why_not_together, why_not_yet
 from raftkafka.model.api.topics import (
     CreatedTopic,
     CreateTopics,
@@ -140,7 +140,7 @@ class _Creation:
         self._check_name(topic.name)
         partitions = _assigned(self.image, topic) if topic.assignments else self._placed(topic)
         self._check_room(len(partitions), len(partitions[0]))
-        configs = _valid_configs(topic)
+        configs = _valid_configs(topic, self.image.feature_level)
         topic_id = self.new_topic_id()
         while topic_id in self.image.topics or topic_id == NO_TOPIC_ID:
             topic_id = self.new_topic_id()
@@ -228,7 +228,7 @@ def _assigned(image: Image, topic: NewTopic) -> tuple[tuple[NodeId, ...], ...]:
     return tuple([replicas for _, replicas in sliced(sorted(partitions.items()))])
 
 
-def _valid_configs(topic: NewTopic) -> dict[str, str]:
+def _valid_configs(topic: NewTopic, level: int) -> dict[str, str]:
     configs: dict[str, str] = {}
     for key, value in topic.configs:
         if value is None:
@@ -237,10 +237,10 @@ def _valid_configs(topic: NewTopic) -> dict[str, str]:
         if wrong is not None:
             raise ApiError(ErrorCode.INVALID_CONFIG, wrong)
         configs[key] = value
-    conflict = why_not_together(configs)
+    conflict = why_not_together(configs) or why_not_yet(configs, level)
     if conflict is not None:
         raise ApiError(ErrorCode.INVALID_CONFIG, conflict)
-    return spelled(configs)
+    return spelled(configs, level)
 
 
 def _created(image: Image, answer: CreatedTopic) -> CreatedTopic:

@@ -1,16 +1,18 @@
-"""Reads the broker settings of the consumer protocol (KIP-848), and reports those that contradict each other. Layer 0.
+"""Reads the broker settings of the consumer protocol (KIP-848), and reports contradictions in them and in those of share groups.
 
-Earlier releases accepted any value for these keys. Where Kafka refuses to start, a node therefore only reports the problem.
+Layer 0. Earlier releases accepted any value for these keys. Where Kafka refuses to start, a node therefore only reports the problem.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import fields
 from typing import Final
 
 from raftkafka.model.settings.parsers import one_of, split_list
-from raftkafka.model.settings.values import ConsumerGroupSettings, Settings
+from raftkafka.model.settings.values import ConsumerGroupSettings, Settings, ShareGroupSettings
 
+_PROTOCOLS: Final = ("classic", "consumer", "share")
 _PACKAGE: Final = "org.apache.kafka.coordinator.group.assignor"
 _ASSIGNORS: Final = {
     "uniform": "uniform",
@@ -21,7 +23,7 @@ _ASSIGNORS: Final = {
 
 
 def protocols(text: str) -> tuple[str, ...]:
-    """The listed protocols that exist here. The classic protocol cannot be turned off."""
+    """The listed protocols of consumer groups. As in Kafka, the list cannot turn off classic groups or share groups."""
     return ("classic", "consumer") if "consumer" in split_list(text.lower()) else ("classic",)
 
 
@@ -39,25 +41,27 @@ def migration_policy(text: str) -> object:
 
 def advise(settings: Settings) -> Iterator[tuple[str, str]]:
     """(key, message) pairs for values that do not apply as they are written."""
-    given, consumer = dict(settings.given), settings.groups.consumer
+    given = dict(settings.given)
     key = "group.coordinator.rebalance.protocols"
-    if others := [each for each in split_list(given.get(key, "")) if each.lower() not in {"classic", "consumer"}]:
-        yield key, f"{key}: {', '.join(others)} is ignored: only classic and consumer are supported"
+    if others := [each for each in split_list(given.get(key, "")) if each.lower() not in _PROTOCOLS]:
+        yield key, f"{key}: {', '.join(others)} is ignored: only classic, consumer and share are supported"
     key = "group.consumer.assignors"
     listed = split_list(given.get(key, ""))
     if (others := [each for each in listed if each not in _ASSIGNORS]) and others != listed:
         yield key, f"{key}: {', '.join(others)} is ignored: only uniform and range are supported"
-    yield from _outside_bounds(consumer, given)
-    key = "group.consumer.heartbeat.interval.ms"
-    if (consumer.heartbeat_interval_ms or 0) >= consumer.session_timeout_ms:
-        timeout = f"group.consumer.session.timeout.ms={consumer.session_timeout_ms}"
-        yield key, f"'{key}' is ignored: it must be less than {timeout}, or every member would time out"
+    yield from _contradictions("group.consumer", settings.groups.consumer, given)
+    yield from _contradictions("group.share", settings.groups.share, given)
 
 
-def _outside_bounds(consumer: ConsumerGroupSettings, given: dict[str, str]) -> Iterator[tuple[str, str]]:
-    for name in ("session.timeout.ms", "heartbeat.interval.ms", "assignment.interval.ms"):
-        field = name.replace(".", "_")
-        for side, applied in zip(("min", "max"), consumer.bounds(field), strict=True):
-            key, written = f"group.consumer.{side}.{name}", getattr(consumer, f"{side}_{field}")
+def _contradictions(
+    prefix: str, part: ConsumerGroupSettings | ShareGroupSettings, given: dict[str, str]
+) -> Iterator[tuple[str, str]]:
+    for field in [each.name.removeprefix("min_") for each in fields(part) if each.name.startswith("min_")]:
+        name = field.replace("_", ".")
+        for side, applied in zip(("min", "max"), part.bounds(field), strict=True):
+            key, written = f"{prefix}.{side}.{name}", getattr(part, f"{side}_{field}")
             if key in given and applied != written:
-                yield key, f"{key}={written} excludes group.consumer.{name}={applied}, so the limit is {applied}"
+                yield key, f"{key}={written} excludes {prefix}.{name}={applied}, so the limit is {applied}"
+    if (part.heartbeat_interval_ms or 0) >= part.session_timeout_ms:
+        key, timeout = f"{prefix}.heartbeat.interval.ms", f"{prefix}.session.timeout.ms={part.session_timeout_ms}"
+        yield key, f"'{key}' is ignored: it must be less than {timeout}, or every member would time out"

@@ -13,17 +13,12 @@ controller.performance.always.log.threshold.ms controller.performance.sample.per
 controller.quorum.auto.join.enable controller.quorum.election.backoff.max.ms controller.quorum.fetch.max.bytes
 controller.quorum.fetch.snapshot.max.bytes controller.quorum.fetch.timeout.ms controller.quorum.retry.backoff.ms controller.quota.window.num
 controller.quota.window.size.seconds cordoned.log.dirs create.topic.policy.class.name delete.records.purgatory.purge.interval.requests
-eligible.leader.replicas.enable errors.deadletterqueue.auto.create.topics.enable errors.deadletterqueue.topic.name.prefix fetch.max.bytes
-fetch.purgatory.purge.interval.requests follower.fetch.last.tiered.offset.enable group.consumer.assignor.offload.enable
-group.consumer.regex.refresh.interval.ms group.coordinator.append.linger.ms group.coordinator.background.threads
-group.coordinator.cached.buffer.max.bytes group.coordinator.new.enable group.coordinator.threads group.share.assignment.interval.ms
-group.share.assignor.offload.enable group.share.assignors group.share.delivery.count.limit group.share.dlq.manager.class.name
-group.share.enable group.share.heartbeat.interval.ms group.share.initialize.retry.interval.ms group.share.max.assignment.interval.ms
-group.share.max.delivery.count.limit group.share.max.groups group.share.max.heartbeat.interval.ms group.share.max.partition.max.record.locks
-group.share.max.record.lock.duration.ms group.share.max.session.timeout.ms group.share.max.share.sessions group.share.max.size
-group.share.min.assignment.interval.ms group.share.min.delivery.count.limit group.share.min.heartbeat.interval.ms
-group.share.min.partition.max.record.locks group.share.min.record.lock.duration.ms group.share.min.session.timeout.ms
-group.share.partition.max.record.locks group.share.persister.class.name group.share.record.lock.duration.ms group.share.session.timeout.ms
+eligible.leader.replicas.enable fetch.max.bytes fetch.purgatory.purge.interval.requests follower.fetch.last.tiered.offset.enable
+group.consumer.assignor.offload.enable group.consumer.regex.refresh.interval.ms group.coordinator.append.linger.ms
+group.coordinator.background.threads group.coordinator.cached.buffer.max.bytes group.coordinator.new.enable group.coordinator.threads
+group.share.assignment.interval.ms group.share.assignor.offload.enable group.share.assignors group.share.dlq.manager.class.name
+group.share.enable group.share.initialize.retry.interval.ms group.share.max.assignment.interval.ms group.share.max.groups
+group.share.min.assignment.interval.ms group.share.persister.class.name
 group.streams.acceptable.recovery.lag group.streams.assignment.interval.ms group.streams.assignor.offload.enable group.streams.assignors
 group.streams.heartbeat.interval.ms group.streams.initial.rebalance.delay.ms group.streams.max.assignment.interval.ms
 group.streams.max.heartbeat.interval.ms group.streams.max.session.timeout.ms group.streams.max.size group.streams.max.standby.replicas

@@ -81,7 +81,8 @@ _METRICS: Final = "metrics are served for Prometheus at http.listener"
 _JAVA: Final = "Java classes cannot be loaded, so their checks do not run"
 _VERSIONS: Final = "nodes agree on versions among themselves"
 _TRANSACTIONS: Final = "the transaction coordinator needs no such setting"
-_SHARE_GROUPS: Final = "there are no share groups"
+_SHARE_ASSIGNMENTS: Final = "a member of a share group gets its assignment at once, in its own heartbeat"
+_SHARE_STATE: Final = "there is no share coordinator: the group coordinator keeps the state in __consumer_offsets"
 _MOVES: Final = "replicas do not move between the log directories of a broker"
 _PURGATORY: Final = "completed requests are purged immediately"
 _PATIENCE: Final = "a node waits for the others for as long as it takes"
@@ -104,7 +105,6 @@ _REASONS: Final = {
     "create.topic.policy.": _JAVA,
     "delete.records.purgatory.": _PURGATORY,
     "eligible.leader.replicas.enable": "eligible leader replicas are always kept",
-    "errors.deadletterqueue.": _SHARE_GROUPS,
     "fetch.max.bytes": "the consumer's own limit applies",
     "fetch.purgatory.": _PURGATORY,
     "follower.fetch.last.tiered.": _TIERED,
@@ -112,7 +112,16 @@ _REASONS: Final = {
     "group.consumer.regex.refresh.interval.ms": "a regular expression is matched again whenever the topics change",
     "group.coordinator.": _EVENT_LOOP,
     "group.coordinator.new.enable": "one coordinator serves both group protocols",
-    "group.share.": _SHARE_GROUPS,
+    "group.share.assignment.interval.ms": _SHARE_ASSIGNMENTS,
+    "group.share.assignor.offload.enable": _SHARE_ASSIGNMENTS,
+    "group.share.assignors": "every share group uses the assignor simple",
+    "group.share.dlq.manager.class.name": "the leader of the partition writes the dead letters",
+    "group.share.enable": "share groups are on from feature level 7",
+    "group.share.initialize.retry.interval.ms": _SHARE_STATE,
+    "group.share.max.assignment.interval.ms": _SHARE_ASSIGNMENTS,
+    "group.share.max.groups": "the number of share groups is not limited",
+    "group.share.min.assignment.interval.ms": _SHARE_ASSIGNMENTS,
+    "group.share.persister.class.name": _SHARE_STATE,
     "group.streams.": "the Streams group protocol is not supported",
     "initial.broker.registration.": _PATIENCE,
     "inter.broker.protocol.version": _VERSIONS,
@@ -145,7 +154,9 @@ _REASONS: Final = {
     "rlmm.config.": _TIERED,
     "rsm.config.": _TIERED,
     "server.max.startup.": _PATIENCE,
-    "share.": _SHARE_GROUPS,
+    "share.coordinator.": _SHARE_STATE,
+    "share.fetch.max.fetch.records": "the consumer's max.poll.records applies",
+    "share.fetch.purgatory.": _PURGATORY,
     "socket.": "the operating system sizes the socket buffers",
     "socket.connection.": "failed connections are retried after a short delay",
     "socket.listen.backlog.size": "the queue of new connections has a fixed length",

@@ -10,7 +10,7 @@ from operator import attrgetter
 from typing import Any, Final
 
 from raftkafka.model.frozen import frozen
-from raftkafka.model.settings import consumer_groups, parsers
+from raftkafka.model.settings import consumer_groups, parsers, share_groups
 from raftkafka.model.settings.address_limits import address_limits
 from raftkafka.model.settings.parsers import INT64_MAX, Parser, duration, integer
 from raftkafka.model.settings.values import Settings
@@ -435,6 +435,10 @@ KEYS: Final = (
         consumer_groups.migration_policy,
         "how a group with members may change its protocol: `upgrade` from classic, `downgrade` to classic, `bidirectional` or `disabled`",
     ),
+    *[
+        Key(name=name, section="groups.share", field=field, parse=parse, is_lenient=True, meaning=meaning)
+        for name, field, parse, meaning in share_groups.ROWS
+    ],
     _row(
         "offsets.retention.minutes",
         "groups.offsets_retention_ms",

@@ -62,8 +62,8 @@ Unlike Kafka, a node rejects these settings:
 | `message.max.bytes` above `socket.request.max.bytes` | Producers would fail. |
 | `replica.fetch.wait.max.ms` above `replica.lag.time.max.ms` | Followers would fall out of sync. |
 
-Unlike Kafka, a node starts with invalid or contradictory `group.consumer.*` settings, and with assignors or group protocols that it lacks. It reports and
-ignores these values.
+Unlike Kafka, a node starts with invalid or contradictory `group.consumer.*`, `group.share.*` and `errors.deadletterqueue.*` settings, and with assignors or
+group protocols that it lacks. It reports and ignores these values.
 """
 
 _TOPICS_AND_ERRORS: Final = """
@@ -71,35 +71,56 @@ _TOPICS_AND_ERRORS: Final = """
 
 Topics accept Kafka's configs, except `remote.storage.enable=true`. Some are accepted but ignored: `remote.storage.enable=false`,
 `message.downconversion.enable`, `message.format.version`, and compression levels such as `compression.zstd.level`.
+`errors.deadletterqueue.group.enable=true` lets share groups write dead letters to the topic, and needs [feature level](compatibility.md#rolling-upgrades) 7.
 
 ## Group configs
 
-A group with `group.protocol=consumer` gets its timeouts from the broker. These configs override them for one group:
+A share group, or a group with `group.protocol=consumer`, gets its timeouts and limits from the broker. These configs override them for one group:
 
 | config | broker setting | default bounds |
 |---|---|---|
 | `consumer.session.timeout.ms` | `group.consumer.session.timeout.ms` | 45,000 to 60,000 |
 | `consumer.heartbeat.interval.ms` | `group.consumer.heartbeat.interval.ms` | 5,000 to 15,000 |
 | `consumer.assignment.interval.ms` | `group.consumer.assignment.interval.ms` | 0 to 15,000 |
+| `share.session.timeout.ms` | `group.share.session.timeout.ms` | 45,000 to 60,000 |
+| `share.heartbeat.interval.ms` | `group.share.heartbeat.interval.ms` | 5,000 to 15,000 |
+| `share.record.lock.duration.ms` | `group.share.record.lock.duration.ms` | 15,000 to 60,000 |
+| `share.delivery.count.limit` | `group.share.delivery.count.limit` | 2 to 10 |
+| `share.partition.max.record.locks` | `group.share.partition.max.record.locks` | 100 to 4,000 |
+
+These configs of share groups have no broker setting:
+
+| config | default | meaning |
+|---|---|---|
+| `share.auto.offset.reset` | `latest` | where a new group starts: `latest`, `earliest`, or an age such as `by_duration:PT1H` |
+| `share.isolation.level` | `read_uncommitted` | `read_committed` keeps the records of open and aborted transactions from the group |
+| `share.renew.acknowledge.enable` | `true` | allow members to renew their locks |
+| `share.retry.backoff.ms` (*ours*) | `0` | wait before the second delivery of a record, doubled for each further delivery |
+| `share.retry.backoff.max.ms` (*ours*) | `300000` | limit for that doubling; a lower value keeps the wait constant |
+| `errors.deadletterqueue.topic.name` | | topic that gets a dead letter for each record that is rejected or reaches the delivery limit |
+| `errors.deadletterqueue.copy.record.enable` | `false` | copy the key and value of such a record into its dead letter |
 
 Change them with [`rk config`](cli.md#configs-and-quotas), `kafka-configs.sh --entity-type groups`, an admin client or the console. A change applies from each
-member's next heartbeat. The group need not exist, and deleting it keeps its configs. Group configs need [feature level](compatibility.md#rolling-upgrades) 6.
+member's next heartbeat or fetch. The group need not exist, and deleting it keeps its configs. Group configs need
+[feature level](compatibility.md#rolling-upgrades) 6. DescribeConfigs shows the two that are *ours* if they are set, or if the request names them.
 
-The settings `group.consumer.min.*` and `group.consumer.max.*` change the bounds, which always include the broker's own value. Give all nodes the same bounds:
-the controller refuses a value outside its bounds with INVALID_CONFIG, and a coordinator moves a stored value into its own. The session timeout must be longer
-than the heartbeat interval, which counts as 5,000 if it is not set.
+The settings `group.consumer.min.*`, `group.share.min.*` and their `max` twins change the bounds, which always include the broker's own value. Unlike in Kafka,
+the bounds may go down to 1, so `group.share.min.record.lock.duration.ms=100` is valid. They may go up to 1,000 deliveries and 10,000 record locks.
 
-Kafka's other group configs (`share.*`, `streams.*`, `errors.deadletterqueue.*` and `consumer.assignor.offload.enable`) are checked against Kafka's default
-bounds and stored, but have no effect. At most 10,000 groups can have configs. Their ids are limited to 512 characters, and values to 255.
+Give all nodes the same bounds: the controller refuses a value outside its bounds with INVALID_CONFIG, and any other node moves a stored value into its own. The
+session timeout must be longer than the heartbeat interval, which counts as 5,000 if it is not set.
+
+Kafka's other group configs (`streams.*`, `share.assignment.interval.ms` and `*.assignor.offload.enable`) are checked against Kafka's default bounds and stored,
+but have no effect. At most 10,000 groups can have configs. Their ids are limited to 512 characters, and values to 255.
 
 ## What DescribeConfigs shows
 
 A broker describes its settings and the keys in its file. It also describes Kafka's keys whose
 value follows from how the node works, such as `log.cleaner.enable=true`, `num.io.threads=1` and `process.roles`. Keys of
-features that do not exist here, such as share groups, are left out.
+features that do not exist here, such as tiered storage, are left out.
 
 `log.retention.ms` and `log.roll.ms` always show the value in force. As in Kafka, `log.retention.hours` and `log.roll.hours`
-show 168 unless the file sets them. If the heartbeat and assignment intervals of consumer groups are not set, they show
+show 168 unless the file sets them. If the heartbeat and assignment intervals of groups are not set, they show
 Kafka's defaults of 5000 and 1000, although the coordinator chooses shorter ones when it can.
 
 ## Startup errors

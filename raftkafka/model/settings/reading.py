@@ -239,8 +239,9 @@ class Reading:
         for (section, field), value in values.items():
             sections.setdefault(section, {})[field] = value
         top = sections.pop("", {})
-        if consumer := sections.pop("groups.consumer", None):
-            sections.setdefault("groups", {})["consumer"] = replace(settings.groups.consumer, **consumer)
+        for kind in ("consumer", "share"):
+            if fields := sections.pop(f"groups.{kind}", None):
+                sections.setdefault("groups", {})[kind] = replace(getattr(settings.groups, kind), **fields)
         for section, fields in sections.items():
             if "election_timeout_min_ms" in fields:
                 fields["election_timeout_max_ms"] = 2 * fields["election_timeout_min_ms"]

@@ -153,8 +153,24 @@ class NetworkSettings:
     fetch_pacing: bool = True  # fetch.pacing.enable (ours)
 
 
+class Overridable:
+    """Broker settings that group configs override, within the bounds in their `min_` and `max_` fields."""
+
+    __slots__ = ()
+
+    def nominal(self, name: str) -> int:
+        """The field `name`, or Kafka's default for an interval that the coordinator chooses."""
+        value: int | None = getattr(self, name)
+        return _KAFKAS_INTERVALS_MS[name] if value is None else value
+
+    def bounds(self, name: str) -> tuple[int, int]:
+        """The range in which a group config may set the field `name`. It always includes the broker's own value."""
+        value = self.nominal(name)
+        return min(value, getattr(self, f"min_{name}")), max(value, getattr(self, f"max_{name}"))
+
+
 @frozen
-class ConsumerGroupSettings:
+class ConsumerGroupSettings(Overridable):
     """Settings of groups with the consumer protocol (KIP-848). The coordinator chooses the intervals that are None."""
 
     protocols: tuple[str, ...] = ("classic", "consumer")  # group.coordinator.rebalance.protocols
@@ -175,19 +191,9 @@ class ConsumerGroupSettings:
     def is_enabled(self) -> bool:
         return "consumer" in self.protocols
 
-    def nominal(self, name: str) -> int:
-        """The field `name`, or Kafka's default for an interval that the coordinator chooses."""
-        value: int | None = getattr(self, name)
-        return _KAFKAS_INTERVALS_MS[name] if value is None else value
-
-    def bounds(self, name: str) -> tuple[int, int]:
-        """The range in which a group config may set the field `name`. It always includes the broker's own value."""
-        value = self.nominal(name)
-        return min(value, getattr(self, f"min_{name}")), max(value, getattr(self, f"max_{name}"))
-
 
 @frozen
-class ShareGroupSettings:
+class ShareGroupSettings(Overridable):
     """Settings of share groups (KIP-932), and the configs that only a group has. The coordinator chooses an interval
     that is None.
     """
@@ -199,6 +205,16 @@ class ShareGroupSettings:
     record_lock_duration_ms: int = 30_000  # group.share.record.lock.duration.ms
     delivery_count_limit: int = 5  # group.share.delivery.count.limit
     partition_max_record_locks: int = 2_000  # group.share.partition.max.record.locks
+    min_session_timeout_ms: int = 45_000  # group.share.min.session.timeout.ms
+    max_session_timeout_ms: int = 60_000  # group.share.max.session.timeout.ms
+    min_heartbeat_interval_ms: int = 5_000  # group.share.min.heartbeat.interval.ms
+    max_heartbeat_interval_ms: int = 15_000  # group.share.max.heartbeat.interval.ms
+    min_record_lock_duration_ms: int = 15_000  # group.share.min.record.lock.duration.ms
+    max_record_lock_duration_ms: int = 60_000  # group.share.max.record.lock.duration.ms
+    min_delivery_count_limit: int = 2  # group.share.min.delivery.count.limit
+    max_delivery_count_limit: int = 10  # group.share.max.delivery.count.limit
+    min_partition_max_record_locks: int = 100  # group.share.min.partition.max.record.locks
+    max_partition_max_record_locks: int = 4_000  # group.share.max.partition.max.record.locks
     dead_letter_prefix: str = "dlq."  # errors.deadletterqueue.topic.name.prefix
     creates_dead_letter_topics: bool = False  # errors.deadletterqueue.auto.create.topics.enable
     auto_offset_reset: str = "latest"  # share.auto.offset.reset

@@ -6,6 +6,7 @@ import json
 
 import pytest
 
+from raftkafka.broker.configs.view import ConfigView, GroupConfigsView
 from raftkafka.broker.groups.configs import GroupConfigs
 from raftkafka.metadata import snapshot
 from raftkafka.metadata.apply import apply
@@ -28,7 +29,7 @@ from raftkafka.model.api.configs import (
 )
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.features import CONSUMER_GROUPS
-from raftkafka.model.settings.values import ConsumerGroupSettings
+from raftkafka.model.settings.values import ConsumerGroupSettings, GroupSettings, Settings, ShareGroupSettings
 from tests.group_configs.questions import RECORDED, VALUES
 
 SESSION, HEARTBEAT = "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"
@@ -60,10 +61,11 @@ def alter(cluster, groups, **fields):
 
 
 def test_every_config_takes_the_values_that_kafka_takes():
-    settings = ConsumerGroupSettings(session_timeout_ms=50_000, min_session_timeout_ms=4_000)
+    settings = GroupSettings(consumer=ConsumerGroupSettings(session_timeout_ms=50_000, min_session_timeout_ms=4_000))
     ours = {
         f"values of {name}": [each for each in VALUES if not why_not_for_group({name: each.strip()}, settings)]
-        for name in GROUP_CONFIGS
+        for name, config in GROUP_CONFIGS.items()
+        if not config.ours
     }
     assert ours == {key: each for key, each in json.loads(RECORDED.read_bytes()).items() if key.startswith("values")}
 
@@ -105,7 +107,7 @@ def test_a_snapshot_and_the_changes_carry_group_configs(upgraded):
 
 def test_the_coordinator_follows_changes_within_its_own_bounds(upgraded):
     settings = ConsumerGroupSettings(max_session_timeout_ms=55_000, max_size=3)
-    configs = GroupConfigs(settings)
+    configs = GroupConfigs(settings, ShareGroupSettings())
     alter(upgraded, {"g": {SESSION: "60000", "share.session.timeout.ms": "46000"}})
     found = configs.of(upgraded.image, "g")
     assert (found.session_timeout_ms, found.heartbeat_interval_ms, found.max_size) == (55_000, None, 3)
@@ -118,5 +120,53 @@ def test_the_coordinator_follows_changes_within_its_own_bounds(upgraded):
 
 
 def test_a_heartbeat_interval_of_a_whole_session_is_ignored(cluster):
-    configs = GroupConfigs(ConsumerGroupSettings(session_timeout_ms=3_000, heartbeat_interval_ms=3_000))
+    times = {"session_timeout_ms": 3_000, "heartbeat_interval_ms": 3_000}
+    configs = GroupConfigs(ConsumerGroupSettings(**times), ShareGroupSettings(**times))
+    assert configs.share_of(cluster.image, "g").heartbeat_interval_ms is None
     assert configs.of(cluster.image, "g").heartbeat_interval_ms is None
+
+
+def test_a_share_group_follows_its_configs_within_the_brokers_bounds(upgraded):
+    configs = GroupConfigs(ConsumerGroupSettings(), ShareGroupSettings(max_delivery_count_limit=7))
+    own = {
+        SESSION: "50000",
+        "share.delivery.count.limit": "10",
+        "share.auto.offset.reset": "by_duration:PT1H",
+        "share.retry.backoff.ms": "250",
+        "errors.deadletterqueue.topic.name": "dlq.jobs",
+        "errors.deadletterqueue.copy.record.enable": "TRUE",
+    }
+    assert alter(upgraded, {"g": own}) == [ErrorCode.NONE]
+    assert configs.share_of(upgraded.image, "g") is configs.share_of(upgraded.image, "g")
+    assert configs.share_of(upgraded.image, "g") == ShareGroupSettings(
+        max_delivery_count_limit=7,
+        delivery_count_limit=7,
+        auto_offset_reset="by_duration:PT1H",
+        retry_backoff_ms=250,
+        dead_letter_topic="dlq.jobs",
+        copies_records=True,
+    )
+
+
+def test_a_stored_value_that_this_release_cannot_read_leaves_the_default(upgraded):
+    upgraded.apply(AlterGroupConfigs(group_id="g", configs=dict.fromkeys([*GROUP_CONFIGS, "share.new"], "__new")))
+    configs = GroupConfigs(ConsumerGroupSettings(), ShareGroupSettings())
+    assert configs.share_of(upgraded.image, "g") == ShareGroupSettings()
+    assert configs.of(upgraded.image, "g") == ConsumerGroupSettings()
+
+
+def test_the_brokers_settings_bound_the_configs_of_share_groups():
+    short = {"share.record.lock.duration.ms": "100"}
+    lowered = GroupSettings(share=ShareGroupSettings(min_record_lock_duration_ms=100, min_session_timeout_ms=1))
+    assert "group.share.{min,max}.record.lock.duration.ms" in why_not_for_group(short, GroupSettings())
+    assert why_not_for_group(short, lowered) is None
+    assert "must be greater than" in why_not_for_group({"share.session.timeout.ms": "5000"}, lowered)
+    assert why_not_for_group({"share.retry.backoff.ms": "-1"}, lowered)
+
+
+def test_our_own_configs_are_described_if_they_are_set_or_named(upgraded):
+    first, longest = "share.retry.backoff.ms", "share.retry.backoff.max.ms"
+    alter(upgraded, {"g": {first: "250"}})
+    view = GroupConfigsView(ConfigView(settings=Settings(), image=upgraded.image), lambda config: config)
+    assert [(each.name, each.value) for each in view.of("g", None) if "backoff" in each.name] == [(first, "250")]
+    assert [each.value for each in view.of("g", (longest,))] == ["300000"]

@@ -7,6 +7,7 @@ from operator import attrgetter
 
 import pytest
 
+from raftkafka.metadata.group_configs import GROUP_CONFIGS
 from raftkafka.model.settings.kafka_keys import EXPLAINED, UNUSED, ZOOKEEPER_KEYS
 from raftkafka.model.settings.keys import BY_NAME, KEYS, Key
 from raftkafka.model.settings.values import Settings
@@ -24,6 +25,7 @@ NOT_FROM_A_KEY = {
     "zookeeper",
     "tracing",
     "consumer",
+    "share",
     "authorizer",
     "tls",
     "sasl",
@@ -48,6 +50,7 @@ def test_every_field_has_a_key() -> None:
         settings.log,
         settings.groups,
         settings.groups.consumer,
+        settings.groups.share,
         settings.transactions,
         settings.replica,
         settings.controller,
@@ -57,6 +60,7 @@ def test_every_field_has_a_key() -> None:
         settings.authorizer,
     ]
     wanted = {field.name for part in parts for field in fields(part)} - NOT_FROM_A_KEY
+    wanted -= {config.field for config in GROUP_CONFIGS.values() if not config.broker_key}
     assert {key.field for key in KEYS} == wanted
 
 
