@@ -8,6 +8,7 @@ from functools import cache
 from itertools import groupby
 from typing import Any, Final, NamedTuple
 
+from benchmarks import share_forms
 from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer
 from raftkafka.wire.kafka import apis, client
 from raftkafka.wire.kafka.layout import BYTES, ERROR, INT16, INT32, INT64, STRING, Field, Form, Structure, array
@@ -54,6 +55,7 @@ _RESHAPED: Final[Mapping[int, Callable[[Any], dict[str, Any]]]] = {
     50: lambda asked: {"users": asked["users"] and [{"name": each} for each in asked["users"]]},
     55: lambda asked: {"topics": [{"name": "__cluster_metadata", "partitions": [{"partition": 0}]}]},
     60: lambda asked: {"endpoint_type": 1},
+    92: lambda asked: {"topics": [{"topic_name": each} for each in asked["topic_names"]]},
 }
 """By API key, the fields whose shape differs in Kafka's protocol."""
 
@@ -75,7 +77,7 @@ def _field_names(kind: type) -> tuple[str, ...] | None:
 
 @cache
 def _codec(key: int) -> tuple[Form, Any, Any]:
-    api = _BY_HAND.get(key) or apis.APIS[key]
+    api = _BY_HAND.get(key) or share_forms.APIS.get(key) or apis.APIS[key]
     form = Form(version=api.high, flexible=key not in _BY_HAND and api.is_flexible(api.high), as_dicts=True)
     return form, api.request.writer(form), api.response.reader(form)
 
@@ -83,17 +85,22 @@ def _codec(key: int) -> tuple[Form, Any, Any]:
 def encode(request: Any, topics: Mapping[str, bytes]) -> bytes:
     """The frame of a request. `topics` gives the id of each topic."""
     key = int(request.api_key)
-    fields = request.fields if isinstance(request, KafkaOnly) else plain(request)
-    if key in _RESHAPED:
-        fields |= _RESHAPED[key](fields)
-    for each in (fields, *fields.get("markers", ()), *fields.get("groups", ())):
-        if type(each) is dict:
-            _name_topics(each, topics)
+    fields = share_forms.asked(request) if key in share_forms.APIS else _fields(request, topics)
     form, write, _ = _codec(key)
     out = FlexibleWriter() if form.flexible else Writer()
     write(out, fields)
     body = key.to_bytes(2) + form.version.to_bytes(2) + b"\0\0\0\1\0\6stalls" + bytes(form.flexible) + out.done()
     return len(body).to_bytes(4) + body
+
+
+def _fields(request: Any, topics: Mapping[str, bytes]) -> dict[str, Any]:
+    fields = request.fields if isinstance(request, KafkaOnly) else plain(request)
+    if request.api_key in _RESHAPED:
+        fields |= _RESHAPED[request.api_key](fields)
+    for each in (fields, *fields.get("markers", ()), *fields.get("groups", ())):
+        if type(each) is dict:
+            _name_topics(each, topics)
+    return fields
 
 
 def _name_topics(fields: dict[str, Any], topics: Mapping[str, bytes]) -> None:
@@ -106,7 +113,7 @@ def _name_topics(fields: dict[str, Any], topics: Mapping[str, bytes]) -> None:
             for key, rows in grouped
         ]
     for topic in fields.get("topics") or ():
-        topic["topic_id"] = topics.get(topic["name"], bytes(16)) if "partitions" in topic else bytes(16)
+        topic["topic_id"] = topics.get(topic.get("name"), bytes(16)) if "partitions" in topic else bytes(16)
 
 
 def decode(key: int, frame: bytes) -> dict[str, Any]:

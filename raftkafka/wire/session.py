@@ -27,8 +27,10 @@ ROWS_MAX: Final = 20_000
 """Maximum topics, partitions, groups and keys in a client's request: decoded, each takes far more memory, and
 hundreds of thousands of them fit into a header.
 """
-ROWS_FACTORS: Final = {68: 10}  # ConsumerGroupHeartbeat; importing its class would slow down every `rk` command
-"""The APIs whose requests may have a multiple of `ROWS_MAX`. A member cannot split the list of its partitions."""
+ROWS_FACTORS: Final = {68: 10, 78: 5, 79: 5}  # by key: importing the classes would slow down every `rk` command
+"""The APIs whose requests may have a multiple of `ROWS_MAX`. A member cannot split the list of its partitions in
+ConsumerGroupHeartbeat, and ShareFetch and ShareAcknowledge also have a row for each acknowledged range.
+"""
 FIELDS_MAX: Final = 32
 """Maximum fields in a structure. A longer list must be an array."""
 RESPONSE_HEADER_MAX_BYTES: Final = 32 << 20

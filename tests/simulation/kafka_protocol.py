@@ -12,6 +12,7 @@ from dataclasses import replace
 from struct import Struct
 from typing import Any, Final
 
+from benchmarks import share_forms
 from raftkafka.client.connection.connection import Connection, ConnectionFailedError
 from raftkafka.client.connection.pool import Channel, Connect
 from raftkafka.model.api import Request, Response
@@ -23,15 +24,19 @@ from raftkafka.model.api.group_members import LeaveGroup
 from raftkafka.model.api.groups import FindCoordinator, FindCoordinatorResponse
 from raftkafka.model.api.offsets import ListOffsets, ListOffsetsPartitionResponse, ListOffsetsResponse
 from raftkafka.model.api.produce import Produce, ProducePartitionResponse, ProduceResponse
+from raftkafka.model.api.share_fetch import ShareAcknowledge, ShareFetch
+from raftkafka.model.api.share_groups import DeleteShareGroupOffsets, ShareGroupDescribe, ShareGroupHeartbeat
 from raftkafka.model.errors import ProtocolError, RaftKafkaError
 from raftkafka.model.ids import NO_EPOCH, NO_NODE, NO_TOPIC_ID, TopicId
 from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter
 from raftkafka.model.shape import decode_error
 from raftkafka.record.committed import without_aborted
-from raftkafka.wire.kafka.apis import APIS, FETCH, PRODUCE
+from raftkafka.wire.kafka import apis
+from raftkafka.wire.kafka.apis import FETCH, PRODUCE
 from raftkafka.wire.kafka.layout import ERROR, INT32, INT64, STRING, Field, Form, Structure, array
 from raftkafka.wire.session import Answer
 
+APIS: Final = {**apis.APIS, **share_forms.APIS}
 CLIENT_ID: Final = "kafka"
 BY_ID: Final = 13
 VERSIONS: Final = {PRODUCE: BY_ID, FETCH: BY_ID, 2: 7, 3: 12, 8: 9, 9: 9}
@@ -168,10 +173,19 @@ class _Session:
             return FindCoordinatorResponse(coordinators=told["coordinators"])
         elif isinstance(request, OffsetFetch):
             return OffsetFetchResponse(groups=told["groups"])
-        elif isinstance(request, ConsumerGroupHeartbeat) and told.assignment is not None:
+        elif isinstance(request, ConsumerGroupHeartbeat | ShareGroupHeartbeat) and told.assignment is not None:
             told = replace(told, assignment=told.assignment["topic_partitions"])
+        elif isinstance(request, ShareFetch | ShareAcknowledge):
+            return share_forms.answered(request.api_key, told)
+        elif isinstance(request, ShareGroupDescribe):
+            told = replace(told, groups=tuple(map(_with_plain_assignments, told.groups)))
         response: Response = told
         return response
+
+
+def _with_plain_assignments(group: Any) -> Any:
+    members = [replace(each, assignment=each.assignment["topic_partitions"]) for each in group.members]
+    return replace(group, members=tuple(members))
 
 
 def _by_topic(partitions: Iterable[Any]) -> dict[TopicId, list[Any]]:
@@ -211,6 +225,12 @@ _ASKED: Final[dict[type[Request], Callable[[Any, dict[TopicId, str]], Any]]] = {
         "coordinator_keys": request.coordinator_keys,
     },
     LeaveGroup: lambda request, names: {"group_id": request.group_id, "members": request.members},
+    ShareFetch: lambda request, names: share_forms.asked(request),
+    ShareAcknowledge: lambda request, names: share_forms.asked(request),
+    DeleteShareGroupOffsets: lambda request, names: {
+        "group_id": request.group_id,
+        "topics": [{"topic_name": each} for each in request.topic_names],
+    },
 }
 
 

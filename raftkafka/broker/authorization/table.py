@@ -9,7 +9,15 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from raftkafka.broker.authorization import configs, consumer_groups, groups, topic_changes, topics, transactions
+from raftkafka.broker.authorization import (
+    configs,
+    consumer_groups,
+    groups,
+    share_groups,
+    topic_changes,
+    topics,
+    transactions,
+)
 from raftkafka.broker.authorization.refusals import refused_election, refused_reassignment, refused_users
 from raftkafka.broker.authorization.rules import (
     Access,
@@ -60,6 +68,15 @@ from raftkafka.model.api.quotas import AlterClientQuotas, DescribeClientQuotas
 from raftkafka.model.api.reassignments import AlterPartitionReassignments, ListPartitionReassignments
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslHandshake
 from raftkafka.model.api.scram import AlterUserScramCredentials, DescribeUserScramCredentials
+from raftkafka.model.api.share_fetch import ShareAcknowledge, ShareFetch
+from raftkafka.model.api.share_groups import (
+    AlterShareGroupOffsets,
+    DeleteShareGroupOffsets,
+    DescribeShareGroupOffsets,
+    ShareGroupDescribe,
+    ShareGroupHeartbeat,
+)
+from raftkafka.model.api.share_state import DescribeSharePartitions, ExchangeShareState
 from raftkafka.model.api.topics import CreateTopics, DeleteTopics
 from raftkafka.model.api.transactions import (
     AddOffsetsToTxn,
@@ -141,6 +158,15 @@ RULES: Final[Mapping[type[Request], Rule]] = {
         lambda access, name: access.why_not(_O.DELETE, AclResourceType.GROUP, name),
         lambda name, code: DeletedGroup(group_id=name, error_code=code),
     ),
+    # Share groups
+    ShareGroupHeartbeat: share_groups.check_heartbeat,
+    ShareFetch: share_groups.check_session,
+    ShareAcknowledge: share_groups.check_session,
+    ShareGroupDescribe: share_groups.check_describe,
+    DescribeSharePartitions: share_groups.check_partitions,
+    DescribeShareGroupOffsets: share_groups.check_describe_offsets,
+    AlterShareGroupOffsets: share_groups.check_alter_offsets,
+    DeleteShareGroupOffsets: share_groups.check_delete_offsets,
     # Configs and quotas
     DescribeConfigs: configs.check_describe,
     # The receiving broker acts on some configs itself, such as log levels.
@@ -178,6 +204,7 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     BrokerHeartbeat: unrestricted,
     AlterPartition: unrestricted,
     AllocateProducerIds: unrestricted,
+    ExchangeShareState: unrestricted,
     SetMachine: unrestricted,
     AlterZkSession: unrestricted,
     ChangeZnodes: unrestricted,

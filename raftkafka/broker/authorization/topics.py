@@ -13,9 +13,8 @@ from raftkafka.broker.authorization.rules import ERRORS, Access, topic_rows
 from raftkafka.broker.authorization.topic_changes import why_not_create
 from raftkafka.broker.requests.partial_refusals import Proceed, after
 from raftkafka.broker.requests.pending import Outcome
-from raftkafka.model.api import Response
+from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata, MetadataResponse, TopicMetadata
-from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.history import DescribePartitionHistory, DescribePartitionHistoryResponse
 from raftkafka.model.api.produce import Produce, ProducePartitionResponse, ProduceResponse
 from raftkafka.model.api.producers import InitProducerId, InitProducerIdResponse
@@ -85,10 +84,9 @@ def _refused_transaction(access: Access, request: Produce) -> Outcome:
     )
 
 
-def check_fetch(access: Access, request: Fetch, proceed: Proceed) -> Outcome:
+def check_fetch(access: Access, request: Request, proceed: Proceed) -> Outcome:
     """A session and a delayed fetch outlast this check, so the handler asks each time that it reads a partition."""
-    if access.context.why_not_read is None:
-        access.context.why_not_read = partial(_why_not_read, access.authorizer, access.api)
+    access.context.why_not_read = partial(_why_not_read, access.authorizer, access.api)
     return proceed(request)
 
 

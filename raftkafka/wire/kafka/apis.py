@@ -1,6 +1,7 @@
 """The APIs that are served to Kafka clients, by their keys. Layer 2.
 
-Not announced: share groups, Streams groups, telemetry. Delegation tokens are announced and refused.
+Not announced: Streams groups, telemetry, and the state of share groups (83 to 87), which only brokers exchange.
+Delegation tokens are announced and refused.
 """
 
 from __future__ import annotations
@@ -20,6 +21,8 @@ from raftkafka.wire.kafka import (
     offsets,
     produce,
     security,
+    share_fetch,
+    share_groups,
     topics,
     transaction_reports,
     transactions,
@@ -31,6 +34,8 @@ FETCH: Final = 1
 API_VERSIONS: Final = 18
 API_VERSIONS_HIGH: Final = 4
 CONSUMER_GROUP_HEARTBEAT: Final = 68
+SHARE_FETCH: Final = 78
+SHARE_ACKNOWLEDGE: Final = 79
 
 APIS: Final[Mapping[int, Api]] = {
     2: offsets.LIST_OFFSETS,
@@ -89,13 +94,21 @@ APIS: Final[Mapping[int, Api]] = {
     69: consumer_groups.CONSUMER_GROUP_DESCRIBE,
     74: configs.LIST_CONFIG_RESOURCES,
     75: topics.DESCRIBE_TOPIC_PARTITIONS,
+    76: share_groups.SHARE_GROUP_HEARTBEAT,
+    77: share_groups.SHARE_GROUP_DESCRIBE,
+    90: share_groups.DESCRIBE_SHARE_GROUP_OFFSETS,
+    91: share_groups.ALTER_SHARE_GROUP_OFFSETS,
+    92: share_groups.DELETE_SHARE_GROUP_OFFSETS,
 }
 
-VERSIONS: Final[Mapping[int, tuple[int, int]]] = {
+_BY_HAND: Final = {
     PRODUCE: (produce.LOW, produce.HIGH),
     FETCH: (fetch.LOW, fetch.HIGH),
-    **{key: (api.low, api.high) for key, api in APIS.items() if key < API_VERSIONS},
     API_VERSIONS: (0, API_VERSIONS_HIGH),
-    **{key: (api.low, api.high) for key, api in APIS.items() if key > API_VERSIONS},
+    SHARE_FETCH: (share_fetch.LOW, share_fetch.HIGH),
+    SHARE_ACKNOWLEDGE: (share_fetch.LOW, share_fetch.HIGH),
 }
+VERSIONS: Final[Mapping[int, tuple[int, int]]] = dict(
+    sorted([*_BY_HAND.items(), *[(key, (api.low, api.high)) for key, api in APIS.items()]])
+)
 """The lowest and highest version of each API."""

@@ -5,8 +5,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any, Final
 
+from raftkafka.model.api import Request
 from raftkafka.model.api.consumer_groups import (
     ConsumerGroupDescribe,
     ConsumerGroupDescribeResponse,
@@ -76,7 +78,7 @@ CONSUMER_GROUP_HEARTBEAT: Final = Api(
 _NAMED: Final = Structure(
     NamedPartitions, Field("topic_id", UUID), Field("topic_name", STRING), Field("partitions", array(INT32))
 )
-_ASSIGNMENT: Final = Structure(dict, Field("topic_partitions", array(_NAMED.kind)))
+ASSIGNMENT: Final = Structure(dict, Field("topic_partitions", array(_NAMED.kind)))
 _MEMBER: Final = Structure(
     DescribedConsumer,
     Field("member_id", STRING),
@@ -87,35 +89,10 @@ _MEMBER: Final = Structure(
     Field("client_host", STRING),
     Field("subscribed_topic_names", array(STRING)),
     Field("subscribed_topic_regex", STRING, nullable=0),
-    Field("assignment", _ASSIGNMENT.kind),
-    Field("target_assignment", _ASSIGNMENT.kind),
+    Field("assignment", ASSIGNMENT.kind),
+    Field("target_assignment", ASSIGNMENT.kind),
     Field("member_type", INT8, since=1, default=-1),
 )
-_GROUP: Final = Structure(
-    DescribedConsumerGroup,
-    Field("error_code", ERROR),
-    Field("error_message", STRING, nullable=0),
-    Field("group_id", STRING),
-    Field("group_state", STRING),
-    Field("group_epoch", INT32),
-    Field("assignment_epoch", INT32),
-    Field("assignor_name", STRING),
-    Field("members", array(_MEMBER.kind)),
-    Field("authorized_operations", INT32, default=NOT_ASKED),
-)
-
-
-def _described(asked: dict[str, Any], response: ConsumerGroupDescribeResponse, names: TopicNames, version: int) -> Any:
-    def told(group: DescribedConsumerGroup) -> Any:
-        members = [
-            With(each, assignment=_wrapped(each.assignment), target_assignment=_wrapped(each.target_assignment))
-            for each in sliced_rows(group.members)
-        ]
-        is_asked = asked["include_authorized_operations"] and group.error_code is ErrorCode.NONE
-        allowed = names.allowed(AclResourceType.GROUP, group.group_id) if is_asked else NOT_ASKED
-        return With(group, members=members, authorized_operations=allowed)
-
-    return With(response, groups=[told(group) for group in sliced(response.groups)])
 
 
 def _refuse_groups(asked: dict[str, Any], error: ApiError) -> dict[str, Any]:
@@ -124,15 +101,46 @@ def _refuse_groups(asked: dict[str, Any], error: ApiError) -> dict[str, Any]:
     return {"groups": [{"group_id": each, **refusal} for each in sliced_rows(asked["group_ids"])]}
 
 
-CONSUMER_GROUP_DESCRIBE: Final = Api(
-    low=0,
-    high=1,
-    flexible=0,
-    request=Structure(dict, Field("group_ids", array(STRING)), Field("include_authorized_operations", BOOL)),
-    response=Structure(
-        ConsumerGroupDescribeResponse, Field("throttle_time_ms", INT32), Field("groups", array(_GROUP.kind))
-    ),
-    asks=lambda asked, names, version: ConsumerGroupDescribe(group_ids=asked["group_ids"]),
-    answers=_described,
-    refuse=_refuse_groups,
+def describe_api(request: Callable[..., Request], response: type, group: type, member: Structure, *, low: int) -> Api:
+    """The descriptions of consumer groups and of share groups differ only in the fields of a member."""
+    assignments = [each.name for each in member.fields if each.name.endswith("assignment")]
+
+    def answers(asked: dict[str, Any], described: Any, names: TopicNames, version: int) -> Any:
+        def told(one: Any) -> Any:
+            members = [
+                With(each, **{name: _wrapped(getattr(each, name)) for name in assignments})
+                for each in sliced_rows(one.members)
+            ]
+            is_asked = asked["include_authorized_operations"] and one.error_code is ErrorCode.NONE
+            allowed = names.allowed(AclResourceType.GROUP, one.group_id) if is_asked else NOT_ASKED
+            return With(one, members=members, authorized_operations=allowed)
+
+        return With(described, groups=[told(each) for each in sliced(described.groups)])
+
+    layout = Structure(
+        group,
+        Field("error_code", ERROR),
+        Field("error_message", STRING, nullable=0),
+        Field("group_id", STRING),
+        Field("group_state", STRING),
+        Field("group_epoch", INT32),
+        Field("assignment_epoch", INT32),
+        Field("assignor_name", STRING),
+        Field("members", array(member.kind)),
+        Field("authorized_operations", INT32, default=NOT_ASKED),
+    )
+    return Api(
+        low=low,
+        high=1,
+        flexible=0,
+        request=Structure(dict, Field("group_ids", array(STRING)), Field("include_authorized_operations", BOOL)),
+        response=Structure(response, Field("throttle_time_ms", INT32), Field("groups", array(layout.kind))),
+        asks=lambda asked, names, version: request(group_ids=asked["group_ids"]),
+        answers=answers,
+        refuse=_refuse_groups,
+    )
+
+
+CONSUMER_GROUP_DESCRIBE: Final = describe_api(
+    ConsumerGroupDescribe, ConsumerGroupDescribeResponse, DescribedConsumerGroup, _MEMBER, low=0
 )

@@ -35,6 +35,7 @@ ZSTD_FROM: Final = 7
 _ANSWER: Final = Struct(">ihqqq")  # index, error, base offset, append time, log start
 _LEADER: Final = Struct(">BBBiiB")
 _NONE: Final = ErrorCode.NONE
+_EMPTY_ARRAY: Final = b"\1"
 _UNKNOWN: Final = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 _ATTRIBUTES_AT: Final = 22
 _ZSTD: Final = 4
@@ -148,9 +149,17 @@ def with_errors(frame: bytes, version: int, errors: Mapping[int, tuple[ErrorCode
 
 def endpoints(leaders: Iterable[NodeId], addresses: Addresses) -> bytes:
     """The tagged fields at the end of a response: the addresses of the leaders that it names (KIP-951)."""
+    if (known := endpoint_array(leaders, addresses)) == _EMPTY_ARRAY:
+        return b"\0"
+    tagged = FlexibleWriter()
+    tagged.tagged({0: known})
+    return tagged.done()
+
+
+def endpoint_array(leaders: Iterable[NodeId], addresses: Addresses) -> bytes:
     known = [(node_id, found) for node_id in leaders if node_id >= 0 and (found := addresses(node_id)) is not None]
     if not known:
-        return b"\0"
+        return _EMPTY_ARRAY
     out = FlexibleWriter()
     out.count(len(known))
     for node_id, (host, port, rack) in known:
@@ -159,9 +168,7 @@ def endpoints(leaders: Iterable[NodeId], addresses: Addresses) -> bytes:
         out.int32(port)
         out.string(rack)
         out.tagged({})
-    tagged = FlexibleWriter()
-    tagged.tagged({0: out.done()})
-    return tagged.done()
+    return out.done()
 
 
 def _partition(index: int, one: ProducePartitionResponse | None, missing: ErrorCode, version: int) -> bytes:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from struct import Struct
-from typing import Final
+from typing import Any, Final
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import ApiVersions
@@ -17,11 +17,12 @@ from raftkafka.model.api.consumer_groups import ConsumerGroupHeartbeatResponse
 from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchResponse
 from raftkafka.model.api.produce import ProduceResponse
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslAuthenticateResponse
+from raftkafka.model.api.share_fetch import ShareAcknowledgeResponse, ShareFetchResponse
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.features import KAFKA_FEATURES, METADATA_VERSION, SUPPORTED
 from raftkafka.model.ids import NodeId
 from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer, copied
-from raftkafka.wire.kafka import fetch, heartbeat_frames, produce, produce_frames
+from raftkafka.wire.kafka import fetch, heartbeat_frames, produce, produce_frames, share_fetch
 from raftkafka.wire.kafka.api import TopicNames, request_reader, response_writer
 from raftkafka.wire.kafka.apis import (
     API_VERSIONS,
@@ -30,6 +31,8 @@ from raftkafka.wire.kafka.apis import (
     CONSUMER_GROUP_HEARTBEAT,
     FETCH,
     PRODUCE,
+    SHARE_ACKNOWLEDGE,
+    SHARE_FETCH,
     VERSIONS,
 )
 from raftkafka.wire.kafka.cursor import Cursor
@@ -50,6 +53,7 @@ COPY_MAX_BYTES: Final = 256 << 10
 _FRAME: Final = Struct(">ihhih")  # size, API key, version, correlation id, length of the client id
 _RESPONSE: Final = Struct(">ii")
 _BY_HAND: Final = frozenset({PRODUCE, FETCH})
+_OF_SHARE_SESSIONS: Final = {SHARE_FETCH: share_fetch.read_fetch, SHARE_ACKNOWLEDGE: share_fetch.read_acknowledge}
 _BARE: Final = object()
 _SOFTWARE: Final = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9.-]*[A-Za-z0-9])?")
 
@@ -124,20 +128,24 @@ class KafkaSession:
         if key == CONSUMER_GROUP_HEARTBEAT and (idle := heartbeat_frames.read(frame, at, version)) is not None:
             return KafkaIncoming(correlation_id, key, version, client_id, idle, idle)
         request: Request
-        names = NotedNames(self._names)
+        asked: Any = None
+        names, factor = NotedNames(self._names), ROWS_FACTORS.get(key, 1)
         if key in _BY_HAND:
             by_hand = produce if key == PRODUCE else fetch
             flexible = version >= by_hand.FLEXIBLE
             cursor = Cursor(frame, at, flexible=flexible, elements_max=self.rows_max)
             cursor.tags()
             asked, request = by_hand.read(cursor, version, names)
-            incoming = KafkaIncoming(correlation_id, key, version, client_id, request, asked)
-            incoming.names_unknown = names.missed
-            return incoming
-        api = APIS[key]
-        given = self._reader(frame, at, version, flexible=api.is_flexible(version), factor=ROWS_FACTORS.get(key, 1))
-        asked = request_reader(api, version)(given)
-        incoming = KafkaIncoming(correlation_id, key, version, client_id, api.asks(asked, names, version), asked)
+        elif key in _OF_SHARE_SESSIONS:
+            cursor = Cursor(frame, at, flexible=True, elements_max=self.rows_max * factor)
+            cursor.tags()
+            request = _OF_SHARE_SESSIONS[key](cursor, version, names)
+        else:
+            api = APIS[key]
+            given = self._reader(frame, at, version, flexible=api.is_flexible(version), factor=factor)
+            asked = request_reader(api, version)(given)
+            request = api.asks(asked, names, version)
+        incoming = KafkaIncoming(correlation_id, key, version, client_id, request, asked)
         incoming.names_unknown = names.missed
         return incoming
 
@@ -220,6 +228,8 @@ class KafkaSession:
                 addresses=self._address,
             )
             flexible = version >= fetch.FLEXIBLE
+        elif key in _OF_SHARE_SESSIONS:
+            body, flexible = self._of_share_session(incoming, response), True
         else:
             api = APIS[key]
             flexible = api.is_flexible(version)
@@ -232,6 +242,15 @@ class KafkaSession:
             response_writer(api, version)(out, told)
             body = [*out.pieces()]
         return _frame(incoming.correlation_id, b"\0" if flexible else b"", body)
+
+    def _of_share_session(self, incoming: KafkaIncoming, response: Response | ApiError) -> list[Buffer]:
+        if isinstance(response, ApiError):
+            kind = ShareFetchResponse if incoming.api_key == SHARE_FETCH else ShareAcknowledgeResponse
+            response = kind(error_code=response.code, error_message=response.message)
+        if isinstance(response, ShareFetchResponse):
+            return share_fetch.write_fetch(response, self._address)
+        assert isinstance(response, ShareAcknowledgeResponse)
+        return share_fetch.write_acknowledge(response, incoming.version, self._address)
 
 
 def _frame(correlation_id: int, tags: bytes, body: list[Buffer]) -> list[Buffer]:

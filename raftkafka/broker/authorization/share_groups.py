@@ -1,0 +1,193 @@
+"""Rules for share groups (KIP-932). Layer 3. Each checks the group first, and then the topics."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Any, Final, TypeVar
+
+from raftkafka.broker.authorization.consumer_groups import HIDDEN_TOPIC, why_not_describe
+from raftkafka.broker.authorization.rules import SENTENCES, Access, on_each
+from raftkafka.broker.authorization.topics import check_fetch
+from raftkafka.broker.requests.partial_refusals import Proceed, after
+from raftkafka.broker.requests.pending import Outcome
+from raftkafka.model.api import Request, Response, response_of
+from raftkafka.model.api.share_fetch import MEMBER_ID_MAX_CHARS, ShareAcknowledge, ShareFetch
+from raftkafka.model.api.share_groups import (
+    UNKNOWN_TOPIC,
+    AlteredShareOffset,
+    AlteredShareOffsetsTopic,
+    AlterShareGroupOffsets,
+    DeletedShareOffsetsTopic,
+    DeleteShareGroupOffsets,
+    DescribedShareGroup,
+    DescribedShareOffset,
+    DescribedShareOffsetsGroup,
+    DescribedShareOffsetsTopic,
+    DescribeShareGroupOffsets,
+    DescribeShareGroupOffsetsResponse,
+    NewStartOffsetsTopic,
+    ShareGroupDescribe,
+    ShareGroupDescribeResponse,
+    ShareGroupHeartbeat,
+    ShareOffsetsGroup,
+    ShareOffsetsTopic,
+)
+from raftkafka.model.api.share_state import DescribedSharePartition, DescribeSharePartitions
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.features import SHARE_GROUPS
+from raftkafka.model.rights import AclOperation, AclResourceType
+from raftkafka.model.slices import sliced, sliced_rows
+
+_T = TypeVar("_T")
+_DESCRIBE: Final = AclOperation.DESCRIBE
+_READ: Final = AclOperation.READ
+_GROUP: Final = AclResourceType.GROUP
+_TOPIC: Final = AclResourceType.TOPIC
+_NONE: Final = ErrorCode.NONE
+_HIDDEN: Final = ErrorCode.TOPIC_AUTHORIZATION_FAILED
+
+
+def _in_order(access: Access, code: ErrorCode) -> ErrorCode:
+    """Kafka reports a missing feature before a missing right."""
+    return ErrorCode.UNSUPPORTED_VERSION if code and access.image.feature_level < SHARE_GROUPS else code
+
+
+def _why_not_group(access: Access, operation: AclOperation, group_id: str) -> ErrorCode:
+    return _in_order(access, access.why_not(operation, _GROUP, group_id))
+
+
+def _error(code: ErrorCode) -> dict[str, Any]:
+    return {"error_code": code, "error_message": SENTENCES.get(code)}
+
+
+def _refused(request: Request, code: ErrorCode) -> Response:
+    return response_of(type(request))(**_error(code))
+
+
+def _split(
+    access: Access, operation: AclOperation, rows: Sequence[_T], name_of: Callable[[_T], str]
+) -> tuple[tuple[_T, ...], list[_T]]:
+    """The rows whose topics are allowed, and the others."""
+    allowed: list[_T] = []
+    refused: list[_T] = []
+    for row in sliced_rows(rows):
+        (refused if access.why_not(operation, _TOPIC, name_of(row)) else allowed).append(row)
+    return tuple(allowed), refused
+
+
+# Members
+
+
+def check_heartbeat(access: Access, request: ShareGroupHeartbeat, proceed: Proceed) -> Outcome:
+    code = _why_not_group(access, _READ, request.group_id)
+    if code is _NONE and (code := why_not_describe(access, request.subscribed_topic_names or ())):
+        # Kafka reports a bad member id before it checks the topics.
+        code = _in_order(
+            access, code if 0 < len(request.member_id) <= MEMBER_ID_MAX_CHARS else ErrorCode.INVALID_REQUEST
+        )
+    return proceed(request) if code is _NONE else _refused(request, code)
+
+
+def check_session(access: Access, request: ShareFetch | ShareAcknowledge, proceed: Proceed) -> Outcome:
+    """The handler checks the topics, as for a Fetch."""
+    code = _why_not_group(access, _READ, request.group_id)
+    return check_fetch(access, request, proceed) if code is _NONE else _refused(request, code)
+
+
+# Descriptions
+
+_describe_groups: Final = on_each(
+    "group_ids",
+    "groups",
+    lambda access, name: _why_not_group(access, _DESCRIBE, name),
+    lambda name, code: DescribedShareGroup(group_id=name, error_code=code),
+)
+
+
+def check_describe(access: Access, request: ShareGroupDescribe, proceed: Proceed) -> Outcome:
+    def visible(group: DescribedShareGroup) -> DescribedShareGroup:
+        topics = {each.topic_name: None for member in sliced(group.members) for each in sliced_rows(member.assignment)}
+        if code := why_not_describe(access, tuple(topics)):
+            return DescribedShareGroup(group_id=group.group_id, error_code=code, error_message=HIDDEN_TOPIC)
+        return group
+
+    def told(response: ShareGroupDescribeResponse) -> Response:
+        return replace(response, groups=tuple([visible(each) for each in sliced(response.groups)]))
+
+    return after(_describe_groups(access, request, proceed), told)
+
+
+def check_partitions(access: Access, request: DescribeSharePartitions, proceed: Proceed) -> Outcome:
+    of_group = _why_not_group(access, _DESCRIBE, request.group_id)
+    return on_each(
+        "partitions",
+        "partitions",
+        lambda access, row: of_group or access.why_not_topic(_DESCRIBE, row.topic_id),
+        lambda row, code: DescribedSharePartition(topic_id=row.topic_id, partition=row.partition, error_code=code),
+    )(access, request, proceed)
+
+
+# Offsets
+
+_offsets_of_groups: Final = on_each(
+    "groups",
+    "groups",
+    lambda access, group: _why_not_group(access, _DESCRIBE, group.group_id),
+    lambda group, code: DescribedShareOffsetsGroup(group_id=group.group_id, error_code=code),
+)
+
+
+def check_describe_offsets(access: Access, request: DescribeShareGroupOffsets, proceed: Proceed) -> Outcome:
+    """Unauthorized topics are omitted from a request for all offsets, and refused if the request names them."""
+    hidden: list[list[ShareOffsetsTopic]] = []
+
+    def narrowed(group: ShareOffsetsGroup) -> ShareOffsetsGroup:
+        allowed, refused = _split(access, _DESCRIBE, group.topics or (), lambda topic: topic.topic_name)
+        hidden.append(refused)
+        return replace(group, topics=allowed) if refused else group
+
+    def refusal(topic: ShareOffsetsTopic) -> DescribedShareOffsetsTopic:
+        rows = [DescribedShareOffset(partition=each, **_error(_HIDDEN)) for each in sliced_rows(topic.partitions)]
+        return DescribedShareOffsetsTopic(topic_name=topic.topic_name, partitions=tuple(rows))
+
+    def visible(group: DescribedShareOffsetsGroup, refused: list[ShareOffsetsTopic]) -> DescribedShareOffsetsGroup:
+        if group.error_code is not _NONE:
+            return group
+        topics = [each for each in sliced_rows(group.topics) if access.may(_DESCRIBE, _TOPIC, each.topic_name)]
+        return replace(group, topics=(*topics, *map(refusal, sliced(refused))))
+
+    def told(response: DescribeShareGroupOffsetsResponse) -> Response:
+        pairs = zip(sliced(response.groups), hidden, strict=True)
+        return replace(response, groups=tuple([visible(*each) for each in pairs]))
+
+    left = replace(request, groups=tuple([narrowed(each) for each in sliced(request.groups)]))
+    return after(_offsets_of_groups(access, left, proceed), told)
+
+
+def check_alter_offsets(access: Access, request: AlterShareGroupOffsets, proceed: Proceed) -> Outcome:
+    def refusal(topic: NewStartOffsetsTopic) -> AlteredShareOffsetsTopic:
+        name = topic.topic_name
+        # Kafka tells the id to every client, and so reveals which hidden topics exist.
+        topic_id = access.image.topic_ids.get(name) if access.may(_DESCRIBE, _TOPIC, name) else None
+        rows = [AlteredShareOffset(partition=each.partition, **_error(_HIDDEN)) for each in sliced(topic.partitions)]
+        return AlteredShareOffsetsTopic(topic_name=name, topic_id=topic_id or UNKNOWN_TOPIC, partitions=tuple(rows))
+
+    if code := _why_not_group(access, _READ, request.group_id):
+        return _refused(request, code)
+    allowed, refused = _split(access, _READ, request.topics, lambda topic: topic.topic_name)
+    refusals = [refusal(each) for each in sliced(refused)]
+    return _with_topics(proceed(replace(request, topics=allowed)), refusals)
+
+
+def check_delete_offsets(access: Access, request: DeleteShareGroupOffsets, proceed: Proceed) -> Outcome:
+    if code := _why_not_group(access, AclOperation.DELETE, request.group_id):
+        return _refused(request, code)
+    allowed, refused = _split(access, _READ, request.topic_names, str)
+    refusals = [DeletedShareOffsetsTopic(topic_name=each, **_error(_HIDDEN)) for each in sliced(refused)]
+    return _with_topics(proceed(replace(request, topic_names=allowed)), refusals)
+
+
+def _with_topics(outcome: Outcome, refusals: Sequence[object]) -> Outcome:
+    """An error of the whole group replaces the errors of its topics."""
+    return after(outcome, lambda told: told if told.error_code else replace(told, topics=(*refusals, *told.topics)))
