@@ -51,7 +51,7 @@ _CAUSES: Final = {
     State.EXHAUSTED: b"Offset delivery count exceeded the threshold.",
 }
 _TOO_LARGE: Final = (ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE)
-_OWN_HEADERS: Final = 6
+_OWN_HEADERS: Final = 7
 
 _Letter = tuple[int, RecordFields]
 """With the offset of its record."""
@@ -219,6 +219,7 @@ def _letter(share: SharePartition, offset: int, span: Span, source: Record | Non
         (dead_letters.GROUP, share.group_id.encode()),
         (dead_letters.DELIVERY_COUNT, b"%d" % span.deliveries),
         (dead_letters.MESSAGE, _CAUSES[span.state]),
+        (dead_letters.TOPIC_ID, share.partition.topic_partition.topic_id.hex().encode()),
     )
     if source is None:
         return None, None, now_ms, (*own, (dead_letters.OMITTED, b"the record is deleted or unreadable"))

@@ -47,7 +47,7 @@ def main(parsed: Parsed) -> int:
 
     async def ask() -> list[ListedGroup]:
         async with admin_of(parsed) as admin:
-            return await admin.list_consumer_groups()
+            return await admin.list_groups()
 
     try:
         groups = run_async(ask())

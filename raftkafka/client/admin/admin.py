@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final, Self, TypeVar, Unpack, cast
 
 from raftkafka.client.admin.group_admin import GroupAdministration
 from raftkafka.client.admin.security_admin import SecurityAdministration
+from raftkafka.client.admin.share_admin import ShareAdministration
 from raftkafka.client.admin.transaction_admin import TransactionAdministration
 from raftkafka.client.admin.upkeep_admin import UpkeepAdministration
 from raftkafka.client.connection.address import parse_bootstrap, protocol_of
@@ -73,7 +74,9 @@ _Response = TypeVar("_Response")
 _RETRY_S: Final = 0.05
 
 
-class Admin(GroupAdministration, SecurityAdministration, TransactionAdministration, UpkeepAdministration):
+class Admin(
+    GroupAdministration, SecurityAdministration, ShareAdministration, TransactionAdministration, UpkeepAdministration
+):
     """Use `async with Admin(...)`, or `start` and `stop`. Every call takes at most `default_api_timeout_ms`.
 
     `options` are those of `client.connection.security.SecurityOptions`: TLS and logins, named as in Kafka's Python clients.

@@ -32,14 +32,29 @@ class GroupAdministration:
 
         return Groups(router=self._router, random=self._random, timeout_s=self._timeout_s)
 
-    async def list_consumer_groups(self, *, states: Iterable[str] = (), types: Iterable[str] = ()) -> list[ListedGroup]:
+    async def list_groups(self, *, states: Iterable[str] = (), types: Iterable[str] = ()) -> list[ListedGroup]:
         """Collect the groups from all brokers, sorted by name and optionally filtered by state and by type
-        (`classic`, `consumer`).
+        (`classic`, `consumer`, `share`).
 
         Raises:
             ApiError: a broker did not respond, so the list would be incomplete.
         """
-        return await self._groups.list_consumer_groups(states=states, types=types)
+        return await self._groups.list_groups(states=states, types=types)
+
+    async def list_consumer_groups(self, *, states: Iterable[str] = (), types: Iterable[str] = ()) -> list[ListedGroup]:
+        """As `list_groups`, without share groups."""
+        return [each for each in await self.list_groups(states=states, types=types) if each.group_type != "share"]
+
+    async def describe_groups(
+        self, group_ids: Iterable[str], *, include_history: bool = False, omit_forbidden: bool = False
+    ) -> list[GroupDescription]:
+        """As `describe_consumer_groups`, for groups of every type."""
+        from raftkafka.client.admin.coordinators import describe_each
+
+        groups = self._groups
+        return await describe_each(
+            lambda group_id: groups.describe_any(group_id, include_history), group_ids, omit_forbidden=omit_forbidden
+        )
 
     async def describe_consumer_groups(
         self, group_ids: Iterable[str], *, include_history: bool = False, omit_forbidden: bool = False
@@ -50,17 +65,24 @@ class GroupAdministration:
             ApiError: TOPIC_AUTHORIZATION_FAILED if a group of type `consumer` reads a topic that the user may not
                 describe. With `omit_forbidden`, the result lacks such a group instead.
         """
-        return await self._groups.describe_consumer_groups(
-            group_ids, include_history=include_history, omit_forbidden=omit_forbidden
+        from raftkafka.client.admin.coordinators import describe_each
+
+        groups = self._groups
+        return await describe_each(
+            lambda group_id: groups.describe(group_id, include_history), group_ids, omit_forbidden=omit_forbidden
         )
 
-    async def delete_consumer_groups(self, group_ids: Iterable[str]) -> None:
-        """Delete groups and their committed offsets.
+    async def delete_groups(self, group_ids: Iterable[str]) -> None:
+        """Delete groups of any type, and their offsets.
 
         Raises:
             ApiError: NON_EMPTY_GROUP or GROUP_ID_NOT_FOUND for the first refused group; the others may be deleted.
         """
-        await self._groups.delete_consumer_groups(group_ids)
+        await self._groups.delete_groups(group_ids)
+
+    async def delete_consumer_groups(self, group_ids: Iterable[str]) -> None:
+        """The same as `delete_groups`."""
+        await self.delete_groups(group_ids)
 
     async def remove_members_from_consumer_group(self, group_id: str, members: Iterable[str] | None) -> list[str]:
         """Remove members, named by member id or instance id, or all for None. Return their member ids.

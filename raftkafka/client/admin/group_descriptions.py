@@ -15,6 +15,7 @@ from raftkafka.model.api.consumer_groups import (
     NamedPartitions,
 )
 from raftkafka.model.api.groups import DescribedGroup, DescribedMember, GroupEvent
+from raftkafka.model.api.share_groups import DescribedShareGroup
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId
@@ -25,13 +26,14 @@ PARTITIONS_PER_STEP: Final = 2_000
 
 CLASSIC: Final = "classic"
 CONSUMER: Final = "consumer"
+SHARE: Final = "share"
 
 
 @frozen
 class MemberDescription:
     """`partitions` is the member's assignment, `topics` its subscription. Both are empty during a classic rebalance.
 
-    The fields from `protocol` on are set only in a group of type `consumer`.
+    The fields from `protocol` on are set only in a group of type `consumer`. A share group sets `protocol` and `epoch`.
     """
 
     member_id: str
@@ -43,7 +45,7 @@ class MemberDescription:
     topics: tuple[str, ...]
     partitions: tuple[TopicPartition, ...]
     protocol: str = CLASSIC
-    """`classic` or `consumer`. A group that migrates has members of both."""
+    """`classic`, `consumer` or `share`. A group that migrates has members of the first two."""
     epoch: int | None = None
     """-2 for a static member that has left and keeps its partitions until its session ends."""
     regex: str | None = None
@@ -73,11 +75,11 @@ class GroupDescription:
     history: tuple[GroupEvent, ...]
     group_type: str = CLASSIC
     assignment_epoch: int | None = None
-    """The epoch of the members' targets, in a group of type `consumer`. Its group epoch is `generation_id`."""
+    """The epoch of the members' targets, except in a classic group. The group epoch is `generation_id`."""
 
     @property
     def group_epoch(self) -> int | None:
-        return self.generation_id if self.group_type == CONSUMER else None
+        return None if self.group_type == CLASSIC else self.generation_id
 
 
 async def described(group: DescribedGroup, coordinator: NodeId, software: Mapping[str, str]) -> GroupDescription:
@@ -126,6 +128,46 @@ async def described_consumers(
         members=tuple(members),
         history=group.history,
         group_type=CONSUMER,
+        assignment_epoch=group.assignment_epoch,
+    )
+
+
+async def described_share_group(
+    group: DescribedShareGroup, coordinator: NodeId, software: Mapping[str, str]
+) -> GroupDescription:
+    """The same for a share group. Its members get their targets at once, and several may have one partition."""
+    members: list[MemberDescription] = []
+    step = 0
+    for each in group.members:
+        if step >= PARTITIONS_PER_STEP:
+            await sleep(0)
+            step = 0
+        partitions = _flat(each.assignment)
+        step += 10 + len(partitions)
+        members.append(
+            MemberDescription(
+                member_id=each.member_id,
+                group_instance_id=None,
+                client_id=each.client_id,
+                host=each.client_host,
+                software=software.get(each.member_id, ""),
+                topics=each.subscribed_topic_names,
+                partitions=partitions,
+                protocol=SHARE,
+                epoch=each.member_epoch,
+                target=partitions,
+            )
+        )
+    return GroupDescription(
+        group_id=group.group_id,
+        state=group.group_state,
+        protocol_type=SHARE,
+        assignor=group.assignor_name,
+        generation_id=group.group_epoch,
+        coordinator=coordinator,
+        members=tuple(members),
+        history=group.history,
+        group_type=SHARE,
         assignment_epoch=group.assignment_epoch,
     )
 

@@ -7,7 +7,8 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from raftkafka.client.admin.admin import Admin
-from raftkafka.client.admin.group_descriptions import GroupDescription, MemberDescription
+from raftkafka.client.admin.group_descriptions import SHARE, GroupDescription, MemberDescription
+from raftkafka.client.admin.share_groups import ShareOffset
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -35,6 +36,18 @@ class PartitionReport:
 
 
 @frozen
+class SharePartitionReport(PartitionReport):
+    """`current_offset` is the start offset. `member` is None, because several may have the partition."""
+
+    unfinished: int | None
+
+    @property
+    def lag(self) -> int | None:
+        """Records above the start offset may be finished, so this can be less than the distance to the end."""
+        return self.unfinished
+
+
+@frozen
 class GroupReport:
     group: GroupDescription
     partitions: tuple[PartitionReport, ...]
@@ -46,8 +59,8 @@ async def groups_of(admin: Admin, names: Sequence[str], *, history: bool = False
     Raises:
         ApiError: GROUP_ID_NOT_FOUND for one that was named and does not exist.
     """
-    wanted = list(names) or [group.group_id for group in await admin.list_consumer_groups()]
-    groups = await admin.describe_consumer_groups(wanted, include_history=history, omit_forbidden=not names)
+    wanted = list(names) or [group.group_id for group in await admin.list_groups()]
+    groups = await admin.describe_groups(wanted, include_history=history, omit_forbidden=not names)
     for group in groups:
         if names and group.state == "Dead":
             raise ApiError(ErrorCode.GROUP_ID_NOT_FOUND, f"there is no group {group.group_id!r}")
@@ -55,25 +68,28 @@ async def groups_of(admin: Admin, names: Sequence[str], *, history: bool = False
 
 
 async def report(admin: Admin, groups: Iterable[GroupDescription]) -> list[GroupReport]:
-    """Add committed offsets and log end offsets to each group."""
+    """Add committed offsets or start offsets, and log end offsets, to each group."""
     held = []
     wanted: dict[TopicPartition, None] = {}
     for group in groups:
-        committed = await admin.list_consumer_group_offsets(group.group_id)
+        shared = await admin.list_share_group_offsets(group.group_id) if group.group_type == SHARE else {}
+        committed = {} if group.group_type == SHARE else await admin.list_consumer_group_offsets(group.group_id)
         await sleep(0)  # with thousands of partitions, each step here takes milliseconds
         owners = {partition: member for member in group.members for partition in member.partitions}
-        partitions = sorted({**committed, **owners})  # these runs are mostly in order already
+        partitions = sorted(shared or {**committed, **owners})  # these runs are mostly in order already
         wanted |= dict.fromkeys(partitions)
-        held.append((group, committed, owners, partitions))
+        held.append((group, committed, shared, owners, partitions))
     await sleep(0)
     ends = await log_ends(admin, wanted)
     reports = []
     count = 0
-    for group, committed, owners, partitions in held:
+    for group, committed, shared, owners, partitions in held:
         rows: list[PartitionReport] = []
         for each in partitions:
             rows.append(
-                PartitionReport(
+                _shared_report(each, shared[each], ends.get(each))
+                if shared
+                else PartitionReport(
                     partition=each,
                     current_offset=place.offset if (place := committed.get(each)) else None,
                     log_end_offset=ends.get(each),
@@ -86,6 +102,17 @@ async def report(admin: Admin, groups: Iterable[GroupDescription]) -> list[Group
                 await sleep(0)
         reports.append(GroupReport(group=group, partitions=tuple(rows)))
     return reports
+
+
+def _shared_report(partition: TopicPartition, offset: ShareOffset, end: int | None) -> SharePartitionReport:
+    return SharePartitionReport(
+        partition=partition,
+        current_offset=offset.start_offset,
+        log_end_offset=end,
+        member=None,
+        leader_epoch=offset.leader_epoch,
+        unfinished=offset.lag,
+    )
 
 
 async def log_ends(admin: Admin, partitions: Iterable[TopicPartition]) -> dict[TopicPartition, int]:

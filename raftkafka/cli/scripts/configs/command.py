@@ -257,7 +257,7 @@ async def _groups(admin: Admin) -> list[str]:
     from raftkafka.model.api.configs import ResourceType
     from raftkafka.model.errors import ApiError, ErrorCode
 
-    names: set[str] = {each.group_id for each in await admin.list_consumer_groups()}
+    names: set[str] = {each.group_id for each in await admin.list_groups()}
     try:
         names.update(each.name for each in await admin.list_config_resources([ResourceType.GROUP]))
     except ApiError as error:

@@ -1,0 +1,164 @@
+"""Reads a share group's dead letters, and the records that they name (KIP-1191). Layer 3.
+
+Apache Kafka's letters have neither the headers of their record nor raftkafka's own `topic.id` and `omitted`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from asyncio.tasks import sleep
+from collections.abc import Sequence
+from typing import Final
+
+from raftkafka.client.connection.router import Router
+from raftkafka.client.offsets import Row, ask_leaders
+from raftkafka.client.types import Headers, TopicPartition
+from raftkafka.model import dead_letters
+from raftkafka.model.api import Request
+from raftkafka.model.api.fetch import Fetch, FetchPartition, FetchPartitionResponse, FetchResponse
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.frozen import frozen
+from raftkafka.model.ids import Offset
+from raftkafka.model.topics import why_illegal
+from raftkafka.record.header import iter_headers
+from raftkafka.record.iterate import Record, decode_records
+
+FETCH_BYTES: Final = 128 << 10
+RECORDS_MAX: Final = 500
+"""A read decodes no further batch once it has this many records."""
+_RETRY_S: Final = 0.1
+
+
+@frozen
+class DeadLetter:
+    """The letter at `offset` of `partition` in the dead-letter topic, about the record at `source_offset` of `source`.
+
+    Both are None if the headers do not name a record. `headers` are the record's own. `omitted` says why the letter
+    lacks the key and value. `source_topic_id` is None in a letter that Apache Kafka wrote.
+    """
+
+    partition: TopicPartition
+    offset: int
+    timestamp_ms: int
+    source: TopicPartition | None
+    source_offset: int | None
+    source_topic_id: str | None
+    delivery_count: int | None
+    cause: str
+    omitted: str | None
+    key: bytes | None
+    value: bytes | None
+    headers: Headers
+
+    @property
+    def has_copy(self) -> bool:
+        """Kafka's letter without key and value may be either a copy of such a record or none."""
+        if self.source_topic_id is None and self.key is None and self.value is None:
+            return False
+        return self.omitted is None
+
+
+def letter_of(group_id: str, partition: TopicPartition, record: Record) -> DeadLetter | None:
+    """None unless the record is a letter of this group."""
+    own = {
+        name: value.decode(errors="replace")
+        for name, value in record.headers
+        if name.startswith(dead_letters.PREFIX) and value is not None
+    }
+    if own.get(dead_letters.GROUP) != group_id:
+        return None
+    topic, source = own.get(dead_letters.TOPIC, ""), None
+    index, offset = _number(own.get(dead_letters.PARTITION)), _number(own.get(dead_letters.OFFSET))
+    if why_illegal(topic) is None and index is not None and offset is not None:
+        source = TopicPartition(topic, index)
+    return DeadLetter(
+        partition=partition,
+        offset=record.offset,
+        timestamp_ms=record.timestamp_ms,
+        source=source,
+        source_offset=None if source is None else offset,
+        source_topic_id=own.get(dead_letters.TOPIC_ID),
+        delivery_count=_number(own.get(dead_letters.DELIVERY_COUNT)),
+        cause=own.get(dead_letters.MESSAGE, ""),
+        omitted=own.get(dead_letters.OMITTED),
+        key=record.key,
+        value=record.value,
+        headers=plain_headers(record.headers),
+    )
+
+
+def plain_headers(headers: Headers) -> Headers:
+    return tuple([each for each in headers if not each[0].startswith(dead_letters.PREFIX)])
+
+
+def _number(text: str | None) -> int | None:
+    return int(text) if text and len(text) <= 18 and text.isascii() and text.isdecimal() else None
+
+
+class LogReader:
+    """Reads at any offset. It keeps its last read, because neighbouring letters often name records of one batch."""
+
+    def __init__(self, router: Router, timeout_s: float) -> None:
+        self._router = router
+        self._timeout_s = timeout_s
+        self._last: tuple[TopicPartition | None, range, dict[int, Record]] = (None, range(0), {})
+
+    async def record_at(self, partition: TopicPartition, offset: int) -> Record | None:
+        """None if the log does not have it. Raises as `read`."""
+        if partition != self._last[0] or offset not in self._last[1]:
+            records, next_offset = await self.read(partition, offset, records_max=1)
+            self._last = partition, range(offset, next_offset), {each.offset: each for each in records}
+        return self._last[2].get(offset)
+
+    async def read(
+        self, partition: TopicPartition, offset: int, *, records_max: int = RECORDS_MAX
+    ) -> tuple[list[Record], int]:
+        """Records from `offset` on, and the offset after them. That is `offset` itself only if it is outside the log.
+
+        Raises:
+            ApiError, CorruptionError: the records cannot be read.
+        """
+        records: list[Record] = []
+        next_offset, fetched = offset, await self._fetch(partition, offset)
+        for position, header in iter_headers(fetched):
+            if header.next_offset > offset:
+                next_offset = header.next_offset
+                if not header.is_control:
+                    records += [each for each in decode_records(fetched, position) if each.offset >= offset]
+                    await sleep(0)  # a node's console runs this on the node's event loop
+                if len(records) >= records_max:
+                    break
+        return records, next_offset
+
+    async def _fetch(self, partition: TopicPartition, offset: int) -> bytes | memoryview:
+        deadline = asyncio.get_running_loop().time() + self._timeout_s
+        while asyncio.get_running_loop().time() < deadline:
+            try:
+                found = await ask_leaders(
+                    self._router, {partition: Offset(offset)}, _request, _answers, timeout_s=self._timeout_s
+                )
+            except ApiError as error:
+                if error.code is not ErrorCode.OFFSET_OUT_OF_RANGE:
+                    raise
+                return b""
+            if len(found[partition].records) or offset >= found[partition].high_watermark:
+                return found[partition].records
+            await sleep(_RETRY_S)  # a broker that throttles, or lacks memory, responds without records
+        raise ApiError(ErrorCode.REQUEST_TIMED_OUT, f"the leader of {partition} does not send offset {offset}")
+
+
+def _request(rows: Sequence[Row[Offset]]) -> Request:
+    wanted = [
+        FetchPartition(
+            topic_id=topic_id, partition=index, current_leader_epoch=epoch, fetch_offset=offset, max_bytes=FETCH_BYTES
+        )
+        for topic_id, index, epoch, offset in rows
+    ]
+    return Fetch(max_wait_ms=0, max_bytes=FETCH_BYTES, partitions=tuple(wanted))
+
+
+def _answers(response: object) -> tuple[FetchPartitionResponse, ...]:
+    assert isinstance(response, FetchResponse)
+    if response.error_code is not ErrorCode.NONE:
+        raise ApiError(response.error_code)
+    return response.partitions
