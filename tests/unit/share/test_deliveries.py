@@ -1,0 +1,205 @@
+"""The records of one share-partition: locks, acknowledgements, limits and back-off."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from raftkafka.model.api.share_fetch import AcknowledgementBatch
+from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
+from raftkafka.model.settings.values import ShareGroupSettings
+from raftkafka.share import snapshot
+from raftkafka.share.acknowledgements import check_form
+from raftkafka.share.deliveries import OVERSHOOT_MAX, Deliveries, Delivery
+from raftkafka.share.spans import State
+from tests.example_counts import examples
+
+GAP, ACCEPT, RELEASE, REJECT, RENEW = range(5)
+
+
+class Queue:
+    """A log of `end` records in batches of `batch`."""
+
+    def __init__(self, end: int = 100, batch: int = 1, **configs) -> None:
+        self.deliveries, self.settings = Deliveries(0), ShareGroupSettings(**configs)
+        self.end, self.batch, self.now = end, batch, 1.0
+
+    def fetch(self, member: str, count: int, *, finishes_batches: bool = True) -> list[tuple[int, int, int]]:
+        self.last = Delivery(member_id=member, left=count, finishes_batches=finishes_batches, acquired=[])
+        self.deliveries.acquire(self.last, range(self.end), self.batch_end, self.settings, self.now)
+        return self.last.acquired
+
+    def batch_end(self, offset: int) -> int:
+        return offset - offset % self.batch + self.batch - 1
+
+    def ack(self, member: str, *batches: tuple[int, ...]) -> ErrorCode:
+        rows = [AcknowledgementBatch(first_offset=a, last_offset=b, acknowledge_types=bytes(t)) for a, b, *t in batches]
+        try:
+            check_form(rows, may_renew=True)
+            self.deliveries.acknowledge(member, rows, self.settings, self.now)
+        except ApiError as error:
+            return error.code
+        return ErrorCode.NONE
+
+    def wait(self, seconds: float) -> None:
+        self.now += seconds
+        if self.deliveries.due_s <= self.now:
+            self.deliveries.expire(self.settings, self.now)
+
+    def fail_over(self) -> None:
+        stored = self.deliveries.snapshot()
+        self.deliveries = Deliveries(snapshot.summary(stored).next_offset, snapshot.spans_of(stored))
+
+    def states(self) -> dict[int, tuple[State, int]]:
+        return {at: (s.state, s.deliveries) for s in self.deliveries.spans for at in range(s.first, s.last + 1)}
+
+
+def test_a_fetch_finishes_its_batch_unless_it_has_a_record_limit():
+    queue = Queue(batch=10)
+    assert queue.fetch("a", 3) == [(0, 9, 1)]
+    assert queue.fetch("b", 3, finishes_batches=False) == [(10, 12, 1)]
+    assert Queue(10**6, batch=10**6).fetch("a", 1) == [(0, OVERSHOOT_MAX, 1)]
+
+
+@pytest.mark.parametrize(
+    ("member", "batches", "code"),
+    [
+        ("b", [(0, 1, ACCEPT)], ErrorCode.INVALID_RECORD_STATE),
+        ("a", [(0, 1, ACCEPT), (4, 5, ACCEPT)], ErrorCode.INVALID_RECORD_STATE),
+        ("a", [(0, 2, ACCEPT), (2, 3, REJECT)], ErrorCode.INVALID_RECORD_STATE),
+        ("a", [(0, 2, ACCEPT), (1, 3, ACCEPT)], ErrorCode.INVALID_REQUEST),
+        ("a", [(0, 0, ACCEPT), (9, 10, ACCEPT)], ErrorCode.INVALID_REQUEST),
+        ("a", [(2, 1, ACCEPT)], ErrorCode.INVALID_REQUEST),
+        ("a", [(0, 2, ACCEPT, ACCEPT)], ErrorCode.INVALID_REQUEST),
+        ("a", [(0, 2)], ErrorCode.INVALID_REQUEST),
+        ("a", [(0, 2, 5)], ErrorCode.INVALID_REQUEST),
+    ],
+)
+def test_refused_acknowledgements_change_nothing(member, batches, code):
+    queue = Queue()
+    queue.fetch("a", 5)
+    queue.fetch("b", 5)
+    before = queue.states()
+    assert queue.ack(member, *batches) is code
+    assert (queue.states(), queue.deliveries.version) == (before, 0)
+
+
+def test_a_renewed_lock_lasts_longer_and_stores_nothing():
+    queue = Queue(2)
+    queue.fetch("a", 2)
+    queue.wait(20)
+    assert (queue.ack("a", (1, 1, RENEW)), queue.deliveries.version) == (ErrorCode.NONE, 0)
+    queue.wait(20)
+    assert queue.fetch("b", 2) == [(0, 0, 2)]
+    queue.settings = replace(queue.settings, renew_acknowledge_enable=False)
+    assert queue.ack("a", (1, 1, RENEW)) is ErrorCode.INVALID_RECORD_STATE
+
+
+def test_one_held_record_does_not_stop_the_partition():
+    queue = Queue(10_000, partition_max_record_locks=100)
+    queue.fetch("slow", 1)
+    while taken := queue.fetch("fast", 500):
+        assert queue.ack("fast", (*taken[0][:2], ACCEPT)) is ErrorCode.NONE
+    assert (queue.deliveries.next_offset, queue.deliveries.start_offset, len(queue.deliveries.spans)) == (10_000, 0, 1)
+    assert snapshot.lag(queue.deliveries.snapshot(), 0, 10_005) == 6
+    assert snapshot.lag(queue.deliveries.snapshot(), 1, 10_005) == 5
+
+
+def test_the_back_off_doubles_up_to_its_limit():
+    queue = Queue(1, retry_backoff_ms=1_000, retry_backoff_max_ms=3_000)
+    queue.fetch("a", 1)
+    for count, wait_s in enumerate((1, 2, 3, 3), start=2):
+        queue.ack("a", (0, 0, RELEASE))
+        queue.wait(wait_s - 0.125)
+        assert not queue.fetch("a", 1)
+        queue.wait(0.125)
+        assert queue.fetch("a", 1) == [(0, 0, count)]
+
+
+def test_a_record_that_crashes_its_workers_takes_no_neighbour_with_it():
+    queue, sizes = Queue(8, dead_letter_topic="dlq.t"), []
+    while taken := queue.fetch("a", 100):
+        ((first, last, _),) = taken
+        sizes.append(last - first + 1)
+        if first <= 1 <= last:
+            queue.deliveries.release_all("a", queue.settings, queue.now)
+        else:
+            queue.ack("a", (first, last, ACCEPT))
+    assert sizes == [8, 8, 8, 4, 1, 1, 1, 1, 4]
+    queue.fail_over()
+    assert queue.states() == {1: (State.EXHAUSTED, 5)}
+
+
+def test_a_delivery_that_is_taken_back_or_lost_in_a_failover_does_not_count():
+    queue = Queue(2)
+    queue.fetch("a", 2)
+    queue.deliveries.take_back(queue.last)
+    assert queue.fetch("a", 2) == [(0, 1, 1)]
+    queue.ack("a", (0, 0, RELEASE))
+    queue.fail_over()
+    assert queue.fetch("a", 2) == [(0, 0, 2), (1, 1, 1)]
+
+
+@pytest.mark.parametrize("raw", [b"", b"\1" + snapshot.encode(5)[1:], snapshot.encode(5) + b"\0"])
+def test_an_unknown_snapshot_is_refused(raw):
+    with pytest.raises(CorruptionError):
+        snapshot.summary(raw)
+
+
+OFFSETS = st.integers(0, 29)
+STEPS = st.one_of(
+    st.tuples(st.just("fetch"), st.sampled_from("ab"), st.integers(1, 9), st.booleans()),
+    st.tuples(st.just("ack"), st.sampled_from("ab"), OFFSETS, st.lists(st.integers(0, 4), min_size=1, max_size=4)),
+    st.tuples(st.just("skip"), OFFSETS, OFFSETS),
+    st.tuples(st.sampled_from(["expire", "fail over", "archive"])),
+)
+
+
+@settings(max_examples=examples(500))
+@given(st.lists(STEPS, max_size=60))
+def test_the_spans_agree_with_a_state_for_each_record(steps):
+    queue = Queue(30, batch=4, delivery_count_limit=3, partition_max_record_locks=12, dead_letter_topic="dlq.t")
+    owners, counts = dict.fromkeys(range(30), "free"), dict.fromkeys(range(30), 0)
+
+    def release(at: int) -> None:
+        owners[at] = "failed" if counts[at] >= 3 else "free"
+
+    for step, *given_ in steps:
+        held = [at for at, owner in owners.items() if owner in ("a", "b")]
+        if step == "fetch":
+            for first, last, count in queue.fetch(given_[0], given_[1], finishes_batches=given_[2]):
+                for at in range(first, last + 1):
+                    assert (owners[at], counts[at]) == ("free", count - 1)
+                    owners[at], counts[at] = given_[0], count
+        elif step == "ack":
+            member, first, types = given_
+            live = {at: each for at, each in enumerate(types, first) if at >= queue.deliveries.start_offset}
+            is_right = all(owners.get(at) == member for at in live)
+            assert (queue.ack(member, (first, first + len(types) - 1, *types)) is ErrorCode.NONE) == is_right
+            for at, kind in live.items() if is_right else ():
+                if kind == RELEASE:
+                    release(at)
+                elif kind != RENEW:
+                    owners[at] = "failed" if kind == REJECT else "done"
+        elif step == "skip" and given_[0] <= queue.deliveries.next_offset and given_[0] < given_[1]:
+            queue.deliveries.skip(range(*given_))
+            owners |= {at: "done" for at in range(*given_) if owners[at] == "free"}
+        elif step == "expire":
+            queue.wait(30)
+            for at in held:
+                release(at)
+        elif step == "fail over":
+            queue.fail_over()
+            for at in held:
+                owners[at], counts[at] = "free", counts[at] - 1
+        elif step == "archive":
+            for span in queue.deliveries.failed():
+                queue.deliveries.archive(span.first, span.last)
+            owners |= {at: "done" for at, owner in owners.items() if owner == "failed"}
+        unfinished = [at for at, owner in owners.items() if owner != "done"]
+        assert [*queue.states(), *range(queue.deliveries.next_offset, 30)] == unfinished
+        assert snapshot.lag(queue.deliveries.snapshot(), 0, 30) == len(unfinished)
+        assert queue.deliveries.letters_due == list(owners.values()).count("failed")
