@@ -203,6 +203,7 @@ class Node:
         parts.loop_delay.stop()
         parts.rejoining.stop()
         await parts.housekeeping.stop()
+        parts.shares.table.stop()  # first, so that the connections that close use up no delivery attempts
         for server in parts.servers:
             await server.stop()
         if parts.http is not None:
@@ -213,7 +214,6 @@ class Node:
             await service.stop()
         await parts.readiness.stop()
         await parts.registration.stop()
-        parts.shares.table.stop()
         parts.groups.stop()
         parts.transactions.stop()
         parts.fetchers.stop()

@@ -7,7 +7,7 @@ from contextlib import AsyncExitStack
 
 import pytest
 
-from raftkafka.client import Admin, Producer, TopicPartition
+from raftkafka.client import Admin, NewPartitions, Producer, TopicPartition
 from raftkafka.client.connection.connection import Connection
 from raftkafka.model import dead_letters
 from raftkafka.model.api.committed_offsets import OffsetFetch, OffsetFetchGroup
@@ -57,9 +57,8 @@ class Queue:
     async def put(self, *batches: list[bytes], **fields) -> None:
         async with Producer(self.cluster.bootstrap, linger_ms=10_000) as producer:
             for batch in batches:
-                for value in batch:
-                    producer.send_nowait("jobs", value, **{"partition": 0} | fields)
-                await producer.flush()
+                sent = [producer.send("jobs", value, **{"partition": 0} | fields) for value in batch]
+                await asyncio.gather(producer.flush(), *sent)
 
     def advance(self, seconds: float) -> None:
         self.parts.shares.table.advance(seconds)
@@ -148,7 +147,7 @@ async def test_a_latest_group_skips_nothing_while_it_is_away_and_nothing_of_a_ne
     await queue.cluster.kill(1)
     await queue.cluster.restart(1)
     async with Admin(queue.cluster.bootstrap) as admin:
-        await admin.create_partitions({"jobs": 2})
+        await admin.create_partitions([NewPartitions(name="jobs", count=2)])
     await queue.put([b"new"])
     await queue.put([b"added"], partition=1)
     b = await queue.worker("b")
@@ -200,7 +199,8 @@ async def test_a_reset_needs_an_empty_group_and_reaches_an_open_session(queue):
     assert await a.fetch() == [(1, 2, 1)]
     assert (await a.ask(DeleteShareGroupOffsets(group_id="g", topic_names=("jobs",)))).topics[0].error_code is E.NONE
     assert (await a.ack((1, 2, ACCEPT)), await offsets(a)) == (E.NOT_LEADER_OR_FOLLOWER, [])
-    assert await (b := await queue.worker("b")).fetch() == [(0, 2, 1)]
+    b = await queue.worker("b")
+    assert await b.fetch() == [(0, 2, 1)]
     await b.beat(member_epoch=-1)
     assert (await b.ask(DeleteGroups(groups_names=("g",)))).results[0].error_code is E.NONE
     assert (await b.ask(ListGroups())).groups == ()

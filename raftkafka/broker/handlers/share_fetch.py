@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from asyncio.tasks import sleep
 from typing import Final
 
 from raftkafka.broker.fetch.memory import FetchMemory
 from raftkafka.broker.handlers.share_groups import check_supported
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
 from raftkafka.broker.requests.pending import Pending
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.shares import acknowledging
@@ -51,7 +53,11 @@ class ShareFetchHandler:
             self._check(request)
             session = self._session_of(context, request)
         except ApiError as error:
-            return ShareFetchResponse(error_code=error.code, error_message=error.message)
+            refusal = ShareFetchResponse(error_code=error.code, error_message=error.message)
+            if error.code is not ErrorCode.SHARE_SESSION_LIMIT_REACHED:
+                return refusal
+            # As in Kafka, because clients ask again at once.
+            return Pending.of(sleep(min(WAIT_MAX_S, request.max_wait_ms / 1000), refusal), is_pure=True)
         acknowledged = self._acknowledge(context, request, session)
         if not session.is_closed:
             for key in sliced_rows(list(acknowledged.verdicts)):

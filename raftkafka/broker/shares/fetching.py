@@ -74,6 +74,7 @@ class ShareFetching:
         self._errors: dict[TopicIdPartition, Verdict] = {}
         self._opened: list[SharePartition] = []
         """New in the session. A reset may have voided their states, so they are checked even if they have no records."""
+        self._loads_left = LOADS_MAX
         self._woken_by: list[SharePartition] = []
         self._waiting: asyncio.Future[None] | None = None
         self._has_news = self._must_poll = self._has_new_error = False
@@ -126,19 +127,20 @@ class ShareFetching:
             self._pass_on()
 
     async def _collect(self) -> None:
-        reader, loads = self._reader, 0
+        reader = self._reader
         while not self._is_over:
             self._has_news = self._must_poll = False
             await in_slices(self._attempt)
             self._pass_on()
-            if reader.taken or self._has_new_error:
-                return
-            if reader.cold is not None and reader.cold.result is None:
-                await self._read_cold()
-            elif self._opened and loads < LOADS_MAX:
-                opened, self._opened, loads = self._opened, [], loads + 1
+            if self._opened and self._loads_left:
+                opened, self._opened = self._opened, []
+                self._loads_left -= 1
                 if NOT_STORED in (await self._sync(opened, LOAD_TIMEOUT_S)).values():
                     return
+            elif reader.taken or self._has_new_error:
+                return
+            elif reader.cold is not None and reader.cold.result is None:
+                await self._read_cold()
             elif self._acknowledged.unstored:
                 await self._sync([], acknowledging.TIMEOUT_S)
             elif self._loop.time() >= self._deadline:
@@ -147,19 +149,32 @@ class ShareFetching:
                 await self._wait()
 
     def _attempt(self) -> None:
-        session, reader, request = self._session, self._reader, self._request
+        """Nothing is acquired before the partitions that are new in the session have their start offsets stored."""
+        due, reader = self._session.due, self._reader
+        for row in sliced_rows([each for each in due if each.share is None or each.share.stored.deliveries is None]):
+            try:
+                if row in due and not self._is_over:
+                    self._open(row)
+            except (ApiError, CorruptionError, StorageError) as error:
+                self._fail(row, error)
         reader.lacks_memory = False
-        if reader.cold is not None and reader.cold.result is None:
-            reader.cold = None
-        lacking = request.min_bytes if request.min_bytes > 1 and self._loop.time() < self._deadline else 0
+        if not (self._opened and self._loads_left):
+            self._read_due()
+        if reader.cold is not None and reader.cold.result is not None:
+            reader.cold = None  # other members have taken its records
+        reader.reservation.shrink(reader.size_bytes + (0 if reader.cold is None else reader.cold.max_bytes))
+
+    def _read_due(self) -> None:
+        due, reader, min_bytes = self._session.due, self._reader, self._request.min_bytes
+        lacking = min_bytes if min_bytes > 1 and self._loop.time() < self._deadline else 0
         held_back: list[tuple[Row, SharePartition]] = []
-        for row in sliced_rows(list(session.due)):
-            has_start = row.share is not None and row.share.stored.deliveries is not None
-            if row not in session.due or self._is_over or (has_start and reader.is_full):
+        for row in sliced_rows(list(due)):
+            if reader.is_full or self._is_over:
+                break
+            if row not in due or (share := row.share) is None or share.stored.deliveries is None:
                 continue
             try:
-                if (share := self._open(row)) is None:
-                    continue
+                check_right(self._context, self._store.image, row.key)
                 lacking -= reader.readable_bytes(share) if lacking > 0 else 0
             except (ApiError, CorruptionError, StorageError) as error:
                 self._fail(row, error)
@@ -168,10 +183,9 @@ class ShareFetching:
             while lacking <= 0 and held_back:
                 self._read(*held_back.pop())
         self._must_poll = self._must_poll or bool(held_back)
-        reader.reservation.shrink(max(reader.size_bytes, 0 if reader.cold is None else reader.cold.max_bytes))
 
-    def _open(self, row: Row) -> SharePartition | None:
-        """The row's share-partition, if it has a start offset."""
+    def _open(self, row: Row) -> None:
+        """Take the row a step towards a share-partition with a start offset."""
         check_right(self._context, self._store.image, row.key)
         share = row.share
         if share is not None and not share.stored.is_open():
@@ -181,21 +195,22 @@ class ShareFetching:
                 raise ApiError(code, message or "")
             share = None
         if share is None:
+            if row.key in self._errors:
+                return  # the next fetch tries again
             row.attach(share := self._table.open(self._session.group_id, row.key))
             self._opened.append(share)
         if share.stored.deliveries is None:
-            if not share.find_start():
+            if share.find_start():
+                self._opened.append(share)
+            else:
                 self._must_poll = True
-                return None
-            self._opened.append(share)
-        self._errors.pop(row.key, None)
-        row.error = _NONE
-        return share
 
     def _read(self, row: Row, share: SharePartition) -> None:
         session, count = self._session, len(self._reader.taken)
         try:
             has_more = self._reader.read(share)
+            self._errors.pop(row.key, None)
+            row.error = _NONE
         except (ApiError, CorruptionError, StorageError) as error:
             self._fail(row, error)
             has_more = True
@@ -204,7 +219,9 @@ class ShareFetching:
             session.holds[row.key] = share
         else:
             share.stored.store_changes()  # it may have skipped offsets
-        if row in session.due and row.share is share and share.stored.is_open():
+        if not share.stored.is_open():
+            self._has_news = True
+        elif row in session.due and row.share is share:
             if has_taken or not has_more:
                 del session.due[row]
             if has_taken and has_more:
@@ -212,7 +229,7 @@ class ShareFetching:
             elif not has_more:
                 share.sleep(row)
             else:
-                self._has_news = self._has_news or not self._reader.is_full
+                self._has_news = self._has_news or not (self._reader.is_full or row.error)
         if has_taken:
             share.changed()
 

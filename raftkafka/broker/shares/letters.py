@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import logging
 from asyncio.tasks import sleep
+from bisect import bisect_left
 from collections.abc import Callable, Sequence
 from typing import Final, cast
 
@@ -132,9 +133,10 @@ class DeadLetters:
         for span in failed:
             count = min(min(span.last, last) - span.first + 1, LETTERS_MAX - len(wanted))
             wanted |= dict.fromkeys(range(span.first, span.first + count), span)
+        offsets = list(wanted)
         sources: dict[int, Record] = {}
         for position, header in sliced(iter_headers(records)):
-            if any(header.base_offset <= each <= header.last_offset for each in wanted):
+            if (at := bisect_left(offsets, header.base_offset)) < len(offsets) and offsets[at] <= header.last_offset:
                 try:
                     found = decode_records(records, position, check_crc=False)
                 except (ApiError, CorruptionError):
