@@ -13,10 +13,12 @@ from pathlib import Path
 import pytest
 
 from raftkafka.client import Admin, AlterableConfig, ApiError, ConfigResource, Consumer, ResourceType
+from raftkafka.client.connection.connection import Connection
+from raftkafka.model.api.share_groups import ShareGroupHeartbeat
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.features import CONSUMER_GROUPS, SUPPORTED
+from raftkafka.model.features import CONSUMER_GROUPS, SHARE_GROUPS, SUPPORTED
 from tests.cluster_fixtures import assert_no_traceback
-from tests.clusters import PATIENCE_S, ROOT, Cluster
+from tests.clusters import PATIENCE_S, ROOT, Cluster, eventually
 from tests.compatibility.release import FIRST_RELEASE, HistoryMissingError, Release, release
 from tests.compatibility.traffic import PARTITIONS
 from tests.integration.test_scripts_cluster import run
@@ -166,9 +168,37 @@ async def check_consumer_groups_wait_for_their_level(cluster: Cluster, topic: st
         with pytest.raises(ApiError) as refused:
             await attempt()
         assert refused.value.code is ErrorCode.UNSUPPORTED_VERSION
-    await run(f"rk cluster upgrade {SUPPORTED.highest} S", cluster)
+    await run(f"rk cluster upgrade {CONSUMER_GROUPS} S", cluster)
     await configure()
     await consume()
+
+
+async def check_share_groups_wait_for_their_level(cluster: Cluster) -> None:
+    """Raises the level from the one before theirs to the highest."""
+    letters = {"errors.deadletterqueue.group.enable": "true"}
+    join = ShareGroupHeartbeat(group_id="queue", member_id="m", member_epoch=0, subscribed_topic_names=("dlq.queue",))
+
+    async def answers() -> set[ErrorCode]:
+        codes = set()
+        for address in cluster.bootstrap.split(","):
+            host, _, port = address.rpartition(":")
+            connection = await Connection.open(host, int(port), client_id="worker")
+            try:
+                codes.add((await connection.request(join)).error_code)
+            finally:
+                await connection.close()
+        return codes
+
+    async def has_joined() -> bool:
+        return ErrorCode.NONE in await answers()
+
+    async with Admin(cluster.bootstrap) as admin:
+        assert await answers() == {ErrorCode.UNSUPPORTED_VERSION}
+        with pytest.raises(ApiError, match=f"needs feature level {SHARE_GROUPS}"):
+            await admin.create_topic("dlq.queue", num_partitions=1, configs=letters)
+        await run(f"rk cluster upgrade {SUPPORTED.highest} S", cluster)
+        await admin.create_topic("dlq.queue", num_partitions=1, configs=letters)
+    await eventually(has_joined, "the coordinator takes the member")
 
 
 def test_a_missing_commit_is_an_error_that_names_the_remedy() -> None:
@@ -197,6 +227,7 @@ async def test_nodes_are_upgraded_and_downgraded_one_by_one_under_load(mixed: Mi
         async with Admin(mixed.bootstrap) as admin:
             assert (await admin.describe_cluster()).feature_level == FIRST_LEVEL
         await check_consumer_groups_wait_for_their_level(mixed, new)
+        await check_share_groups_wait_for_their_level(mixed)
         await mixed.refuses_old_release(3)
         await asyncio.gather(first.more(), second.more())
         await asyncio.gather(first.end(), second.end())

@@ -64,7 +64,7 @@ async def test_versions_and_features(shared_single: Cluster) -> None:
     assert await run("kafka-cluster.sh api-versions S", shared_single) == shown
     described = await run("kafka-features.sh S describe", shared_single)
     levels = re.findall(r"^Feature: (\S+) .* FinalizedVersionLevel: (\d+) +Epoch: \d+$", described, re.MULTILINE)
-    assert [name for name, _ in levels] == ["group.version", "metadata.version", "transaction.version"]
+    assert [name for name, _ in levels] == ["group.version", "metadata.version", "share.version", "transaction.version"]
     level = int(levels[1][1])
     upgrade = f"kafka-features.sh S upgrade --dry-run --feature metadata.version={level}"
     assert await run(upgrade, shared_single) == f"metadata.version can be upgraded to {level}.\n"

@@ -50,7 +50,7 @@ def show_dependencies(features: Iterable[str]) -> None:
         feature = KAFKA_FEATURES.get(name)
         if feature is None and name != METADATA_VERSION:
             raise UsageError(f"Unknown feature: {name}")
-        if level not in (SUPPORTED if feature is None else (0, feature.highest)):
+        if level not in (SUPPORTED if feature is None else range(feature.highest + 1)):
             raise UsageError(f"Unknown {name} {level}")
         if feature is not None and level:
             sys.stdout.write(f"{name}={level} requires:\n    {METADATA_VERSION}={feature.since}\n")

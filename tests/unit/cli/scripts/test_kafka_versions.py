@@ -10,7 +10,7 @@ import pytest
 from raftkafka.cli.scripts.broker_api_versions import table
 from raftkafka.cli.scripts.kafka_versions import Served, decoded, served_by
 from raftkafka.model.errors import ErrorCode, ProtocolError
-from raftkafka.model.features import GROUP_VERSION, METADATA_VERSION, SUPPORTED, TRANSACTION_VERSION
+from raftkafka.model.features import GROUP_VERSION, METADATA_VERSION, SHARE_VERSION, SUPPORTED, TRANSACTION_VERSION
 from raftkafka.wire.kafka.apis import VERSIONS
 from raftkafka.wire.kafka.session import _api_versions_response
 
@@ -23,8 +23,14 @@ def test_apis_and_features_of_an_answer() -> None:
         METADATA_VERSION: (SUPPORTED.lowest, SUPPORTED.highest),
         TRANSACTION_VERSION: (0, 2),
         GROUP_VERSION: (0, 1),
+        SHARE_VERSION: (0, 2),
     }
-    assert served.finalized == {METADATA_VERSION: (level, level), TRANSACTION_VERSION: (2, 2), GROUP_VERSION: (1, 1)}
+    assert served.finalized == {
+        METADATA_VERSION: (level, level),
+        TRANSACTION_VERSION: (2, 2),
+        GROUP_VERSION: (1, 1),
+        SHARE_VERSION: (2, 2),
+    }
     assert served.epoch == level
 
 

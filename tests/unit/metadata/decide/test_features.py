@@ -81,6 +81,16 @@ def test_the_version_of_groups_follows_and_may_be_named_with_the_level(cluster):
     assert decision.commands == (SetFeatureLevel(level=6, replaces=5),)
 
 
+def test_share_groups_and_their_dead_letters_come_with_one_level(cluster):
+    image, known = knowing(replace(cluster.image, feature_level=6), b1=7, b2=7, b3=7), FeatureRange(lowest=1, highest=7)
+    shares = FeatureUpdate(feature="share.version", max_version_level=2)
+    answer = decide_update_features(image, UpdateFeatures(updates=(shares,)), known=known).respond(image)
+    assert answer.error_message == "share.version follows metadata.version: it is 0 at level 6, and 2 from level 7"
+    both = UpdateFeatures(updates=(shares, *update(7).updates))
+    assert decide_update_features(image, both, known=known).commands == (SetFeatureLevel(level=7, replaces=6),)
+    assert not decide_update_features(knowing(image, b3=6), both, known=known).commands
+
+
 def test_unknown_features_are_refused(cluster):
     other = UpdateFeatures(updates=(FeatureUpdate(feature="kraft.version", max_version_level=1),))
     for request in (other, UpdateFeatures(updates=())):

@@ -21,4 +21,5 @@ def test_level_zero_is_offered_only_from_version_4(version, transactions):
     ranges = {each.name: (each.min_version, each.max_version) for each in response.supported_features}
     assert ranges.pop("transaction.version", None) == transactions
     assert ranges.pop("group.version", None) == (transactions and (0, 1))
+    assert ranges.pop("share.version", None) == (transactions and (0, 2))
     assert [lowest for lowest, _ in ranges.values()] == [1]
