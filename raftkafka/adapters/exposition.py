@@ -20,6 +20,8 @@ from raftkafka.ports.probe import (
     LogDirectoryStatistics,
     PartitionStatistics,
     RaftStatistics,
+    ShareOffsetStatistics,
+    ShareStatistics,
     TraceStatistics,
     TransactionStatistics,
     ZooKeeperStatistics,
@@ -44,7 +46,13 @@ _READERS: Final = {
     "raftkafka_partition_bytes_in_total": attrgetter("bytes_in"),
     "raftkafka_partition_records_in_total": attrgetter("records_in"),
     "raftkafka_partition_bytes_out_total": attrgetter("bytes_out"),
+    "raftkafka_share_group_start_offset": attrgetter("start_offset"),
+    "raftkafka_share_group_next_offset": attrgetter("next_offset"),
+    "raftkafka_share_group_unfinished_records": attrgetter("unfinished"),
+    "raftkafka_share_group_archiving_records": attrgetter("letters_due"),
+    "raftkafka_share_group_lag_records": attrgetter("lag"),
 }
+_OUTCOMES: Final = ("accepted", "rejected", "released", "timed_out", "abandoned", "exhausted")
 
 
 def family(metric: Metric, samples: Iterable[Sample]) -> str:
@@ -91,6 +99,7 @@ def states(statistics: BrokerStatistics) -> Iterator[str]:
     yield value(table.OFFLINE_REPLICAS, sum(each.is_offline for each in partitions))
     yield value(table.UNEXPORTED, max(0, len(partitions) - PARTITIONS_WITH_SERIES_MAX))
     yield from _groups(statistics.groups)
+    yield from _shares(statistics.shares)
     yield from _transactions(statistics.transactions)
     yield from _zookeeper(statistics.zookeeper)
     yield from _traces(statistics.traces)
@@ -159,6 +168,25 @@ def _groups(groups: GroupStatistics) -> Iterator[str]:
     )
 
 
+def _shares(shares: ShareStatistics) -> Iterator[str]:
+    groups = shares.groups
+    yield value(table.SHARE_SESSIONS, shares.sessions)
+    yield value(table.SHARE_PARTITIONS, shares.loaded_partitions)
+    yield family(
+        table.SHARE_OUTCOMES,
+        [((each.group, name), each.outcomes.get(name, 0)) for each in groups for name in _OUTCOMES],
+    )
+    yield family(table.DEAD_LETTERS, [((each.group,), each.outcomes.get("dead_letters", 0)) for each in groups])
+    yield family(table.BLOCKED_LETTERS, [((each.group,), each.blocked_letters) for each in groups])
+    yield value(table.SHARE_OFFSETS_UNEXPORTED, shares.omitted_offsets)
+    labelled = [(_of_group(each), each) for each in shares.offsets]
+    for metric in table.OF_SHARE_PARTITIONS:
+        name, read = metric.name, _READERS[metric.name]
+        yield _head(metric) + "".join(
+            [f"{name}{labels} {number}\n" for labels, each in labelled if (number := read(each)) is not None]
+        )
+
+
 def _transactions(transactions: TransactionStatistics) -> Iterator[str]:
     yield value(table.OPEN_TRANSACTIONS, transactions.open)
     yield value(table.OLDEST_TRANSACTION, transactions.oldest_open_s)
@@ -193,7 +221,7 @@ def _partition_series(partitions: tuple[PartitionStatistics, ...]) -> Iterator[s
         yield _head(metric) + "".join(samples)
 
 
-def _of_group(each: GroupOffsetStatistics) -> str:
+def _of_group(each: GroupOffsetStatistics | ShareOffsetStatistics) -> str:
     return f'{{group="{_escaped(each.group)}",topic="{each.topic}",partition="{each.partition}"}}'
 
 

@@ -207,7 +207,7 @@ UNEXPORTED: Final = _row(
     "partitions_without_series", "gauge", "replicas beyond the first 2000, which the partition metrics leave out"
 )
 
-GROUPS: Final = _row("groups", "gauge", "consumer groups that this node coordinates", "state")
+GROUPS: Final = _row("groups", "gauge", "groups that this node coordinates, share groups included", "state")
 GROUPS_LOADING: Final = _row(
     "group_partitions_loading",
     "gauge",
@@ -235,6 +235,47 @@ GROUP_LAG: Final = _row(
     "gauge",
     "records between the committed offset and the high watermark; only if the coordinator has a replica of the partition",
     *("group", "topic", "partition"),
+)
+
+SHARE_SESSIONS: Final = _row("share_sessions", "gauge", "members of share groups that fetch from this node")
+SHARE_PARTITIONS: Final = _row(
+    "share_partitions_loaded", "gauge", "pairs of a share group and a partition whose records this node delivers"
+)
+SHARE_OUTCOMES: Final = _row(
+    "share_group_records_total",
+    "counter",
+    "records in partitions led by this node, by how a delivery ended: accepted, rejected, released, timed_out or "
+    "abandoned (the member left); exhausted counts those of the last three that reached the delivery limit",
+    *("group", "outcome"),
+)
+DEAD_LETTERS: Final = _row(
+    "share_group_dead_letters_total", "counter", "dead letters written for partitions led by this node", "group"
+)
+BLOCKED_LETTERS: Final = _row(
+    "share_group_dead_letters_blocked",
+    "gauge",
+    "failed records in partitions led by this node that wait because the last attempt to write their letters failed",
+    "group",
+)
+SHARE_OFFSETS_UNEXPORTED: Final = _row(
+    "share_group_offsets_without_series",
+    "gauge",
+    "start offsets that are not exported because the limit of 2000 is reached, or the group id exceeds 255 characters",
+)
+OF_SHARE_PARTITIONS: Final = tuple(
+    [
+        _row(f"share_group_{name}", "gauge", meaning, "group", "topic", "partition")
+        for name, meaning in (
+            ("start_offset", "the offset below which a share group has finished all records; on its coordinator only"),
+            ("next_offset", "the first offset that was not delivered when the group's state was last stored"),
+            ("unfinished_records", "records below the next offset that are neither accepted nor given up"),
+            ("archiving_records", "unfinished records that have failed and wait for their dead letters"),
+            (
+                "lag_records",
+                "records in the log that the group has not finished; only if the coordinator has a replica",
+            ),
+        )
+    ]
 )
 
 OPEN_TRANSACTIONS: Final = _row("open_transactions", "gauge", "open transactions that this node coordinates")
@@ -402,6 +443,13 @@ METRICS: Final = (
     GROUP_OFFSETS_UNEXPORTED,
     COMMITTED_OFFSET,
     GROUP_LAG,
+    SHARE_SESSIONS,
+    SHARE_PARTITIONS,
+    SHARE_OUTCOMES,
+    DEAD_LETTERS,
+    BLOCKED_LETTERS,
+    SHARE_OFFSETS_UNEXPORTED,
+    *OF_SHARE_PARTITIONS,
     OPEN_TRANSACTIONS,
     OLDEST_TRANSACTION,
     HANGING_TRANSACTIONS,
@@ -418,9 +466,12 @@ _PREAMBLE: Final = """\
 Every node serves these metrics in the Prometheus text format, by default at `http://127.0.0.1:9644/metrics` (`http.listener`).
 It also serves the standard `process_*` metrics. Counters reset when the node restarts. [ops](../ops/README.md) has alerts and dashboards.
 
-A node exports series for at most 2000 partitions and 2000 committed offsets. The `*_without_series` metrics count the rest.
-The series of a deleted topic or group disappear at the next scrape. Apart from topic and group names, no label contains
-client input, such as a client id or a principal.
+A node exports series for at most 2000 partitions, 2000 committed offsets and 2000 start offsets of share groups. The
+`*_without_series` metrics count the rest. The series of a deleted topic or group disappear at the next scrape. Apart from
+topic and group names, no label contains client input, such as a client id or a principal.
+
+A node counts the records and dead letters of at most 250 share groups separately, and those of the others under `group=""`.
+These counters stay for an hour after the group last used the node.
 
 This page is generated: `python -m raftkafka.adapters.metric_table > docs/metrics.md`.
 

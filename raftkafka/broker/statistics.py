@@ -24,6 +24,7 @@ from raftkafka.ports.probe import (
     PartitionStatistics,
     RaftPeerStatistics,
     RaftStatistics,
+    ShareStatistics,
     TraceStatistics,
     TransactionStatistics,
     ZooKeeperStatistics,
@@ -40,6 +41,7 @@ class StatisticsReader:
         log_dirs: LogDirs,
         membership: Registration,
         groups: GroupCoordinator,
+        shares: Callable[[], ShareStatistics],
         transactions: Callable[[], TransactionStatistics],
         clock: Clock,
         zookeeper: Callable[[], ZooKeeperStatistics] | None = None,
@@ -52,6 +54,7 @@ class StatisticsReader:
         self._log_dirs = log_dirs
         self._membership = membership
         self._groups = groups
+        self._shares = shares
         self._transactions = transactions
         self._clock = clock
         self._zookeeper = zookeeper
@@ -73,6 +76,7 @@ class StatisticsReader:
             log_directories=tuple([each for each, _ in self._log_dirs.contents()]),
             partitions=tuple([_partition(each) for each in sliced(self._replicas)]),
             groups=self._groups.statistics(self._lag),
+            shares=self._shares(),
             transactions=self._transactions(),
             zookeeper=None if self._zookeeper is None else self._zookeeper(),
             traces=None if self._traces is None else self._traces(),

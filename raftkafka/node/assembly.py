@@ -35,6 +35,7 @@ from raftkafka.broker.replication.isr import IsrProposer
 from raftkafka.broker.requests.readiness import Readiness
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.shares.shares import Shares
+from raftkafka.broker.shares.statistics import share_statistics
 from raftkafka.broker.statistics import StatisticsReader
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.broker.transactions.producer_ids import ProducerIds
@@ -270,6 +271,7 @@ def assemble(
             log_dirs=log_dirs,
             membership=registration,
             groups=groups,
+            shares=lambda: share_statistics(shares, replicas),
             transactions=transaction_statistics,
             clock=clock,
             zookeeper=None if zookeeper is None else zookeeper[1].statistics,

@@ -5,7 +5,7 @@ Layer 1.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Final, Protocol
 
 from raftkafka.model.errors import ErrorCode
@@ -16,6 +16,8 @@ GROUP_OFFSETS_MAX: Final = 2000
 """Clients choose group ids, so this limit keeps the size of a scrape bounded."""
 GROUP_ID_MAX_CHARS: Final = 255
 """Groups with longer ids get no per-offset series."""
+SHARE_GROUPS_MAX: Final = 250
+"""Share groups whose records a leader counts separately."""
 
 
 class Probe(Protocol):
@@ -230,6 +232,42 @@ class GroupStatistics:
 
 
 @frozen
+class ShareOffsetStatistics:
+    """The stored state of a share-partition. `unfinished` counts the records below `next_offset` that are neither
+    accepted nor archived, including those with `letters_due`. `lag` is None if this node has no replica.
+    """
+
+    group: str
+    topic: str
+    partition: int
+    start_offset: int
+    next_offset: int
+    unfinished: int
+    letters_due: int
+    lag: int | None
+
+
+@frozen
+class ShareGroupStatistics:
+    """A share group in the partitions that this node leads. The empty name stands for all groups beyond the limit."""
+
+    group: str
+    outcomes: Mapping[str, int]
+    blocked_letters: int = 0
+
+
+@frozen
+class ShareStatistics:
+    """`offsets` are those of the groups that this node coordinates, at most GROUP_OFFSETS_MAX."""
+
+    sessions: int = 0
+    loaded_partitions: int = 0
+    groups: tuple[ShareGroupStatistics, ...] = ()
+    offsets: tuple[ShareOffsetStatistics, ...] = ()
+    omitted_offsets: int = 0
+
+
+@frozen
 class TransactionStatistics:
     """`open` counts the open transactions that this node coordinates. `oldest_open_s` is the age of the oldest, or 0.
 
@@ -290,6 +328,7 @@ class BrokerStatistics:
     partitions: tuple[PartitionStatistics, ...] = ()
     waiting_requests: int = 0
     groups: GroupStatistics = GroupStatistics()
+    shares: ShareStatistics = ShareStatistics()
     transactions: TransactionStatistics = TransactionStatistics()
     zookeeper: ZooKeeperStatistics | None = None
     traces: TraceStatistics | None = None

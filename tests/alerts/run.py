@@ -30,6 +30,7 @@ from raftkafka.node.main import load_settings
 from raftkafka.node.raft_files import DIRECTORY_NAME
 from raftkafka.offline.restoring import follow
 from tests.alerts.cluster import WITH_SMALL_DISK, BreakableCluster
+from tests.failing_jobs import create_letters, create_queue, work
 from tests.open_transactions import leave_hanging
 from tests.prometheus_server import RULES, Prometheus, why_no_prometheus
 
@@ -123,6 +124,22 @@ class Trial:
                     mend=lambda: self._fault(3, "slow", on=False),
                     why_not=no_library,
                 ),
+            ],
+            [
+                Cause(
+                    alerts=("RaftKafkaDeadLettersBlocked",),
+                    text="a worker rejects a record, and the dead-letter topic is missing",
+                    strike=self._fail_job,
+                    mend=lambda: create_letters(self.cluster),
+                )
+            ],
+            [
+                Cause(
+                    alerts=("RaftKafkaDeadLetters",),
+                    text="a worker rejects a record",
+                    strike=lambda: self._fail_job(has_topic=True),
+                    mend=lambda: asyncio.sleep(0),
+                )
             ],
             [
                 Cause(
@@ -284,6 +301,12 @@ class Trial:
             consumer.assign(places)
             ends = await consumer.end_offsets(places) if at_end else dict.fromkeys(places, 0)
             await consumer.commit(ends)
+
+    async def _fail_job(self, *, has_topic: bool = False) -> None:
+        await create_queue(self.cluster)
+        if has_topic:
+            await create_letters(self.cluster)
+        await work(self.cluster)
 
     async def _leave_hanging(self) -> None:
         await leave_hanging(self.cluster, "orders", timeout_ms=TRANSACTION_MAX_MS)

@@ -19,6 +19,7 @@ from raftkafka.model.api.quotas import QuotaAlteration, QuotaEntityPart, QuotaOp
 from raftkafka.model.errors import RaftKafkaError
 from tests.clusters import PATIENCE_S
 from tests.dashboards import PanelQuery, panel_queries
+from tests.failing_jobs import JOBS, QUEUE, create_letters, create_queue, work
 from tests.prometheus_server import Prometheus, shortened, why_no_prometheus
 
 if TYPE_CHECKING:
@@ -88,6 +89,8 @@ async def test_every_panel_shows_something(served: Served, prometheus: Prometheu
         """Whether the query returns data for any node: some metrics exist only on the controller."""
         for node in targets(cluster):
             chosen = {"cluster": "main", "node": node, "topic": "orders", "group": "billing", "__rate_interval": "5m"}
+            if query.dashboard.uid == "raftkafka-share-groups":
+                chosen |= {"topic": JOBS, "group": QUEUE}
             if await prometheus.query(shortened(query.filled(chosen))):
                 return True
         return False
@@ -110,6 +113,9 @@ async def load(cluster: Cluster, zookeeper_port: int, logins: str) -> AsyncItera
     async with cluster.load("orders", PARTITIONS) as backlog:
         await backlog.more(BACKLOG // PARTITIONS)
         await backlog.end()
+    await create_queue(cluster)
+    await create_letters(cluster)
+    await work(cluster, [b"good", b"fail"])
     tasks = [
         asyncio.create_task(each)
         for each in (

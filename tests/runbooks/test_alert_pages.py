@@ -10,9 +10,10 @@ import pytest
 import yaml
 
 from raftkafka.cli.certs import issue_into
-from raftkafka.client import Consumer, TopicPartition
+from raftkafka.client import Admin, Consumer, TopicPartition
 from tests.cluster_fixtures import cluster, new_cluster, pytest_runtest_makereport
 from tests.clusters import Cluster
+from tests.failing_jobs import LETTERS, QUEUE, create_letters, create_queue, work
 from tests.open_transactions import HOUR_MS, leave_hanging
 from tests.prometheus_server import RULES
 from tests.runbooks.pages import RUNBOOKS, Command, Runner, names, not_printed, steps
@@ -62,14 +63,32 @@ async def test_every_command_works(cluster: Cluster, tmp_path: Path, pages: list
     async def hanging(topic: str) -> None:
         await leave_hanging(cluster, topic, written_ms_ago=HOUR_MS)
 
+    async def dead_letter() -> None:
+        await create_queue(cluster)
+        await create_letters(cluster)
+        await work(cluster)
+        await cluster.eventually(lambda: has_letters(cluster), "the letter is written")
+
+    async def blocked_letter() -> None:
+        """Follows `dead_letter`."""
+        async with Admin(cluster.bootstrap) as admin:
+            await admin.delete_topic(LETTERS)
+        await work(cluster, [b"fail", b"good"])
+
+    faults = {"hanging": hanging, "dead-letter": dead_letter, "blocked-letter": blocked_letter}
+    queue = {"QUEUE": QUEUE, "LETTERS": LETTERS}
     for name in pages:
-        runner = Runner(cluster, tmp_path / name, lambda node_id: names(cluster, node_id), steps={"hanging": hanging})
+        runner = Runner(cluster, tmp_path / name, lambda node_id: {**names(cluster, node_id), **queue}, steps=faults)
         try:
             await runner.run(page(name))
         except AssertionError as error:
             raise AssertionError(f"{name}.md: {error}") from error
         await cluster.ready()
         await cluster.wait_isr_full("orders")
+
+
+async def has_letters(cluster: Cluster) -> bool:
+    return bool((await cluster.read_all(LETTERS))[0])
 
 
 async def prepare(cluster: Cluster) -> None:

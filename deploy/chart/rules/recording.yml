@@ -18,6 +18,28 @@ groups:
       - record: raftkafka:group_topic_lag:records
         expr: sum by (cluster, group, topic) (raftkafka:group_lag:records)
 
+      # The same for share groups. Without a replica, add the unfinished records to those that are still in the log and
+      # were never delivered.
+      - record: raftkafka:share_group_lag:records
+        expr: |
+          max by (cluster, group, topic, partition) (raftkafka_share_group_lag_records)
+          or
+          max by (cluster, group, topic, partition) (raftkafka_share_group_unfinished_records)
+          + clamp_min(
+            max by (cluster, topic, partition) (raftkafka_partition_high_watermark)
+              - on (cluster, topic, partition) group_right ()
+                max by (cluster, group, topic, partition) (raftkafka_share_group_next_offset),
+            0
+          )
+          - clamp_min(
+            max by (cluster, topic, partition) (raftkafka_partition_log_start_offset)
+              - on (cluster, topic, partition) group_right ()
+                max by (cluster, group, topic, partition) (raftkafka_share_group_next_offset),
+            0
+          )
+      - record: raftkafka:share_group_topic_lag:records
+        expr: sum by (cluster, group, topic) (raftkafka:share_group_lag:records)
+
       # The offset of each node's clock from Prometheus's clock, accurate to the duration of a scrape.
       - record: raftkafka:clock_offset:seconds
         expr: raftkafka_clock_seconds - timestamp(raftkafka_clock_seconds)

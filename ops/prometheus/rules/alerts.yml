@@ -92,6 +92,9 @@ groups:
         expr: |
           raftkafka:group_topic_lag:records > 1000
             and deriv(raftkafka:group_topic_lag:records[10m]) > 0
+          or
+          raftkafka:share_group_topic_lag:records > 1000
+            and deriv(raftkafka:share_group_topic_lag:records[10m]) > 0
         for: 15m
         labels:
           severity: warning
@@ -99,6 +102,34 @@ groups:
           summary: "group {{ $labels.group }} is falling behind on {{ $labels.topic }}"
           description: "Group {{ $labels.group }} is {{ $value }} records behind on topic {{ $labels.topic }}. The lag has grown for 15 minutes."
           runbook_url: ops/runbooks/consumer-lag-growing.md
+
+      # increase() misses what a counter has when it is first scraped. The first part therefore takes the value of a
+      # series that is younger than ten minutes, and younger than the other series of its node.
+      - alert: RaftKafkaDeadLetters
+        expr: |
+          sum by (cluster, group) (
+            raftkafka_share_group_dead_letters_total > 0
+              and count_over_time(raftkafka_share_group_dead_letters_total[10m])
+                < on (cluster, instance) group_left () count_over_time(raftkafka_share_sessions[10m])
+            or increase(raftkafka_share_group_dead_letters_total[10m])
+          ) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "share group {{ $labels.group }} has new dead letters"
+          description: "Share group {{ $labels.group }} has given up about {{ $value | printf \"%.0f\" }} records within ten minutes. They are in its dead-letter topic."
+          runbook_url: ops/runbooks/dead-letters.md
+
+      - alert: RaftKafkaDeadLettersBlocked
+        expr: sum by (cluster, group) (raftkafka_share_group_dead_letters_blocked) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "share group {{ $labels.group }} cannot write its dead letters"
+          description: "{{ $value }} failed records of share group {{ $labels.group }} wait for their dead letters. A partition stops delivering when too many wait."
+          runbook_url: ops/runbooks/dead-letters-blocked.md
 
       - alert: RaftKafkaHangingTransaction
         expr: sum by (cluster) (raftkafka_partitions_with_hanging_transaction) > 0

@@ -16,6 +16,7 @@ from raftkafka.broker import background
 from raftkafka.broker.coordinators.timers import Timers
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.shares.link import StateLink
+from raftkafka.broker.shares.outcomes import Outcomes
 from raftkafka.broker.shares.stored import StoredDeliveries
 from raftkafka.metadata.group_configs import reset_age_ms
 from raftkafka.model.errors import ErrorCode
@@ -46,8 +47,13 @@ class Surroundings:
     settings_of: Callable[[GroupId], ShareGroupSettings]
     write_letters: Callable[[SharePartition], Coroutine[Any, Any, None]]
     loop_time: Callable[[], float]
-    outcomes: Counter[str]
+    counts: Outcomes
     skew_s: float = 0.0
+
+    @property
+    def outcomes(self) -> Counter[str]:
+        """The present counts of all groups together."""
+        return self.counts.total()
 
     def now_s(self) -> float:
         return self.loop_time() + self.skew_s
@@ -65,7 +71,9 @@ class SharePartition:
         self.group_id = group_id
         self.partition = partition
         self.name = name_of(group_id, partition)
-        self.stored = StoredDeliveries(group_id, partition, around.link, around.outcomes, self._loaded_or_closed)
+        self.stored = StoredDeliveries(
+            group_id, partition, around.link, around.counts.of(group_id), self._loaded_or_closed
+        )
         self.sessions = 0
         self.used_at_s = around.now_s()
         self.obstacle: str | None = None

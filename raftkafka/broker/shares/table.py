@@ -6,7 +6,6 @@ Layer 3. One is loaded when a member or an operator first asks for it, and is dr
 from __future__ import annotations
 
 import asyncio
-from collections import Counter
 from collections.abc import Iterator
 from typing import Final
 
@@ -17,6 +16,7 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.shares.letters import DeadLetters
 from raftkafka.broker.shares.link import StateLink
+from raftkafka.broker.shares.outcomes import Outcomes
 from raftkafka.broker.shares.share_partition import SharePartition, Surroundings, name_of
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
@@ -51,7 +51,7 @@ class ShareTable:
             settings_of=lambda group_id: groups.parts.configs.share_of(store.image, group_id),
             write_letters=letters.write_all,
             loop_time=asyncio.get_running_loop().time,
-            outcomes=Counter(),
+            counts=Outcomes(),
         )
         store.subscribe(self._on_change)
 
@@ -96,6 +96,7 @@ class ShareTable:
                 share.stored.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
             if not share.stored.is_open() and self._by_name.get(share.name) is share:
                 del self._by_name[share.name]
+        self.around.counts.tidy({share.group_id for share in self._by_name.values()}, self.around.now_s())
 
     def stop(self) -> None:
         self.around.timers.stop()

@@ -30,6 +30,9 @@ from raftkafka.ports.probe import (
     Probe,
     RaftPeerStatistics,
     RaftStatistics,
+    ShareGroupStatistics,
+    ShareOffsetStatistics,
+    ShareStatistics,
     ZooKeeperStatistics,
 )
 
@@ -246,6 +249,25 @@ def test_groups_may_be_called_anything(probe: PrometheusProbe) -> None:
     assert len(scrape(probe)["raftkafka_group_lag_records"].samples) == 1
     assert value(probe, "raftkafka_group_offsets_without_series") == 3
     assert value(probe, "raftkafka_group_members") == 7
+
+
+def test_share_groups(probe: PrometheusProbe) -> None:
+    name, numbers = 'a "queue"', {"start_offset": 1, "next_offset": 9, "unfinished": 3, "letters_due": 2}
+    shares = ShareStatistics(
+        groups=(ShareGroupStatistics(group=name, outcomes={"accepted": 6, "dead_letters": 4}, blocked_letters=2),),
+        offsets=tuple(
+            ShareOffsetStatistics(group=name, topic="jobs", partition=index, lag=lag, **numbers)
+            for index, lag in enumerate((0, None))
+        ),
+    )
+    probe.watch(lambda: replace(statistics(), shares=shares))
+    prefix, labels = "raftkafka_share_group_", {"group": name, "topic": "jobs", "partition": "1"}
+    gauges = ("start_offset", "next_offset", "unfinished_records", "archiving_records")
+    assert [value(probe, prefix + each, **labels) for each in gauges] == [1, 9, 3, 2]
+    assert [each.value for each in scrape(probe)[f"{prefix}lag_records"].samples] == [0]
+    assert [each.value for each in scrape(probe)[f"{prefix}records"].samples] == [6, 0, 0, 0, 0, 0]
+    assert value(probe, f"{prefix}dead_letters_total", group=name) == 4
+    assert value(probe, f"{prefix}dead_letters_blocked", group=name) == 2
 
 
 def test_a_scrape_may_pause_between_its_metrics(probe: PrometheusProbe) -> None:

@@ -156,7 +156,7 @@ def test_panels_have_a_place_of_their_own(name: str) -> None:
 
 
 def test_dashboards_are_told_apart() -> None:
-    assert len(MODELS) == 5
+    assert len(MODELS) == 6
     for key in ("uid", "title"):
         assert len({model[key] for model in MODELS.values()}) == len(MODELS)
 
