@@ -23,6 +23,7 @@ from typing import Any
 
 from tests.simulation.consumer_groups import scenario as groups
 from tests.simulation.run import FAULTS_S, Outcome, replay_command, report, simulate
+from tests.simulation.shares import scenario as shares
 from tests.simulation.upkeep import scenario as upkeep
 
 SEEDS_PER_PROCESS = 16
@@ -34,7 +35,8 @@ ORDINARY = "cluster"
 TRANSACTIONS = "transactions"
 UPKEEP = "upkeep"
 GROUPS = "groups"
-SCENARIOS = (ORDINARY, TRANSACTIONS, UPKEEP, GROUPS)
+SHARES = "shares"
+SCENARIOS = (ORDINARY, TRANSACTIONS, UPKEEP, GROUPS, SHARES)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -116,6 +118,8 @@ def simulate_one(scenario: str, seed: int, *, faults_s: float | None = None, **c
         return upkeep.simulate(seed, **chosen)
     if scenario == GROUPS:
         return groups.simulate(seed, **chosen)
+    if scenario == SHARES:
+        return shares.simulate(seed, **chosen)
     if scenario == TRANSACTIONS:
         from tests.simulation.transactions.scenario import simulate as simulate_transactions
 
@@ -183,7 +187,7 @@ def _tell(totals: Totals, real_s: float) -> None:
 def _faults_s(plan: Plan) -> float:
     if plan.faults_s is not None:
         return plan.faults_s
-    return {UPKEEP: upkeep.FAULTS_S, GROUPS: groups.FAULTS_S}.get(plan.scenario, FAULTS_S)
+    return {UPKEEP: upkeep.FAULTS_S, GROUPS: groups.FAULTS_S, SHARES: shares.FAULTS_S}.get(plan.scenario, FAULTS_S)
 
 
 def as_report(plan: Plan, totals: Totals, real_s: float) -> dict[str, object]:

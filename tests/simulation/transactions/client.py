@@ -114,6 +114,7 @@ class Client:
         self.label = label
         self.kind = kind
         self.links = Links(world, kind, random)
+        self.partitions = PARTITIONS
         self.producer = (-1, -1)
         self._sequences: dict[int, int] = {}
         self._added: set[int] = set()
@@ -199,7 +200,7 @@ class Client:
         sent: list[tuple[int, bytes]] = []
         try:
             for at in range(writes):
-                partition = self.random.randrange(PARTITIONS)
+                partition = self.random.randrange(self.partitions)
                 value = b"%s/%d/%d" % (self.name.encode(), number, at)
                 sent.append((partition, value))
                 await self._write(partition, value)
@@ -215,7 +216,7 @@ class Client:
 
     async def leave_open(self, number: int) -> None:
         """Write a record and abandon the transaction."""
-        sent = [(self.random.randrange(PARTITIONS), b"%s/%d/0" % (self.name.encode(), number))]
+        sent = [(self.random.randrange(self.partitions), b"%s/%d/0" % (self.name.encode(), number))]
         try:
             await self._write(*sent[0])
         finally:
