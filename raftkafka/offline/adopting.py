@@ -41,6 +41,9 @@ from raftkafka.storage.directory import PARTITION_METADATA_FILE
 from raftkafka.storage.segment import base_offsets, file_name
 
 _REPLACED: Final = ".replaced"
+_SHARE_STATE_TOPIC: Final = "__share_group_state"
+"""Its records name topics by Kafka's ids, and belong to a coordinator that does not exist here."""
+_SHARE_STATE_NOTE: Final = "share groups are not imported; set their start offsets before their workers start"
 
 
 @frozen
@@ -160,6 +163,8 @@ async def _adopt(node: _Node, source: str) -> Adopted:
     disk, settings = node.disk, node.settings
     if not is_in_use(source):
         return Adopted(partition=os.path.basename(source), path=None, left_out="not in use by Kafka")
+    if os.path.basename(source).rpartition("-")[0] == _SHARE_STATE_TOPIC:
+        return Adopted(partition=os.path.basename(source), path=None, left_out=_SHARE_STATE_NOTE)
     log = read_log(source)
     directory = next((each for each in log_paths(settings) if _has_replica(disk, f"{each}/{log.name}")), None)
     if directory is None:

@@ -16,8 +16,9 @@ from raftkafka.record.header import iter_headers
 from raftkafka.record.iterate import decode_records
 from tests.captures import PATIENCE_S, Brokers, serving, wait_until
 from tests.clusters import eventually
-from tests.conformance.apache_kafka import MISSING, ApacheKafka
+from tests.conformance.apache_kafka import MISSING, ApacheKafka, run
 from tests.conformance.test_adopting import rk_log
+from tests.failing_jobs import create_queue, work
 from tests.integration.test_adopting_transactions import coordinator_found
 
 pytestmark = [pytest.mark.skipif(MISSING is not None, reason=MISSING or ""), pytest.mark.timeout(600)]
@@ -34,7 +35,7 @@ def one(item):
     return b"\2" + item
 
 
-# The joining heartbeats of a share group and of a Streams group, for which we have no codecs.
+# The joining heartbeats of a share group and of a Streams group.
 JOINS = {
     (76, 1): text("queue") + text("m") + bytes(4) + NULL + one(text("orders")) + NO_TAGS,
     (88, 0): b"".join(
@@ -95,6 +96,7 @@ def kafka(tmp_path_factory):
         source.commit("app", "orders", 5)
         for api, body in JOINS.items():
             join(kafka.bootstrap, api, body)
+        wait_until(lambda: list(kafka.data.glob("__share_group_state-0/*.log")))
         # A static member stays in its group when it is closed.
         with member(kafka.bootstrap, "billing", "^ord.*", **{"group.instance.id": "pod"}) as consumer:
             wait_until(lambda: consumer.poll(0.1))
@@ -122,8 +124,9 @@ async def test_adopted_groups_are_empty_and_resume_at_their_offsets(kafka, new_c
 
     await eventually(has_log, "the offsets have an empty log")
     await cluster.stop()
-    sources = [str(data / f"{topic}-0") for topic in ("orders", offsets)]
-    await asyncio.to_thread(rk_log, "adopt", str(cluster.place(1).properties), *sources)
+    sources = [str(data / f"{topic}-0") for topic in ("orders", offsets, "__share_group_state")]
+    said = await asyncio.to_thread(rk_log, "adopt", str(cluster.place(1).properties), *sources)
+    assert "__share_group_state-0: share groups are not imported" in said
     assert key_types(cluster.partition_dir(1, offsets)) <= {1, 2, 3, 6}
     cluster.start()
     await cluster.ready()
@@ -133,3 +136,21 @@ async def test_adopted_groups_are_empty_and_resume_at_their_offsets(kafka, new_c
         assert (await admin.list_consumer_group_offsets("billing"))[TopicPartition("orders", 0)].offset == 3
     assert await asyncio.to_thread(next_offset, cluster.bootstrap, "billing", **{"group.instance.id": "pod"}) == 3
     assert await asyncio.to_thread(next_offset, cluster.bootstrap, "app", **{"group.protocol": "classic"}) == 5
+
+
+async def test_kafkas_dump_tool_skips_our_records_of_share_groups(new_cluster):
+    cluster = new_cluster(1, ONE_PARTITION)
+    cluster.start()
+    await cluster.ready()
+    await create_queue(cluster)
+    await work(cluster)
+    await asyncio.to_thread(Brokers(cluster.bootstrap).commit, "later", "mails", 1)
+    await cluster.stop()
+    directory = cluster.partition_dir(1, "__consumer_offsets")
+    assert key_types(directory) >= {10_001, 10_002, 10_003, 10_004}
+    [segment] = directory.glob("*.log")
+    said = await asyncio.to_thread(
+        run, "org.apache.kafka.tools.DumpLogSegments", "--offsets-decoder", "--files", str(segment)
+    )
+    assert "Unknown record type 10004" in said
+    assert '"group":"later"' in said

@@ -7,6 +7,7 @@ import pytest
 from raftkafka.cli.scripts.console_consumer.formatter import FormatError
 from raftkafka.cli.scripts.console_consumer.offsets_formatter import OffsetsFormatter
 from raftkafka.group.records import CommittedOffset, GroupRecord, OffsetRecord, encode
+from raftkafka.group.share.records import Kind
 from raftkafka.model.ids import GroupId, LeaderEpoch, Offset, PartitionIndex, TimestampMs
 from raftkafka.record.iterate import Record
 
@@ -30,6 +31,11 @@ def test_offsets_have_a_line_and_groups_none() -> None:
     assert line(*committed()) == "[g,t,2]::NULL\n"
     assert line(*encode(GroupRecord(group_id=GroupId("g"), value=None))) == ""
     assert line(None, b"value") == ""
+
+
+@pytest.mark.parametrize("kind", [*range(10, 16), *Kind])
+def test_kafkas_and_our_records_of_share_groups_have_no_line(kind: int) -> None:
+    assert line(kind.to_bytes(2) + b"\0\1g", b"\0\0value") == ""
 
 
 def test_records_of_other_topics_are_named() -> None:
