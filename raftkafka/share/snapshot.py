@@ -1,8 +1,9 @@
 """What is stored of a share-partition, and its format.
 
 Layer 1, pure. Locks and back-offs are not stored, and neither is a delivery in progress. A snapshot is big-endian:
-`version i8 = 0 | start offset i64 | next offset i64 | unfinished records i32 | of them with a letter due i32`, and then
-for each range `first offset i64 | records i32 | state i8 | deliveries i16`.
+`version i8 = 0 | start offset i64 | next offset i64 | unfinished records i32 | of them with a letter due i32 |
+leader epoch i32`, and then for each range `first offset i64 | records i32 | state i8 | deliveries i16`. The epoch is that
+of the leader which made the snapshot, and -1 if an operator has set the offset.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from typing import Final, NamedTuple
 from raftkafka.model.errors import CorruptionError
 from raftkafka.share.spans import Span, State
 
-_HEAD: Final = Struct(">bqqii")
+_HEAD: Final = Struct(">bqqiii")
 _RANGE: Final = Struct(">qibh")
 _STORED: Final = {each.value: each for each in (State.AVAILABLE, State.REJECTED, State.EXHAUSTED)}
 _AVAILABLE, _ACQUIRED, _REJECTED = State.AVAILABLE, State.ACQUIRED, State.REJECTED
@@ -26,9 +27,10 @@ class Summary(NamedTuple):
     next_offset: int
     unfinished: int
     letters_due: int
+    leader_epoch: int
 
 
-def encode(next_offset: int, spans: Iterable[Span] = ()) -> bytes:
+def encode(next_offset: int, spans: Iterable[Span] = (), leader_epoch: int = -1) -> bytes:
     ranges: list[list[int]] = []
     unfinished = letters_due = 0
     previous = [0, 0, -1, 0]
@@ -44,7 +46,7 @@ def encode(next_offset: int, spans: Iterable[Span] = ()) -> bytes:
             previous[1] += size
         else:
             ranges.append(previous := [span.first, size, state, deliveries])
-    head = _HEAD.pack(0, ranges[0][0] if ranges else next_offset, next_offset, unfinished, letters_due)
+    head = _HEAD.pack(0, ranges[0][0] if ranges else next_offset, next_offset, unfinished, letters_due, leader_epoch)
     return b"".join([head, *[_RANGE.pack(*each) for each in ranges]])
 
 
@@ -63,7 +65,7 @@ def spans_of(snapshot: bytes) -> Iterator[Span]:
 
 def lag(snapshot: bytes, log_start_offset: int, end_offset: int) -> int:
     """The unfinished records among those in the log (S9)."""
-    start, next_offset, unfinished, _ = summary(snapshot)
+    start, next_offset, unfinished, *_ = summary(snapshot)
     if unfinished and (start < log_start_offset or end_offset < next_offset):
         sizes = [min(each.last + 1, end_offset) - max(each.first, log_start_offset) for each in spans_of(snapshot)]
         unfinished = sum([each for each in sizes if each > 0])

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 from contextlib import AsyncExitStack
 
 import pytest
@@ -260,3 +261,20 @@ async def test_members_have_epochs_and_a_group_has_one_kind(queue):
     ].error_code is E.GROUP_ID_NOT_FOUND
     (listed,) = (await a.ask(ListGroups())).groups
     assert (listed.group_type, listed.protocol_type, listed.group_state) == ("share", "share", "Stable")
+
+
+async def test_new_records_are_delivered_at_offsets_that_the_log_has_lost(tmp_path):
+    async with Cluster(topics={"jobs": 1}, directory=tmp_path) as cluster, AsyncExitStack() as stack:
+        queue = Queue(cluster, stack)
+        await queue.put([b"kept"])
+        (segment,) = tmp_path.rglob("jobs-0/*.log")
+        size = segment.stat().st_size
+        await queue.put([b"lost"], [b"lost"])
+        a = await queue.worker("a", EARLIEST)
+        await a.fetch()
+        assert await a.ack((0, 2, RELEASE, RELEASE, ACCEPT)) is E.NONE
+        await cluster.kill(1)
+        os.truncate(segment, size)
+        await cluster.restart(1)
+        await queue.put([b"new", b"new", b"new"])
+        assert await (await queue.worker("b")).fetch() == [(0, 0, 2), (1, 3, 1)]

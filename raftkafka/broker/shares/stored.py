@@ -16,7 +16,7 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.shares.link import StateLink
 from raftkafka.model.api.share_state import NO_CLAIM, ShareStateResult, ShareStateRow
 from raftkafka.model.errors import CorruptionError, ErrorCode
-from raftkafka.model.ids import GroupId
+from raftkafka.model.ids import GroupId, LeaderEpoch
 from raftkafka.share import snapshot
 from raftkafka.share.deliveries import Deliveries
 
@@ -137,6 +137,9 @@ class StoredDeliveries:
         self._current += self._next or ()
         self._next, deliveries = None, self.deliveries
         version = 0 if deliveries is None else deliveries.version
+        content = b""
+        if deliveries is not None and version > self._stored_version:
+            content = snapshot.encode(deliveries.next_offset, deliveries.spans, self._epoch)
         return ShareStateRow(
             group_id=self._group_id,
             topic_id=self._partition.topic_partition.topic_id,
@@ -144,7 +147,7 @@ class StoredDeliveries:
             leader_epoch=self._epoch,
             claim=self._claim,
             number=version,
-            snapshot=deliveries.snapshot() if deliveries is not None and version > self._stored_version else b"",
+            snapshot=content,
         )
 
     def on_result(self, row: ShareStateRow, result: ShareStateResult) -> bool:
@@ -168,11 +171,26 @@ class StoredDeliveries:
     def _load(self, result: ShareStateResult) -> None:
         if result.snapshot:
             try:
-                next_offset = snapshot.summary(result.snapshot).next_offset
+                summary = snapshot.summary(result.snapshot)
             except CorruptionError as error:
                 _log.error("%s, group %s: %s; reset its offsets", self._partition, self._group_id, error)
                 self.close(ErrorCode.UNKNOWN_SERVER_ERROR)
                 return
-            self.deliveries = Deliveries(next_offset, snapshot.spans_of(result.snapshot), self._outcomes)
+            end = self._valid_below(summary)
+            spans = [each for each in snapshot.spans_of(result.snapshot) if each.first < end]
+            if spans:
+                spans[-1].last = min(spans[-1].last, end - 1)
+            self.deliveries = Deliveries(end, spans, self._outcomes)
         self._claim = result.claim
         self._on_change()
+
+    def _valid_below(self, summary: snapshot.Summary) -> int:
+        """After an unclean election or a restore, other records get offsets that the state takes for finished."""
+        log = self._partition.log
+        _, end = log.epochs.end_offset_for(LeaderEpoch(summary.leader_epoch), log.log_end_offset)
+        if not 0 <= end < summary.next_offset:
+            return summary.next_offset
+        _log.warning(
+            "%s has lost the records from offset %d on; group %s continues there", self._partition, end, self._group_id
+        )
+        return end
