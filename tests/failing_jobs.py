@@ -50,7 +50,7 @@ async def work(cluster: Cluster, values: Sequence[bytes] = (b"fail",)) -> None:
 def _work(bootstrap: str, left: list[bytes]) -> None:
     kinds, deadline = confluent_kafka.AcknowledgeType, time.monotonic() + PATIENCE_S
     consumer = confluent_kafka.ShareConsumer(
-        {"bootstrap.servers": bootstrap, "group.id": QUEUE, "share.acknowledgement.mode": "explicit"}
+        {"bootstrap.servers": bootstrap, "group.id": QUEUE, "share.acknowledgement.mode": "explicit", "log_level": 3}
     )
     try:
         consumer.subscribe([JOBS])
