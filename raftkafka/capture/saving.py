@@ -51,7 +51,8 @@ class Selection:
 async def save(source: Source, selection: Selection, path: str, *, mask: Mask, warn: Tell, progress: Tell) -> Capture:
     """Write the capture to `path`, which stays unchanged after an error. Raises CaptureError, ApiError."""
     with writing(path) as out:
-        offsets = [each for group in selection.groups for each in await source.committed(group)]
+        by_group = {group: await source.committed(group) for group in selection.groups}
+        offsets = [each for found in by_group.values() for each in found or ()]
         topics = await _topics(source, selection, offsets, warn)
         offsets = [each for each in offsets if each.topic in topics and each.partition < topics[each.topic].partitions]
         write_header(out, topics.values(), offsets, mask.parts)
@@ -67,8 +68,11 @@ async def save(source: Source, selection: Selection, path: str, *, mask: Mask, w
                 partitions.append(await _copy(reader, range(start, end), out, mask, progress))
             except (CorruptionError, ProtocolError) as error:
                 raise CaptureError(f"cannot read {reader.partition}: {error}") from error
-    for group in selection.groups:
-        _check_group(group, offsets, partitions, warn)
+    for group, found in by_group.items():
+        if found is None:
+            warn(f"group {group!r} is a share group: its start offsets and record states are not saved")
+        else:
+            _check_group(group, offsets, partitions, warn)
     return Capture(
         path=path,
         checksum=out.checksum,

@@ -85,17 +85,19 @@ class Source:
             and (each["source"] == ConfigSource.DYNAMIC_TOPIC_CONFIG or each["name"] in _INHERITED_CONFIGS)
         }
 
-    async def committed(self, group: str) -> list[GroupOffset]:
-        """All offsets that the group has committed."""
+    async def committed(self, group: str) -> list[GroupOffset] | None:
+        """All offsets that the group has committed; None for a share group, which commits none."""
         problem = f"cannot read the offsets of group {group!r}"
 
-        async def attempt() -> list[GroupOffset]:
+        async def attempt() -> list[GroupOffset] | None:
             # In a cluster that never had a group, FindCoordinator would create the offsets topic.
             if (await self._metadata(OFFSETS_TOPIC))["error_code"] is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
                 return []
             found = _checked(await self._ask_any(wire.FIND_COORDINATOR, key=group), problem)
             coordinator = self._connection(Address(found["host"], found["port"]))
             response = await coordinator.request(wire.OFFSET_FETCH, group_id=group, topics=None)
+            if response.get("error_code") is ErrorCode.GROUP_ID_NOT_FOUND:
+                return None
             return [
                 GroupOffset(
                     group=group,
@@ -109,7 +111,8 @@ class Source:
                 if _checked(each, problem)["committed_offset"] >= 0
             ]
 
-        return sorted(await self._retried(attempt), key=lambda each: (each.topic, each.partition))
+        found = await self._retried(attempt)
+        return found and sorted(found, key=lambda each: (each.topic, each.partition))
 
     async def offset(self, partition: TopicPartition, timestamp: int, *, read_committed: bool = False) -> int:
         """The first offset with this timestamp or a later one, -1 if there is none; or the offset for EARLIEST or LATEST."""

@@ -37,6 +37,7 @@ EXAMPLES: Final[Mapping[str, Sequence[str]]] = {
     "rk group delete-offsets": ("rk group delete-offsets billing --topic orders",),
     "rk group describe": ("rk group describe billing", "rk group describe billing --watch 2"),
     "rk group list": ("rk group list",),
+    "rk group redrive": ("rk group redrive workers --dry-run", "rk group redrive workers"),
     "rk group remove-members": ("rk group remove-members billing pod-1", "rk group remove-members billing --all"),
     "rk group reset-offsets": (
         "rk group reset-offsets billing --topic orders --to-earliest",

@@ -77,11 +77,13 @@ def group(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None
     """Explain a group's state and coordinator.
 
     Shows recent rebalances with their reasons. This history is lost when the coordinator changes. With the consumer
-    protocol, also shows which member has not released which partition, which member waits for it, and until when.
+    protocol, also shows which member has not released which partition, which member waits for it, and until when. For a
+    share group, shows why records wait: members, locks, back-offs, limits, dead letters and open transactions.
     """
     from raftkafka.cli.group.history import group_document, group_sentences
+    from raftkafka.cli.group.share_causes import Findings, findings_of
     from raftkafka.cli.session import run
-    from raftkafka.client.admin.group_descriptions import GroupDescription
+    from raftkafka.client.admin.group_descriptions import SHARE, GroupDescription
     from raftkafka.client.admin.group_lag import groups_of
     from raftkafka.client.types import TopicPartition
     from raftkafka.group.partition_of import partition_of
@@ -89,19 +91,22 @@ def group(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None
     from raftkafka.model.errors import ApiError, ErrorCode
     from raftkafka.model.topics import OFFSETS_TOPIC
 
-    async def ask() -> tuple[GroupDescription, TopicPartition, DescribePartitionHistoryResponse]:
+    async def ask() -> tuple[GroupDescription, TopicPartition, DescribePartitionHistoryResponse, Findings | None]:
         async with admin_of(bootstrap_server, timeout_ms) as admin:
             [found] = await groups_of(admin, [name], history=True)
             topics = await admin.known_topics([OFFSETS_TOPIC])
             if not topics:
                 raise ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, f"the topic {OFFSETS_TOPIC} is gone")
             place = TopicPartition(OFFSETS_TOPIC, partition_of(name, len(topics[0].partitions)))
-            return found, place, await admin.describe_partition_history(place)
+            shared = (
+                await findings_of(admin, found, patience_s=timeout_ms / 2_000) if found.group_type == SHARE else None
+            )
+            return found, place, await admin.describe_partition_history(place), shared
 
-    found, place, coordinator = run(ask())
+    found, place, coordinator, shared = run(ask())
     where = f"{place.topic}-{place.partition}"
     if json:
-        as_json(group_document(found, where, coordinator))
+        as_json(group_document(found, where, coordinator, shared))
     else:
-        for each in group_sentences(found, where, coordinator):
+        for each in group_sentences(found, where, coordinator, shared):
             line(each)

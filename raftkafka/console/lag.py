@@ -1,4 +1,4 @@
-"""Samples the lag of one caller's consumer groups while a page shows it. Layer 4.
+"""Samples the lag of one caller's groups while a page shows it. Layer 4.
 
 The number of groups and of samples per group is bounded, and sampling stops when requests do.
 """
@@ -98,7 +98,7 @@ class LagSamples:
 
 async def group_names(broker: OwnBroker, admin: Admin) -> list[str]:
     """The groups that the caller may describe. A user who may describe the cluster gets a longer list from the brokers."""
-    listed = [each.group_id for each in await admin.list_consumer_groups()]
+    listed = [each.group_id for each in await admin.list_groups()]
     offers = partial(broker.view.offers, AclOperation.DESCRIBE, AclResourceType.GROUP)
     return await in_slices(lambda: [each for each in sliced(listed) if offers(each)])
 
@@ -128,7 +128,7 @@ async def reports_of(broker: OwnBroker, admin: Admin, names: Sequence[str]) -> l
         ]
         return replace(group, members=tuple(members))
 
-    described = await admin.describe_consumer_groups(names, omit_forbidden=True)
+    described = await admin.describe_groups(names, omit_forbidden=True)
     groups = await in_slices(lambda: [visible(each) for each in sliced(described) if each.state != "Dead"])
     # The coordinator may learn of a withdrawn right later than this node.
     reports = await report(admin, groups)

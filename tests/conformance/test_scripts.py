@@ -19,6 +19,7 @@ from tests.captures import wait_until
 from tests.cluster_fixtures import ClusterFactory, SharedClusters
 from tests.clusters import Cluster
 from tests.conformance.apache_kafka import JARS, JAVA, MISSING
+from tests.share_queue import busy_queue
 from tests.stuck_group import LONG_SESSIONS, stuck_group
 
 pytestmark = [pytest.mark.skipif(MISSING is not None, reason=MISSING or ""), pytest.mark.timeout(300)]
@@ -118,6 +119,36 @@ async def test_same_output_about_groups_of_every_kind(new_cluster: ClusterFactor
             theirs, _ = await asyncio.to_thread(output, *java, *words)
             order = sorted if "--list" in line else list  # Kafka lists in the order of a hash table
             assert order(ours.split("\n")) == order(theirs.split("\n")), line
+
+
+_ABOUT_SHARE_GROUPS = """
+--list --state
+--describe --all-groups --verbose
+--describe --all-groups --members --verbose
+--describe --all-groups --state --verbose
+--describe --group g
+--reset-offsets --group a-group-without-members --topic jobs --to-offset 2 --execute
+--reset-offsets --group a-group-without-members --all-topics --to-current --dry-run --export
+--delete-offsets --group a-group-without-members --topic jobs
+--delete --group a-group-without-members
+"""
+
+
+async def test_same_output_about_share_groups(new_cluster: ClusterFactory) -> None:
+    node = new_cluster(1, {})
+    node.start()
+    await node.ready()
+    lines = [("share-groups", "consumer.group.ShareGroupCommand", each) for each in _ABOUT_SHARE_GROUPS.split("\n")]
+    async with busy_queue(node.bootstrap) as ann, Admin(node.bootstrap) as admin:
+        for script, tool, line in [("groups", "GroupsCommand", "--list --share"), *lines[1:-1]]:
+            java = (JAVA, "-Xmx256m", "-XX:TieredStopAtLevel=1", "-cp", f"{JARS}/*", f"{TOOLS}.{tool}")
+            printed = []
+            for command in ((SCRIPTS / f"kafka-{script}.sh",), java):
+                await ann.beat()
+                await admin.alter_share_group_offsets("a-group-without-members", {TopicPartition("jobs", 0): 1})
+                text, _ = await asyncio.to_thread(output, *command, "--bootstrap-server", node.bootstrap, *line.split())
+                printed.append((sorted if "--list" in line else list)(text.split("\n")))
+            assert printed[0] == printed[1], line
 
 
 async def test_kafkas_dump_decodes_the_records_of_consumer_groups(new_cluster: ClusterFactory) -> None:

@@ -9,12 +9,13 @@ from itertools import count
 import pytest
 import pytest_asyncio
 
-from raftkafka.client import ConfigResource, Consumer, TopicPartition
+from raftkafka.client import ConfigResource, Consumer, Producer, TopicPartition
 from raftkafka.model.api.configs import AlterableConfig, ResourceType
 from raftkafka.model.rights import CLUSTER_NAME, AclBinding, AclFilter, AclOperation, AclResourceType
 from tests.clusters import eventually
 from tests.http_client import Browser
 from tests.secure_cluster import PASSWORD, SUPER, SecureCluster
+from tests.share_queue import configure, kafkas_headers
 
 pytestmark = [pytest.mark.integration, pytest.mark.asyncio(loop_scope="module"), pytest.mark.timeout(180)]
 
@@ -253,3 +254,28 @@ async def test_refusals_and_failed_logins_are_audited(shop):
             return any(fields.items() <= each.items() for each in shop.audited())
 
         await eventually(is_written, f"the audit log has {wanted}")
+
+
+@pytest.mark.long
+async def test_a_redrive_sends_nothing_until_the_caller_has_every_right(shop):
+    jobs = TopicPartition("jobs", 0)
+    for topic in ("jobs", "dlq.jobs"):
+        await shop.admin.create_topic(topic, num_partitions=1)
+    await shop.admin.alter_share_group_offsets("queue", {jobs: 0, TopicPartition(HIDDEN, 0): 0})
+    await configure(shop.admin, {"errors.deadletterqueue.topic.name": "dlq.jobs"}, "queue")
+    async with Producer(shop.cluster.bootstrap, **shop.cluster.options()) as producer:
+        await producer.send("jobs", b"job")
+        await producer.send(HIDDEN, b"secret")
+        await producer.send("dlq.jobs", None, headers=kafkas_headers(0, group="queue"))
+    needed = {"DESCRIBE group queue", "DESCRIBE_CONFIGS group queue", "READ group queue.redrive"}
+    needed |= {"READ topic dlq.jobs", "READ topic jobs", "WRITE topic jobs"}
+    for missing in sorted(needed):
+        browser = await shop.user(*needed - {missing})
+        assert (await browser.ask("POST", "/groups/queue/redrive", {}))[0] in (403, 404), missing
+        shows_letters = (await browser.ask("GET", "/groups/queue/dead-letters"))[0] == 200
+        assert shows_letters == missing.endswith("topic jobs"), missing
+    assert (await shop.admin.list_offsets({jobs: -1}))[jobs].offset == 1
+    browser = await shop.user(*needed)
+    assert HIDDEN not in str([await browser.get(path) for path in ("/groups/queue", "/groups/queue/records")])
+    done = await browser.change("POST", "/groups/queue/redrive", {})
+    assert (done["sent"], done["end_reached"]) == ([{"topic": "jobs", "partition": 0, "records": 1}], True)

@@ -1,27 +1,30 @@
-"""`rk group`: list, describe, delete, delete-offsets, reset-offsets, remove-members. Layer 5."""
+"""`rk group`: list, describe, delete, delete-offsets, reset-offsets, remove-members, redrive. Layer 5."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 import click
 
 from raftkafka.cli.admin import admin_of
-from raftkafka.cli.group.reset import reset_offsets
+from raftkafka.cli.group.redrive import redrive
+from raftkafka.cli.group.reset import is_share_group, reset_offsets
 from raftkafka.cli.options import bootstrap_option, json_option, timeout_option
 from raftkafka.cli.output import as_json, line, say, table
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.group_lag import GroupReport
+    from raftkafka.client.admin.unfinished import Unfinished
     from raftkafka.model.api.groups import ListedGroup
 
 
 @click.group(no_args_is_help=True)
 def group() -> None:
-    """Inspect and manage consumer groups and their offsets."""
+    """Inspect and manage consumer groups and share groups."""
 
 
+group.add_command(redrive)
 group.add_command(reset_offsets)
 
 
@@ -30,9 +33,9 @@ group.add_command(reset_offsets)
 @click.option(
     "--type",
     "types",
-    type=click.Choice(["classic", "consumer"], case_sensitive=False),
+    type=click.Choice(["classic", "consumer", "share"], case_sensitive=False),
     multiple=True,
-    help="Only groups with this rebalance protocol.",
+    help="Only groups of this type.",
 )
 @bootstrap_option
 @timeout_option
@@ -43,7 +46,7 @@ def list_(state: Sequence[str], types: Sequence[str], bootstrap_server: str, tim
 
     async def ask() -> list[ListedGroup]:
         async with admin_of(bootstrap_server, timeout_ms) as admin:
-            return await admin.list_consumer_groups(states=state, types=types)
+            return await admin.list_groups(states=state, types=types)
 
     groups = run(ask())
     if json:
@@ -71,6 +74,7 @@ def list_(state: Sequence[str], types: Sequence[str], bootstrap_server: str, tim
 @click.option("--offsets", "what", flag_value="offsets", default="offsets", help="Partitions, offsets, lag (default).")
 @click.option("--members", "what", flag_value="members", help="Members and their partitions.")
 @click.option("--state", "what", flag_value="state", help="State, type, coordinator and assignor.")
+@click.option("--records", "what", flag_value="records", help="The unfinished records of share groups.")
 @click.option(
     "--watch", metavar="SECONDS", type=click.FloatRange(min=0.1), help="Repeat at this interval until Ctrl-C."
 )
@@ -88,18 +92,28 @@ def describe(
 
     from raftkafka.cli.session import run
     from raftkafka.client.admin import group_lag as group_reports
+    from raftkafka.client.admin.group_descriptions import SHARE
+    from raftkafka.client.admin.unfinished import unfinished_of
+    from raftkafka.model.errors import ApiError, ErrorCode
 
     async def show() -> None:
         async with admin_of(bootstrap_server, timeout_ms) as admin:
             while True:
                 found = await group_reports.groups_of(admin, groups)
-                whole = json or what == "offsets"
+                if what == "records":
+                    if groups and (others := [each.group_id for each in found if each.group_type != SHARE]):
+                        raise ApiError(ErrorCode.GROUP_ID_NOT_FOUND, f"group {others[0]!r} is not a share group")
+                    found = [each for each in found if each.group_type == SHARE]
+                whole = json or what in ("offsets", "records")
                 reports = (
                     await group_reports.report(admin, found)
                     if whole
                     else [group_reports.GroupReport(group=each, partitions=()) for each in found]
                 )
-                _show(reports, what, json=json, again=watch is not None)
+                unfinished = {
+                    each.group.group_id: (await unfinished_of(admin, each))[0] for each in reports if what == "records"
+                }
+                _show(reports, unfinished, what, json=json, again=watch is not None)
                 if watch is None:
                     return
                 await asyncio.sleep(watch)
@@ -112,13 +126,15 @@ def describe(
     return 0
 
 
-def _show(reports: Sequence[GroupReport], what: str, *, json: bool, again: bool) -> None:
+def _show(
+    reports: Sequence[GroupReport], unfinished: Mapping[str, Unfinished], what: str, *, json: bool, again: bool
+) -> None:
     import sys
 
     from raftkafka.cli.group import report
 
     if json:
-        as_json({"groups": [report.as_document(each) for each in reports]})
+        as_json({"groups": [report.as_document(each, unfinished.get(each.group.group_id)) for each in reports]})
     else:
         if again and sys.stdout.isatty():
             sys.stdout.write("\x1b[H\x1b[2J")
@@ -127,8 +143,10 @@ def _show(reports: Sequence[GroupReport], what: str, *, json: bool, again: bool)
             table(*report.members_table(groups))
         elif what == "state":
             table(*report.state_table(groups))
+        elif what == "records":
+            table(*report.records_table(unfinished))
         else:
-            table(report.OFFSETS_HEAD, report.offset_rows(reports))
+            table(*report.offsets_table(reports))
         for each in groups:
             if not each.members and what != "state" and not again:
                 say(f"group {each.group_id!r} has no active members")
@@ -141,12 +159,12 @@ def _show(reports: Sequence[GroupReport], what: str, *, json: bool, again: bool)
 @timeout_option
 @json_option
 def delete(groups: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
-    """Delete empty groups and their committed offsets."""
+    """Delete empty groups and their offsets."""
     from raftkafka.cli.session import run
 
     async def delete_groups() -> None:
         async with admin_of(bootstrap_server, timeout_ms) as admin:
-            await admin.delete_consumer_groups(groups)
+            await admin.delete_groups(groups)
 
     run(delete_groups())
     if json:
@@ -196,7 +214,10 @@ def remove_members(
 @timeout_option
 @json_option
 def delete_offsets(name: str, topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
-    """Delete a group's offsets for a topic that none of its members reads."""
+    """Delete a group's offsets for a topic that none of its members reads.
+
+    A share group must be empty, and forgets whole topics only.
+    """
     from raftkafka.cli.group.scope import scope_of
     from raftkafka.cli.session import run
     from raftkafka.client.types import TopicPartition
@@ -205,6 +226,13 @@ def delete_offsets(name: str, topics: Sequence[str], bootstrap_server: str, time
 
     async def forget() -> list[TopicPartition]:
         async with admin_of(bootstrap_server, timeout_ms) as admin:
+            if await is_share_group(admin, name):
+                if any(numbers is not None for _, numbers in scope):
+                    raise click.BadParameter("a share group forgets whole topics only", param_hint="--topic")
+                names = {topic for topic, _ in scope}
+                wanted = [each for each in sorted(await admin.list_share_group_offsets(name)) if each.topic in names]
+                await admin.delete_share_group_offsets(name, [each.topic for each in wanted])
+                return wanted
             committed = await admin.list_consumer_group_offsets(name)
             wanted = [
                 each

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Any, Final
 
-from raftkafka.cli.group.report import places, progress_of
+from raftkafka.cli.group.report import places, progress_of, record_documents
+from raftkafka.cli.group.share_causes import Findings
 from raftkafka.cli.output import printable
 from raftkafka.client.admin.group_descriptions import CLASSIC, GroupDescription, MemberDescription
 from raftkafka.client.admin.group_holdups import Cause, Holdup, holdups
@@ -24,14 +25,18 @@ _CAUSES: Final[dict[Cause, str]] = {
 
 
 def group_sentences(
-    group: GroupDescription, place: str, coordinator: DescribePartitionHistoryResponse
+    group: GroupDescription, place: str, coordinator: DescribePartitionHistoryResponse, shared: Findings | None = None
 ) -> Iterator[str]:
     """Describe the current state, then its history, oldest first. `place` is the group's offsets partition."""
     counter = "generation" if group.group_type == CLASSIC else "epoch"
     now = f"{printable(group.group_id)} is {group.state} in {counter} {group.generation_id}"
     began = _began(group)
     yield f"{now}." if began is None else f"{now} since {at(began.time_ms)}: {printable(began.reason)}."
-    if group.assignment_epoch is not None:
+    if shared is not None:
+        yield "It is a share group."
+        for _, partition, text in shared.causes:
+            yield printable(text if partition is None else f"{partition}: {text}")
+    elif group.assignment_epoch is not None:
         targets = f"the assignor {group.assignor} made the targets in epoch {group.assignment_epoch}"
         yield f"It uses the consumer protocol: {targets}." if group.members else "It uses the consumer protocol."
     yield from map(_holdup, holdups(group))
@@ -46,7 +51,7 @@ def group_sentences(
 
 
 def group_document(
-    group: GroupDescription, place: str, coordinator: DescribePartitionHistoryResponse
+    group: GroupDescription, place: str, coordinator: DescribePartitionHistoryResponse, shared: Findings | None = None
 ) -> dict[str, Any]:
     return {
         "group": group.group_id,
@@ -84,7 +89,16 @@ def group_document(
             for each in group.history
         ],
         "coordinator": {"broker": group.coordinator, "partition": place, **document(coordinator)},
+        **({} if shared is None else _share_document(shared)),
     }
+
+
+def _share_document(shared: Findings) -> dict[str, Any]:
+    causes = [
+        {"cause": name, "topic": place and place.topic, "partition": place and place.partition, "text": text}
+        for name, place, text in shared.causes
+    ]
+    return {"causes": causes, "records": record_documents(shared.unfinished)}
 
 
 def _began(group: GroupDescription) -> GroupEvent | None:

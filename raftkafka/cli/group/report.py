@@ -1,16 +1,17 @@
 """The output of `rk group describe`: partitions with lag, members, and state. Layer 5.
 
-The columns match `kafka-consumer-groups --describe`. The columns of the consumer protocol appear only if a group uses it,
+The columns match `kafka-consumer-groups --describe`. The columns of other types appear only if a group has one,
 so scripts that read the tables of classic groups are not affected.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from raftkafka.client.admin.group_descriptions import CONSUMER, GroupDescription, MemberDescription
+from raftkafka.client.admin.group_descriptions import CLASSIC, CONSUMER, SHARE, GroupDescription, MemberDescription
 from raftkafka.client.admin.group_lag import GroupReport
+from raftkafka.client.admin.unfinished import Unfinished, state_of
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.groups import ListedGroup
 
@@ -32,12 +33,54 @@ MEMBERS_HEAD: Head = ("GROUP", "CONSUMER-ID", "HOST", "CLIENT-ID", "SOFTWARE", "
 STATE_HEAD: Head = ("GROUP", "COORDINATOR", "ASSIGNMENT-STRATEGY", "STATE", "GENERATION", "#MEMBERS")
 LIST_HEAD: Head = ("GROUP", "STATE", "PROTOCOL-TYPE")
 _PROGRESS_HEAD: Head = ("PROTOCOL", "EPOCH", "TARGET", "REVOKING")
+_SHARE_OFFSETS_HEAD: Head = ("GROUP", "TOPIC", "PARTITION", "START-OFFSET", "LOG-END-OFFSET", "LAG")
+_RECORDS_HEAD: Head = (
+    "GROUP",
+    "TOPIC",
+    "PARTITION",
+    "FIRST",
+    "LAST",
+    "STATE",
+    "DELIVERIES",
+    "CONSUMER-ID",
+    "DUE-IN-MS",
+)
 
 
 def list_table(groups: Sequence[ListedGroup]) -> tuple[Head, Rows]:
-    head = _widened(LIST_HEAD, ("TYPE",), groups)
+    head = _with_type(LIST_HEAD, groups)
     return head, [
         (each.group_id, each.group_state, each.protocol_type or "-", each.group_type)[: len(head)] for each in groups
+    ]
+
+
+def offsets_table(reports: Sequence[GroupReport]) -> tuple[Head, Rows]:
+    """Beside other groups, a share group's start offset is in the column CURRENT-OFFSET."""
+    head = _SHARE_OFFSETS_HEAD if {each.group.group_type for each in reports} == {SHARE} else OFFSETS_HEAD
+    return head, [row[: len(head)] for row in offset_rows(reports)]
+
+
+def records_table(unfinished: Mapping[str, Unfinished]) -> tuple[Head, Rows]:
+    return _RECORDS_HEAD, [
+        (group_id, *["-" if cell is None else cell for cell in row.values()])
+        for group_id, found in unfinished.items()
+        for row in record_documents(found)
+    ]
+
+
+def record_documents(unfinished: Unfinished) -> list[dict[str, Any]]:
+    return [
+        {
+            **_named(place),
+            "first_offset": each.first_offset,
+            "last_offset": each.last_offset,
+            "state": state_of(each),
+            "delivery_count": each.delivery_count,
+            "member_id": each.member_id or None,
+            "due_in_ms": each.due_in_ms or None,
+        }
+        for place, found in unfinished.items()
+        for each in found.unfinished
     ]
 
 
@@ -60,7 +103,7 @@ def offset_rows(reports: Iterable[GroupReport]) -> Rows:
 
 
 def members_table(groups: Sequence[GroupDescription]) -> tuple[Head, Rows]:
-    head = _widened(MEMBERS_HEAD, _PROGRESS_HEAD, groups)
+    head = (*MEMBERS_HEAD, *_PROGRESS_HEAD) if any(each.group_type == CONSUMER for each in groups) else MEMBERS_HEAD
     return head, [
         (
             group.group_id,
@@ -81,7 +124,7 @@ def members_table(groups: Sequence[GroupDescription]) -> tuple[Head, Rows]:
 
 
 def state_table(groups: Sequence[GroupDescription]) -> tuple[Head, Rows]:
-    head = _widened(STATE_HEAD, ("TYPE",), groups)
+    head = _with_type(STATE_HEAD, groups)
     return head, [
         (
             group.group_id,
@@ -96,7 +139,7 @@ def state_table(groups: Sequence[GroupDescription]) -> tuple[Head, Rows]:
     ]
 
 
-def as_document(report: GroupReport) -> dict[str, Any]:
+def as_document(report: GroupReport, unfinished: Unfinished | None = None) -> dict[str, Any]:
     """The form documented in docs/cli.md."""
     group = report.group
     return {
@@ -131,6 +174,7 @@ def as_document(report: GroupReport) -> dict[str, Any]:
             }
             for each in report.partitions
         ],
+        **({} if unfinished is None else {"records": record_documents(unfinished)}),
     }
 
 
@@ -149,8 +193,8 @@ def places(partitions: Iterable[TopicPartition]) -> list[dict[str, Any]]:
     return [_named(each) for each in partitions]
 
 
-def _widened(head: Head, more: Head, groups: Iterable[GroupDescription | ListedGroup]) -> Head:
-    return (*head, *more) if any(each.group_type == CONSUMER for each in groups) else head
+def _with_type(head: Head, groups: Iterable[GroupDescription | ListedGroup]) -> Head:
+    return (*head, "TYPE") if any(each.group_type != CLASSIC for each in groups) else head
 
 
 def _listed(partitions: Iterable[TopicPartition]) -> str:

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 @click.command("reset-offsets")
 @click.argument("name", metavar="GROUP")
 @click.option("--topic", "topics", metavar="TOPIC[:P,P]", multiple=True, help="May be repeated.")
-@click.option("--all-topics", is_flag=True, help="All topics for which the group has committed offsets.")
+@click.option("--all-topics", is_flag=True, help="All topics for which the group has offsets.")
 @click.option("--to-earliest", is_flag=True, help="To the earliest available record.")
 @click.option("--to-latest", is_flag=True, help="To the end of the log.")
 @click.option("--to-current", is_flag=True, help="To the committed offset, or the end of the log if there is none.")
@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
     help="Offsets from CSV: topic,partition,offset.",
 )
+@click.option("--share", is_flag=True, help="If the group does not exist, create it as a share group.")
 @click.option("--dry-run", is_flag=True, help="Only show what would be done (the default).")
 @click.option("--execute", is_flag=True, help="Apply the reset.")
 @click.option("--export", is_flag=True, help="Print CSV for --from-file.")
@@ -48,6 +49,7 @@ def reset_offsets(
     name: str,
     topics: Sequence[str],
     all_topics: bool,
+    share: bool,
     dry_run: bool,
     execute: bool,
     export: bool,
@@ -56,9 +58,10 @@ def reset_offsets(
     json: bool,
     **how: Any,
 ) -> None:
-    """Reset the committed offsets of an empty group.
+    """Reset the offsets of an empty group.
 
-    Offsets are clamped to the range of the log. Nothing changes without --execute.
+    Offsets are clamped to the range of the log. A share group delivers every record from its new start offset on afresh.
+    Nothing changes without --execute.
     """
     if dry_run and execute:
         raise click.BadParameter("choose one of --dry-run and --execute", param_hint="--execute")
@@ -73,8 +76,13 @@ def reset_offsets(
 
     async def move() -> dict[TopicPartition, int]:
         async with admin_of(bootstrap_server, timeout_ms) as admin:
-            wanted = await partitions_of(admin, name, scope, reset, all_topics=all_topics)
-            return await admin.reset_consumer_group_offsets(name, wanted, reset, dry_run=not execute)
+            is_shared = share or await is_share_group(admin, name)
+            if is_shared and all_topics:
+                wanted = list(await admin.list_share_group_offsets(name))
+            else:
+                wanted = await partitions_of(admin, name, scope, reset, all_topics=all_topics)
+            apply = admin.reset_share_group_offsets if is_shared else admin.reset_consumer_group_offsets
+            return await apply(name, wanted, reset, dry_run=not execute)
 
     moved = run(move())
     if json:
@@ -95,6 +103,19 @@ def reset_offsets(
         table(("GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"), rows)
     if not execute:
         say("nothing was changed: add --execute to apply the reset")
+
+
+async def is_share_group(admin: Admin, group_id: str) -> bool:
+    """False also if the user may not describe the group: the request that follows then reports what is missing."""
+    from raftkafka.model.errors import ApiError, ErrorCode
+
+    try:
+        (group,) = await admin.describe_share_groups([group_id])
+    except ApiError as error:
+        if error.code.retriable:
+            raise
+        return error.code is ErrorCode.TOPIC_AUTHORIZATION_FAILED  # only a share group's description has topics
+    return group.state != "Dead"
 
 
 def reset_of(how: Mapping[str, Any], group_id: str) -> OffsetReset:

@@ -27,6 +27,7 @@ _MODULES: Final = {
     "PreferredReplicaLeaderElectionCommand": "preferred_replica_election",
     "ProducerPerformance": "producer_perf",
     "ReassignPartitionsCommand": "reassign_partitions",
+    "ShareGroupCommand": "share_groups",
     "StorageTool": "storage",
     "TopicCommand": "topics",
     "TransactionsCommand": "transactions",

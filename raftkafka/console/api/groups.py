@@ -9,7 +9,7 @@ from typing import Annotated, Final
 
 from raftkafka.broker.turns import in_slices
 from raftkafka.client.admin import offset_resets
-from raftkafka.client.admin.group_descriptions import GroupDescription
+from raftkafka.client.admin.group_descriptions import SHARE, GroupDescription
 from raftkafka.client.admin.group_holdups import holdups
 from raftkafka.client.admin.group_lag import GroupReport, groups_of
 from raftkafka.client.types import TopicPartition
@@ -42,7 +42,7 @@ class GroupsQuery:
 class GroupSummary:
     id: str
     state: str
-    type: Annotated[str, Says("the rebalance protocol: classic or consumer")]
+    type: Annotated[str, Says("classic, consumer or share")]
     protocol_type: str
     coordinator: int | None
     members: int
@@ -69,7 +69,7 @@ class Member:
     software: str
     instance_id: str | None
     partitions: tuple[Place, ...]
-    protocol: Annotated[str, Says("classic or consumer")]
+    protocol: Annotated[str, Says("classic, consumer or share")]
     epoch: Annotated[int | None, Says("null in a classic group")]
     target: Annotated[tuple[Place, ...], Says("what it will own when a group of type consumer is stable")]
 
@@ -89,7 +89,7 @@ class GroupHoldup:
 class GroupOffset:
     topic: str
     partition: int
-    committed: int | None
+    committed: Annotated[int | None, Says("in a share group, the start offset")]
     earliest: int | None
     latest: int | None
     lag: int | None
@@ -100,7 +100,7 @@ class GroupOffset:
 class Group:
     id: str
     state: str
-    type: Annotated[str, Says("the rebalance protocol: classic or consumer")]
+    type: Annotated[str, Says("classic, consumer or share")]
     group_epoch: Annotated[int | None, Says("null in a classic group")]
     assignment_epoch: Annotated[int | None, Says("null in a classic group")]
     holdups: tuple[GroupHoldup, ...]
@@ -167,7 +167,7 @@ async def list_groups(call: Call[GroupsQuery, None]) -> Groups:
     wanted = query.search.lower()
     found = [each for each in await group_names(context.broker, admin) if wanted in each.lower()]
     page = found[query.offset : query.offset + query.limit]
-    described = await admin.describe_consumer_groups(page, omit_forbidden=True)
+    described = await admin.describe_groups(page, omit_forbidden=True)
     reports = await or_none(asyncio.wait_for(reports_of(context.broker, admin, page[:WITH_LAG_MAX]), _LAG_S))
     lags = await in_slices(lambda: {each.group.group_id: total_lag(each) for each in reports or ()})
     return Groups(
@@ -179,7 +179,7 @@ async def list_groups(call: Call[GroupsQuery, None]) -> Groups:
 async def get_group(call: Call[NoQuery, None]) -> Group:
     context = call.context
     admin = await context.admin()
-    await _check_known(context, call.path["group"])
+    await known_group(context, call.path["group"])
     reports = await reports_of(context.broker, admin, [call.path["group"]])
     if not reports:
         raise _unknown(call.path["group"])
@@ -218,15 +218,21 @@ async def reset_group(call: Call[NoQuery, Reset]) -> ResetOffsets:
         TopicPartition(topic.name, partition_of(topic, number).partition) for number in dict.fromkeys(numbers)
     ]
     admin = await context.admin()
-    await _check_known(context, name)  # a typo must not create a group
-    before = await admin.list_consumer_group_offsets(name, partitions)
-    after = await admin.reset_consumer_group_offsets(name, partitions, _reset(wanted.to), dry_run=wanted.dry_run)
+    group = await known_group(context, name)  # a typo must not create a group
+    if group.group_type == SHARE:
+        shared = await admin.list_share_group_offsets(name, partitions)
+        before = {place: each.start_offset for place, each in shared.items()}
+        after = await admin.reset_share_group_offsets(name, partitions, _reset(wanted.to), dry_run=wanted.dry_run)
+    else:
+        committed = await admin.list_consumer_group_offsets(name, partitions)
+        before = {place: each.offset for place, each in committed.items()}
+        after = await admin.reset_consumer_group_offsets(name, partitions, _reset(wanted.to), dry_run=wanted.dry_run)
     return ResetOffsets(
         offsets=tuple(
             ResetOffset(
                 topic=each.topic,
                 partition=each.partition,
-                before=before[each].offset if each in before else None,
+                before=before.get(each),
                 after=offset,
             )
             for each, offset in sorted(after.items())
@@ -236,17 +242,17 @@ async def reset_group(call: Call[NoQuery, Reset]) -> ResetOffsets:
 
 async def delete_group(call: Call[NoQuery, Confirm]) -> None:
     check_confirmed(call.path["group"], call.body)
-    await _check_known(call.context, call.path["group"])
+    await known_group(call.context, call.path["group"])
     admin = await call.context.admin()
-    await admin.delete_consumer_groups([call.path["group"]])
+    await admin.delete_groups([call.path["group"]])
 
 
-async def _check_known(context: Context, name: str) -> None:
+async def known_group(context: Context, name: str) -> GroupDescription:
     """Raises ApiError: GROUP_ID_NOT_FOUND. Avoids a coordinator lookup that would create the offsets topic."""
     await context.broker.admit_to_group(name)
     if not context.broker.view.has_groups:
         raise _unknown(name)
-    await groups_of(await context.admin(), [name])
+    return (await groups_of(await context.admin(), [name]))[0]
 
 
 def _unknown(name: str) -> ApiError:

@@ -6,7 +6,7 @@ As in Kafka, errors go to stdout as "Error: ...". The exit code is then 1, while
 from __future__ import annotations
 
 import sys
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from raftkafka.cli.output import printable
@@ -100,7 +100,7 @@ def main(parsed: Parsed) -> int:
     try:
         return run_async(act())
     except ApiError as error:
-        return _error(f"Executing consumer group command failed due to {error}")
+        return print_error(f"Executing consumer group command failed due to {error}")
 
 
 def _validate(regex: str) -> int:
@@ -118,7 +118,7 @@ def _validate(regex: str) -> int:
     return 0
 
 
-def _error(text: str) -> int:
+def print_error(text: str) -> int:
     sys.stdout.write(f"\nError: {text}\n")
     return 1
 
@@ -218,7 +218,7 @@ async def _describe(admin: Admin, parsed: Parsed) -> int:
 def _is_there(group: GroupDescription) -> bool:
     """Print any notice about the group's state, and return whether the group exists."""
     if group.state == "Dead":
-        _error(f"Consumer group '{group.group_id}' does not exist.")
+        print_error(f"Consumer group '{group.group_id}' does not exist.")
         return False
     sys.stdout.flush()
     if group.state == "Empty":
@@ -229,26 +229,31 @@ def _is_there(group: GroupDescription) -> bool:
 
 
 async def _delete(admin: Admin, parsed: Parsed) -> int:
+    return await delete_each(await _groups(admin, parsed), lambda group: admin.delete_groups([group]), "consumer")
+
+
+async def delete_each(groups: Sequence[str], delete: Callable[[str], Awaitable[None]], kind: str) -> int:
+    """Print the outcomes, and return the exit code."""
     from raftkafka.model.errors import ApiError
 
     failed: dict[str, ApiError] = {}
     deleted: list[str] = []
-    for group in await _groups(admin, parsed):
+    for group in groups:
         try:
-            await admin.delete_consumer_groups([group])
+            await delete(group)
         except ApiError as error:
             failed[group] = error
         else:
             deleted.append(group)
     names = ", ".join(f"'{group}'" for group in deleted)
     if not failed:
-        sys.stdout.write(f"Deletion of requested consumer groups ({names}) was successful.\n")
+        sys.stdout.write(f"Deletion of requested {kind} groups ({names}) was successful.\n")
         return 0
-    _error("Deletion of some consumer groups failed:")
+    print_error(f"Deletion of some {kind} groups failed:")
     for group, reason in failed.items():
         sys.stdout.write(f"* Group '{group}' could not be deleted due to: {reason}\n")
     if deleted:
-        sys.stdout.write(f"\nThese consumer groups were deleted successfully: {names}\n")
+        sys.stdout.write(f"\nThese {kind} groups were deleted successfully: {names}\n")
     return 1
 
 
@@ -257,7 +262,7 @@ async def _delete_offsets(admin: Admin, parsed: Parsed) -> int:
     from raftkafka.model.errors import ApiError
 
     group, topics = parsed.needed("group"), parsed.many("topic")
-    partitions = await _scope(admin, group, topics)
+    partitions = await scope_of(admin, group, topics)
     outcomes: dict[TopicPartition, str] = {}
     failed: ApiError | None = None
     for each in partitions:
@@ -271,7 +276,7 @@ async def _delete_offsets(admin: Admin, parsed: Parsed) -> int:
     if failed is None:
         sys.stdout.write(f"Request succeeded for deleting offsets from group {group}.\n")
     else:
-        _error("Encountered some partition-level error, see the follow-up details.")
+        print_error("Encountered some partition-level error, see the follow-up details.")
     sys.stdout.write(tables.deleted_offsets(outcomes))
     return 0 if failed is None else 1
 
@@ -286,14 +291,14 @@ async def _reset(admin: Admin, parsed: Parsed) -> int:
     code = 0
     for group in await admin.describe_consumer_groups(await _groups(admin, parsed)):
         if group.state not in {"Empty", "Dead"}:
-            code = _error(
+            code = print_error(
                 f"Assignments can only be reset if the group '{group.group_id}' is inactive, "
                 f"but the current state is {group.state}."
             )
             moved[group.group_id] = {}
             continue
-        reset = _reset_of(parsed, group.group_id)
-        wanted = await _scope(admin, group.group_id, parsed.many("topic"), reset, all_topics=parsed.has("all-topics"))
+        reset = reset_of(parsed, group.group_id)
+        wanted = await scope_of(admin, group.group_id, parsed.many("topic"), reset, all_topics=parsed.has("all-topics"))
         moved[group.group_id] = await admin.reset_consumer_group_offsets(
             group.group_id, wanted, reset, dry_run=not execute
         )
@@ -307,13 +312,13 @@ async def _reset(admin: Admin, parsed: Parsed) -> int:
     return code
 
 
-def _reset_of(parsed: Parsed, group: str) -> Any:
+def reset_of(parsed: Parsed, group: str) -> Any:
     """Build the reset from the target option. Raises UsageError."""
     from pathlib import Path
 
     import click
 
-    from raftkafka.cli.group.reset import reset_of
+    from raftkafka.cli.group import reset
 
     path = parsed.text("from-file")
     how = {
@@ -327,21 +332,21 @@ def _reset_of(parsed: Parsed, group: str) -> Any:
         "from_file": None if path is None else Path(path),
     }
     try:
-        return reset_of(how, group)
+        return reset.reset_of(how, group)
     except click.UsageError as error:
         raise UsageError(error.format_message()) from error
 
 
-async def _scope(
+async def scope_of(
     admin: Admin, group: str, topics: Sequence[str], reset: Any = None, *, all_topics: bool = False
 ) -> list[TopicPartition]:
     """The partitions that --topic or --all-topics selects. Raises UsageError, or ApiError if one does not exist."""
     import click
 
+    from raftkafka.cli.group import scope
     from raftkafka.cli.group.reset import partitions_of
-    from raftkafka.cli.group.scope import scope_of
 
     try:
-        return await partitions_of(admin, group, scope_of(topics), reset, all_topics=all_topics)
+        return await partitions_of(admin, group, scope.scope_of(topics), reset, all_topics=all_topics)
     except click.UsageError as error:
         raise UsageError(error.format_message()) from error

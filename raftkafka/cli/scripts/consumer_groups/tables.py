@@ -18,7 +18,7 @@ _COLUMN_MIN = 15
 _ASSIGNMENT_MIN = 20
 
 
-class _Column(NamedTuple):
+class Column(NamedTuple):
     """A column of at least `width` characters. If it `grows`, it is as wide as its longest cell."""
 
     title: str
@@ -35,17 +35,17 @@ def offsets(report: GroupReport, *, verbose: bool = False) -> str:
     if not rows:
         return ""
     owners = [each.member for each in rows]
-    return _table(
-        _Column("GROUP", [report.group.group_id] * len(rows), grows=True),
-        _Column("TOPIC", [each.partition.topic for each in rows], grows=True),
-        _Column("PARTITION", [each.partition.partition for each in rows], 10),
-        *([_Column("LEADER-EPOCH", [each.leader_epoch for each in rows])] if verbose else []),
-        _Column("CURRENT-OFFSET", [each.current_offset for each in rows]),
-        _Column("LOG-END-OFFSET", [each.log_end_offset for each in rows]),
-        _Column("LAG", [each.lag for each in rows]),
-        _Column("CONSUMER-ID", [each and each.member_id for each in owners], grows=True),
-        _Column("HOST", [each and each.host for each in owners], grows=True),
-        _Column("CLIENT-ID", [each and each.client_id for each in owners], 0),
+    return table_of(
+        Column("GROUP", [report.group.group_id] * len(rows), grows=True),
+        Column("TOPIC", [each.partition.topic for each in rows], grows=True),
+        Column("PARTITION", [each.partition.partition for each in rows], 10),
+        *([Column("LEADER-EPOCH", [each.leader_epoch for each in rows])] if verbose else []),
+        Column("CURRENT-OFFSET", [each.current_offset for each in rows]),
+        Column("LOG-END-OFFSET", [each.log_end_offset for each in rows]),
+        Column("LAG", [each.lag for each in rows]),
+        Column("CONSUMER-ID", [each and each.member_id for each in owners], grows=True),
+        Column("HOST", [each and each.host for each in owners], grows=True),
+        Column("CLIENT-ID", [each and each.client_id for each in owners], 0),
     )
 
 
@@ -53,43 +53,43 @@ def members(group: GroupDescription, *, verbose: bool) -> str:
     """The members of a group; --verbose adds their epochs, partitions and targets."""
     rows = group.members
     instances = [each.group_instance_id or "" for each in rows]
-    return _table(
-        _Column("GROUP", [group.group_id] * len(rows), grows=True),
-        _Column("CONSUMER-ID", [each.member_id for each in rows], grows=True),
-        *([_Column("GROUP-INSTANCE-ID", instances, 17, grows=True)] if any(instances) else []),
-        _Column("HOST", [each.host for each in rows], grows=True),
-        _Column("CLIENT-ID", [each.client_id for each in rows], grows=True),
-        _Column("#PARTITIONS", [len(each.partitions) for each in rows]),
-        *(_progress(group) if verbose else [_Column("", [""] * len(rows), 0)]),
+    return table_of(
+        Column("GROUP", [group.group_id] * len(rows), grows=True),
+        Column("CONSUMER-ID", [each.member_id for each in rows], grows=True),
+        *([Column("GROUP-INSTANCE-ID", instances, 17, grows=True)] if any(instances) else []),
+        Column("HOST", [each.host for each in rows], grows=True),
+        Column("CLIENT-ID", [each.client_id for each in rows], grows=True),
+        Column("#PARTITIONS", [len(each.partitions) for each in rows]),
+        *(_progress(group) if verbose else [Column("", [""] * len(rows), 0)]),
     )
 
 
-def _progress(group: GroupDescription) -> list[_Column]:
+def _progress(group: GroupDescription) -> list[Column]:
     rows = group.members
     columns = [
-        _Column("CURRENT-EPOCH", [each.epoch for each in rows]),
-        _Column("CURRENT-ASSIGNMENT", [_share(each.partitions) for each in rows], _ASSIGNMENT_MIN, grows=True),
-        _Column("TARGET-EPOCH", [group.assignment_epoch] * len(rows)),
-        _Column("TARGET-ASSIGNMENT", [_share(each.target) for each in rows], _ASSIGNMENT_MIN, grows=True),
+        Column("CURRENT-EPOCH", [each.epoch for each in rows]),
+        Column("CURRENT-ASSIGNMENT", [assignment_text(each.partitions) for each in rows], _ASSIGNMENT_MIN, grows=True),
+        Column("TARGET-EPOCH", [group.assignment_epoch] * len(rows)),
+        Column("TARGET-ASSIGNMENT", [assignment_text(each.target) for each in rows], _ASSIGNMENT_MIN, grows=True),
     ]
     if len({each.protocol for each in rows}) > 1:
-        columns.append(_Column("UPGRADED", [str(each.protocol == CONSUMER).lower() for each in rows], 0))
+        columns.append(Column("UPGRADED", [str(each.protocol == CONSUMER).lower() for each in rows], 0))
     return columns
 
 
 def state(group: GroupDescription, coordinator: str, *, verbose: bool = False) -> str:
     """One group; `coordinator` is its host:port."""
     epochs = [
-        _Column("GROUP-EPOCH", [group.group_epoch]),
-        _Column("TARGET-ASSIGNMENT-EPOCH", [group.assignment_epoch], 25),
+        Column("GROUP-EPOCH", [group.group_epoch]),
+        Column("TARGET-ASSIGNMENT-EPOCH", [group.assignment_epoch], 25),
     ]
-    return _table(
-        _Column("GROUP", [group.group_id], grows=True),
-        _Column("COORDINATOR (ID)", [f"{coordinator}  ({group.coordinator})"], 25, grows=True),
-        _Column("ASSIGNMENT-STRATEGY", [group.assignor or None], 20),
-        _Column("STATE", [group.state], 20),
+    return table_of(
+        Column("GROUP", [group.group_id], grows=True),
+        Column("COORDINATOR (ID)", [f"{coordinator}  ({group.coordinator})"], 25, grows=True),
+        Column("ASSIGNMENT-STRATEGY", [group.assignor or None], 20),
+        Column("STATE", [group.state], 20),
         *(epochs if verbose else []),
-        _Column("#MEMBERS", [len(group.members)], 0),
+        Column("#MEMBERS", [len(group.members)], 0),
     )
 
 
@@ -98,32 +98,32 @@ def new_offsets(groups: Mapping[str, Mapping[TopicPartition, int]]) -> str:
     if not groups:
         return "\n"
     rows = [(group, each, offset) for group, moved in groups.items() for each, offset in sorted(moved.items())]
-    return _table(
-        _Column("GROUP", [group for group, _, _ in rows], max(_COLUMN_MIN, *map(len, groups)), grows=True),
-        _Column("TOPIC", [each.topic for _, each, _ in rows], grows=True),
-        _Column("PARTITION", [each.partition for _, each, _ in rows], 10),
-        _Column("NEW-OFFSET", [offset for _, _, offset in rows], 0),
+    return table_of(
+        Column("GROUP", [group for group, _, _ in rows], max(_COLUMN_MIN, *map(len, groups)), grows=True),
+        Column("TOPIC", [each.topic for _, each, _ in rows], grows=True),
+        Column("PARTITION", [each.partition for _, each, _ in rows], 10),
+        Column("NEW-OFFSET", [offset for _, _, offset in rows], 0),
     )
 
 
 def deleted_offsets(outcomes: Mapping[TopicPartition, str]) -> str:
     """The deletion result of each partition."""
     rows = sorted(outcomes)
-    return _table(
-        _Column("TOPIC", [each.topic for each in rows], grows=True),
-        _Column("PARTITION", [each.partition for each in rows], 10),
-        _Column("STATUS", [outcomes[each] for each in rows]),
+    return table_of(
+        Column("TOPIC", [each.topic for each in rows], grows=True),
+        Column("PARTITION", [each.partition for each in rows], 10),
+        Column("STATUS", [outcomes[each] for each in rows]),
     )
 
 
-def _share(partitions: Iterable[TopicPartition]) -> str | None:
+def assignment_text(partitions: Iterable[TopicPartition]) -> str | None:
     """The partition numbers by topic: `audit:2;orders:0,1`."""
     by_topic = groupby(sorted(partitions), key=lambda each: each.topic)
     shares = [f"{topic}:{','.join(str(each.partition) for each in mine)}" for topic, mine in by_topic]
     return ";".join(sorted(shares)) or None
 
 
-def _table(*columns: _Column) -> str:
+def table_of(*columns: Column) -> str:
     """An empty line, the titles and the rows. None is shown as a dash."""
     padded = []
     for column in columns:

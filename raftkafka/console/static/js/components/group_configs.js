@@ -9,10 +9,9 @@ import { keepFresh } from "../fresh.js";
 import { say } from "./notice.js";
 import { t } from "../i18n/texts.js";
 
-/** Settings of share and Streams groups have no effect, so they appear only if they are set. */
-const matters = ({ name, source }) => name.startsWith("consumer.") || source === "DYNAMIC_GROUP_CONFIG";
-
-export async function groupConfigs(id, signal) {
+export async function groupConfigs(id, shared, signal) {
+  // Settings for another type of group have no effect, so they appear only if they are set.
+  const matters = ({ name, source }) => (shared ? /^(share|errors)\./ : /^consumer\./).test(name) || source === "DYNAMIC_GROUP_CONFIG";
   const path = `/groups/${segment(id)}/configs`;
   const table = new Table({ label: t("configs"), key: (row) => row.name, short: true, empty: t("group.configs.denied"), columns: configColumns((row) => editConfig(row, async (change) => {
     await patch(path, change);
@@ -20,5 +19,5 @@ export async function groupConfigs(id, signal) {
     line.refresh();
   })) });
   const line = await keepFresh(signal, async () => table.setRows((await get(path, {}, signal)).configs.filter(matters)), { touches: () => false });
-  return card(t("configs"), h("div", {}, line, table.element), { inside: false, note: t("group.configs.note") });
+  return card(t("configs"), h("div", {}, line, table.element), { inside: false, note: shared ? null : t("group.configs.note") });
 }

@@ -1,6 +1,7 @@
-// One consumer group: lag over time, assignments, offsets and offset reset.
+// One group: lag over time, assignments, offsets and offset reset.
 
 import { button, card, countTile, head, tile, topicLink } from "../components/parts.js";
+import { deadLetters, unfinishedRecords } from "../components/share_group.js";
 import { del, get, segment } from "../api.js";
 import { h, put } from "../dom.js";
 import { Chart } from "../components/chart.js";
@@ -27,12 +28,13 @@ export async function open({ root, params, signal, title }) {
   let group = null;
   const tiles = h("div.tiles");
   const memberTable = (columns) => new Table({ label: t("members"), key: (row) => row.member_id, columns, short: true, empty: t("group.no_members") });
-  const members = { classic: memberTable(memberColumns()), consumer: memberTable([...memberColumns(), ...progressColumns()]) };
+  const members = { classic: memberTable(memberColumns()), consumer: memberTable([...memberColumns(), ...progressColumns()]), share: memberTable(memberColumns()) };
   const membersBox = h("div");
   const holdups = new Table({ label: t("group.holdups"), key: (row) => `${row.member_id} ${row.waiting_member_id} ${row.cause}`, columns: holdupColumns(() => group), short: true, empty: t("none") });
   const holdupsCard = card(t("group.holdups"), holdups.element, { inside: false });
   const holdupsBox = h("div", { style: { display: "contents" } });
-  const offsets = new Table({ label: t("offsets"), key: (row) => `${row.topic}-${row.partition}`, columns: offsetColumns(), sorted: { name: "lag", down: true }, empty: t("group.no_offsets") });
+  let offsets = null;
+  const offsetTable = (shared) => new Table({ label: t("offsets"), key: (row) => `${row.topic}-${row.partition}`, columns: offsetColumns(shared), short: shared, sorted: { name: "lag", down: true }, empty: t("group.no_offsets") });
   const chart = h("div");
   let drawn = null;
   const line = await keepFresh(signal, async () => {
@@ -43,16 +45,18 @@ export async function open({ root, params, signal, title }) {
     put(tiles, tilesOf(group));
     members[group.type].setRows(group.members);
     holdups.setRows(group.holdups);
+    offsets ??= offsetTable(group.type === "share");
     offsets.setRows(group.offsets);
     drawn = drawLag(chart, drawn, lag.samples, signal);
   }, { every_ms: SAMPLES_MS });
-  const configs = await groupConfigs(id, signal);
+  const shared = group.type === "share";
+  const [configs, ...queue] = await Promise.all([groupConfigs(id, shared, signal), ...(shared ? [unfinishedRecords(base, signal), deadLetters(id, base, signal)] : [])]);
   put(root, head(id, {
     trail: [[t("nav.groups"), "/groups"]],
     actions: [
       button(t("reset.action"), () => resetOffsets(group, () => line.refresh())),
       button(t("delete"), () => confirmByName({
-        title: t("group.delete"), text: t("group.delete.text"), name: id, label: t("type_name"), action: t("delete"),
+        title: t("group.delete"), text: t(shared ? "share.delete.text" : "group.delete.text"), name: id, label: t("type_name"), action: t("delete"),
         run: async () => {
           await del(base, { confirm: id });
           say(t("group.deleted", { name: id }));
@@ -60,7 +64,7 @@ export async function open({ root, params, signal, title }) {
         },
       }), { kind: "danger" }),
     ],
-  }), line, tiles, holdupsBox, card(t("group.lag"), chart), card(t("members"), membersBox, { inside: false }), card(t("offsets"), offsets.element, { inside: false }), configs);
+  }), line, tiles, holdupsBox, card(t("group.lag"), chart), card(t("members"), membersBox, { inside: false }), card(t("offsets"), offsets.element, { inside: false }), queue, configs);
 }
 
 function tilesOf(group) {
@@ -128,13 +132,14 @@ function listed(partitions) {
   return [...by_topic].map(([topic, list]) => `${topic} ${list.map(({ partition }) => partition).sort((one, other) => one - other).join(", ")}`).join(" · ");
 }
 
-function offsetColumns() {
+/** No single member owns a partition of a share group. */
+function offsetColumns(shared) {
   return [
     { name: "topic", title: t("topic"), width: "minmax(100px, 1.6fr)", show: (row) => topicLink(row.topic), sort: (row) => row.topic },
     { name: "partition", title: t("partition"), right: true, width: "68px", show: (row) => number(row.partition), sort: (row) => row.partition },
-    { name: "committed", title: t("committed"), right: true, width: "minmax(70px, 110px)", show: (row) => number(row.committed), sort: (row) => row.committed ?? -1 },
+    { name: "committed", title: t(shared ? "share.start" : "committed"), right: true, width: "minmax(70px, 110px)", show: (row) => number(row.committed), sort: (row) => row.committed ?? -1 },
     { name: "latest", title: t("latest"), late: true, right: true, width: "minmax(70px, 110px)", show: (row) => number(row.latest), sort: (row) => row.latest },
     { name: "lag", title: t("lag"), right: true, width: "minmax(60px, 100px)", show: (row) => number(row.lag), sort: (row) => row.lag ?? -1 },
     { name: "member", title: t("owner"), late: true, width: "minmax(100px, 1.2fr)", mono: true, show: (row) => row.member_id ?? "–", sort: (row) => row.member_id ?? "" },
-  ];
+  ].filter(({ name }) => !shared || name !== "member");
 }

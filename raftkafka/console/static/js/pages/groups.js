@@ -1,4 +1,4 @@
-// All consumer groups with their current lag and its history since the console was opened.
+// All groups with their current lag and its history since the console was opened.
 
 import { card, groupPath, head, pill, searchField } from "../components/parts.js";
 import { on, past } from "../events.js";

@@ -1,0 +1,241 @@
+"""What only share groups have: unfinished records, dead letters and their redrive. Layer 4."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Annotated, Final
+
+from raftkafka.broker.turns import in_slices
+from raftkafka.client.admin.dead_letters import DeadLetter
+from raftkafka.client.admin.group_descriptions import SHARE
+from raftkafka.client.admin.unfinished import Unfinished, state_of, unfinished_of
+from raftkafka.client.admin.waiting_letters import TOPIC_CONFIG
+from raftkafka.console.api.contents import Binary, Text, content
+from raftkafka.console.api.groups import known_group
+from raftkafka.console.api.routes import INT32_MAX, Call, NoQuery, Route
+from raftkafka.console.api.schema import Natural, Range, Says, Size
+from raftkafka.console.context import Context
+from raftkafka.console.lag import reports_of
+from raftkafka.model.api.configs import ResourceType
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.frozen import frozen
+from raftkafka.model.slices import sliced_rows
+
+RANGES_MAX: Final = 500
+LETTERS_MAX: Final = 50
+SCANNED_MAX: Final = 1_000
+"""Records of the dead-letter topic that one request reads."""
+_SHOWN_BYTES: Final = 200
+
+
+@frozen
+class RecordRange:
+    topic: str
+    partition: int
+    first_offset: int
+    last_offset: int
+    state: Annotated[str, Says("acquired, available, backoff, or archiving (waits for its dead letter)")]
+    delivery_count: int
+    member_id: str | None
+    due_in_ms: Annotated[int | None, Says("until the lock or the back-off ends")]
+
+
+@frozen
+class BlockedPartition:
+    topic: str
+    partition: int
+    is_full: Annotated[bool, Says("no new record is delivered, because too many are unfinished")]
+    obstacle: Annotated[str | None, Says("why dead letters cannot be written")]
+
+
+@frozen
+class UnfinishedRanges:
+    records: tuple[RecordRange, ...]
+    blocked: tuple[BlockedPartition, ...]
+    truncated: bool
+
+
+@frozen
+class Letter:
+    """`partition` and `offset` are its place in the dead-letter topic."""
+
+    partition: int
+    offset: int
+    timestamp_ms: int
+    source_topic: str | None
+    source_partition: int | None
+    source_offset: int | None
+    delivery_count: int | None
+    cause: str
+    key: Text | Binary | None
+    value: Text | Binary | None
+
+
+@frozen
+class Letters:
+    topic: Annotated[str | None, Says("null if the group has no dead-letter topic")]
+    letters: Annotated[tuple[Letter, ...], Says("at most 50, from the first 1,000 records that no redrive has passed")]
+
+
+@frozen
+class RedriveEnd:
+    partition: Annotated[int, Range(0, INT32_MAX)]
+    offset: Natural
+
+
+@frozen
+class Redrive:
+    dry_run: Annotated[bool, Says("preview the result without applying it")] = False
+    until: Annotated[tuple[RedriveEnd, ...] | None, Size(0, 10_000), Says("`ends` of the previous response")] = None
+
+
+@frozen
+class SentRecords:
+    topic: str
+    partition: int
+    records: int
+
+
+@frozen
+class SkippedLetter:
+    partition: int
+    offset: int
+    reason: str
+
+
+@frozen
+class Redriven:
+    topic: str
+    sent: tuple[SentRecords, ...]
+    skipped: Annotated[tuple[SkippedLetter, ...], Says("these cannot be sent back, and stay in the dead-letter topic")]
+    ends: tuple[RedriveEnd, ...]
+    end_reached: Annotated[bool, Says("one request reads at most 1,000 letters")]
+
+
+async def get_records(call: Call[NoQuery, None]) -> UnfinishedRanges:
+    context, name = call.context, call.path["group"]
+    await _check_share_group(context, name)
+    admin = await context.admin()
+    for report in await reports_of(context.broker, admin, [name]):
+        found, is_all = await unfinished_of(admin, report, rows_max=RANGES_MAX)
+        return await in_slices(_ranges, found, is_all)
+    return UnfinishedRanges(records=(), blocked=(), truncated=False)
+
+
+async def get_dead_letters(call: Call[NoQuery, None]) -> Letters:
+    context, name = call.context, call.path["group"]
+    await _check_share_group(context, name)
+    if (topic := await _letters_topic(context, name)) is None:
+        return Letters(topic=None, letters=())
+    admin = await context.admin()
+    letters = await admin.list_dead_letters(name, topic=topic, limit=LETTERS_MAX, scan_limit=SCANNED_MAX)
+    return Letters(topic=topic, letters=tuple([_letter(each) for each in letters]))
+
+
+async def redrive(call: Call[NoQuery, Redrive]) -> Redriven:
+    context, name, wanted = call.context, call.path["group"], call.body
+    await _check_share_group(context, name)
+    until: Mapping[int, int] | None = None
+    if wanted.until is not None:
+        until = {each.partition: each.offset for each in wanted.until}
+    admin = await context.admin()
+    done = await admin.redrive_dead_letters(
+        name,
+        topic=await _letters_topic(context, name),
+        dry_run=wanted.dry_run,
+        on_skipped=(lambda _: None) if wanted.dry_run else None,  # the node's log keeps them if the response is lost
+        scan_limit=SCANNED_MAX,
+        until=until,
+    )
+    return Redriven(
+        topic=done.topic,
+        sent=tuple([SentRecords(topic=at.topic, partition=at.partition, records=n) for at, n in done.sent.items()]),
+        skipped=tuple(
+            SkippedLetter(partition=each.partition.partition, offset=each.offset, reason=each.reason)
+            for each in done.skipped
+        ),
+        ends=tuple([RedriveEnd(partition=partition, offset=offset) for partition, offset in done.ends.items()]),
+        end_reached=done.is_complete,
+    )
+
+
+async def _check_share_group(context: Context, name: str) -> None:
+    if (await known_group(context, name)).group_type != SHARE:
+        raise ApiError(ErrorCode.GROUP_ID_NOT_FOUND, f"group {name!r} is not a share group")
+
+
+async def _letters_topic(context: Context, name: str) -> str | None:
+    """Raises HttpError if the topic does not exist, or ApiError if the caller lacks a right."""
+    configs = await context.broker.configs(name, (TOPIC_CONFIG,), kind=ResourceType.GROUP)
+    if configs is None:
+        raise ApiError(ErrorCode.GROUP_AUTHORIZATION_FAILED, f"not authorized for the configs of group {name!r}")
+    if not (topic := next((each.value for each in configs), None)):
+        return None
+    await context.broker.admit_to_records(await context.broker.topic(topic))
+    return topic
+
+
+def _ranges(found: Unfinished, is_all: bool) -> UnfinishedRanges:
+    rows = [(place, each) for place, partition in found.items() for each in partition.unfinished]
+    records = [
+        RecordRange(
+            topic=place.topic,
+            partition=place.partition,
+            first_offset=each.first_offset,
+            last_offset=each.last_offset,
+            state=state_of(each),
+            delivery_count=each.delivery_count,
+            member_id=each.member_id or None,
+            due_in_ms=each.due_in_ms or None,
+        )
+        for place, each in sliced_rows(rows[:RANGES_MAX])
+    ]
+    blocked = [
+        BlockedPartition(topic=place.topic, partition=place.partition, is_full=each.is_full, obstacle=each.obstacle)
+        for place, each in found.items()
+        if each.is_full or each.obstacle is not None
+    ]
+    return UnfinishedRanges(
+        records=tuple(records), blocked=tuple(blocked), truncated=not is_all or len(rows) > RANGES_MAX
+    )
+
+
+def _letter(letter: DeadLetter) -> Letter:
+    return Letter(
+        partition=letter.partition.partition,
+        offset=letter.offset,
+        timestamp_ms=letter.timestamp_ms,
+        source_topic=None if letter.source is None else letter.source.topic,
+        source_partition=None if letter.source is None else letter.source.partition,
+        source_offset=letter.source_offset,
+        delivery_count=letter.delivery_count,
+        cause=letter.cause[:_SHOWN_BYTES],
+        key=content(letter.key, _SHOWN_BYTES),
+        value=content(letter.value, _SHOWN_BYTES),
+    )
+
+
+ROUTES: Final = (
+    Route(
+        method="GET",
+        path="/groups/{group}/records",
+        summary="The records that a share group has begun and not finished",
+        handler=get_records,
+        answer=UnfinishedRanges,
+    ),
+    Route(
+        method="GET",
+        path="/groups/{group}/dead-letters",
+        summary="The first dead letters of a share group that were not sent back",
+        handler=get_dead_letters,
+        answer=Letters,
+    ),
+    Route(
+        method="POST",
+        path="/groups/{group}/redrive",
+        summary="Send dead letters of a share group back to their partitions",
+        handler=redrive,
+        body=Redrive,
+        answer=Redriven,
+    ),
+)
