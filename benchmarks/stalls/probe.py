@@ -172,6 +172,19 @@ class ProbedNode(Node):
     async def order_shift_clock(self) -> None:
         self._shifted.shift()
 
+    async def order_shift_shares(self, seconds: float) -> None:
+        """Move the time of share groups forward. Their real timers then fire, all at once."""
+        self._meter.read()
+        table = self.parts.shares.table
+        table.around.skew_s += seconds
+        for share in table:
+            share.changed()
+        self._meter.skip()
+
+    async def order_share_partitions(self) -> int:
+        """The number that the node has in memory."""
+        return len(list(self.parts.shares.table))
+
     async def order_flush(self) -> None:
         await self.parts.log_dirs.flush_all()
 

@@ -63,6 +63,13 @@ class ProbedProcess(NodeProcess):
             "group.min.session.timeout.ms": 1,
             "group.consumer.min.session.timeout.ms": 1,
             "group.consumer.min.heartbeat.interval.ms": 1,
+            "group.share.min.session.timeout.ms": 1,
+            "group.share.min.heartbeat.interval.ms": 1,
+            "group.share.max.record.lock.duration.ms": 3_600_000,
+            "group.share.record.lock.duration.ms": 3_600_000,
+            "group.share.max.partition.max.record.locks": 10_000,
+            "group.share.partition.max.record.locks": 10_000,
+            "group.share.max.size": 1_000,
             "connections.max.idle.ms": 3_600_000,
         }
         self.properties.write_text("".join(f"{key}={value}\n" for key, value in (lines | settings).items()))

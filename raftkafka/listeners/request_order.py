@@ -34,6 +34,9 @@ WRITES: Final = frozenset(
         51,  # AlterUserScramCredentials
         57,  # UpdateFeatures
         64,  # UnregisterBroker
+        79,  # ShareAcknowledge
+        91,  # AlterShareGroupOffsets
+        92,  # DeleteShareGroupOffsets
     }
 )
 

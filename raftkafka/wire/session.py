@@ -27,7 +27,8 @@ ROWS_MAX: Final = 20_000
 """Maximum topics, partitions, groups and keys in a client's request: decoded, each takes far more memory, and
 hundreds of thousands of them fit into a header.
 """
-ROWS_FACTORS: Final = {68: 10, 78: 5, 79: 5}  # by key: importing the classes would slow down every `rk` command
+_WITH_RANGES: Final = frozenset({78, 79})  # keys, because importing the classes would slow down every `rk` command
+ROWS_FACTORS: Final = {68: 10} | dict.fromkeys(_WITH_RANGES, 5)
 """The APIs whose requests may have a multiple of `ROWS_MAX`. A member cannot split the list of its partitions in
 ConsumerGroupHeartbeat, and ShareFetch and ShareAcknowledge also have a row for each acknowledged range.
 """
@@ -63,7 +64,8 @@ _STRANGERS: Final = (
 class Incoming:
     """A received request. If it fails before any handler runs, `error` is set and `request` is None.
 
-    `parts` estimates the cost of the response: the number of requested partitions or topics, at least 1.
+    `parts` estimates the cost of the response: the number of requested partitions or topics and of acknowledged
+    ranges, at least 1.
     """
 
     __slots__ = ("api", "api_key", "client_id", "correlation_id", "error", "parts", "request", "version")
@@ -88,7 +90,14 @@ class Incoming:
         self.request = request
         self.error = error
         self.api = api
-        self.parts = len(getattr(request, "partitions", None) or getattr(request, "topics", None) or (1,))
+        self.parts = parts_of(api_key, request)
+
+
+def parts_of(api_key: int, request: Any) -> int:
+    rows = getattr(request, "partitions", None) or getattr(request, "topics", None)
+    if not rows:
+        return 1
+    return len(rows) + sum([len(each.acknowledgements) for each in rows]) if api_key in _WITH_RANGES else len(rows)
 
 
 @frozen_tuple

@@ -33,6 +33,8 @@ class GuardedCluster(Cluster):
                 "auto.leader.rebalance.enable": "false",
                 "group.initial.rebalance.delay.ms": "0",
                 "group.consumer.session.timeout.ms": "900000",
+                "group.share.max.session.timeout.ms": "900000",
+                "group.share.session.timeout.ms": "900000",
                 "offsets.topic.num.partitions": "3",
                 "transaction.state.log.num.partitions": "3",
             }

@@ -23,6 +23,7 @@ NODES_ONLY = {
     "BrokerRegistration",
     "BrokerHeartbeat",
     "SetMachine",
+    "ExchangeShareState",
     "AlterPartition",
     "AllocateProducerIds",
     "AlterZkSession",
@@ -112,7 +113,9 @@ def may_change(rights, scene, fact, before, after):
             return ends_transactions or replaces(topic)
         case "members", group:
             return may("READ", "GROUP", group)
-        case "offset", group, topic:
+        case "share start", _, topic if rights.may_delete(topic):
+            return True  # it follows the log start offset
+        case "offset" | "share start", group, topic:
             is_deleted = after is None and (may("DELETE", "GROUP", group) or rights.may_delete(topic))
             return is_deleted or (may("READ", "GROUP", group) and may("READ", "TOPIC", topic))
         case "transaction", name:

@@ -18,6 +18,7 @@ from raftkafka.model.api import (  # fmt: skip
     producers,
     quotas,
     scram,
+    share_groups,
     topics,
     transactions,
 )
@@ -52,6 +53,7 @@ class Scene:
         self.tag = tag = f"{rng.getrandbits(32):08x}"
         self.topics = [f"shop-{tag}-orders", f"shop-{tag}-refunds", f"staff-{tag}-pay"]
         self.groups = [f"team-{tag}-billing", f"audit-{tag}-yearly", f"team-{tag}-modern"]
+        self.groups += [f"team-{tag}-workers", f"audit-{tag}-queue"]
         self.transactions = [f"copier-{tag}-one"]
         self.user, self.other_user = f"alice-{tag}", f"bob-{tag}"
         self.prefixes = {
@@ -61,6 +63,8 @@ class Scene:
         }
         self.topic_ids, self.members, self.secrets = {}, {}, {}
         self.producer = (-1, -1)
+        self._api_keys = set()
+        """An older release lacks some kinds of groups."""
 
     @property
     def names(self):
@@ -78,6 +82,7 @@ class Scene:
     # Changes
 
     async def set(self):
+        self._api_keys = {each.api_key for each in (await self._operator.first(cluster.ApiVersions())).api_keys}
         await self._add_users()
         throttle = (configs.AlterableConfig(name="leader.replication.throttled.rate", value=str(1 << 40)),)
         broker = configs.AlterConfigsResource(resource_type=4, resource_name="1", configs=throttle)
@@ -86,10 +91,12 @@ class Scene:
             await self.create_topic(name)
             await self._write(name, batch(self._secret("record", name).encode()))
         await self._operator.one(groups.FindCoordinator(key_type=0, coordinator_keys=(self.groups[0],)))
-        for name in self.groups:
+        for name in self.groups[:3]:
             await self.create_group(name, self.topics)
         await self._join(self.groups[0])
         await self._join_by_regex(self.groups[2], f".*{self.tag}-(orders|pay)")
+        if share_groups.ShareGroupHeartbeat.api_key in self._api_keys:
+            await self._create_share_groups(*self.groups[3:])
         await self._begin_transaction(self.transactions[0], self.topics[1:])
 
     async def _add_users(self):
@@ -153,8 +160,8 @@ class Scene:
         await self._operator.one(group_members.SyncGroup(**same, **member, assignments=()))
 
     async def _join_by_regex(self, group, regex):
-        """The group's description names topics only because they are assigned. An older release has no such groups."""
-        if not any(each.api_key == 68 for each in (await self._operator.first(cluster.ApiVersions())).api_keys):
+        """The group's description names topics only because they are assigned."""
+        if consumer_groups.ConsumerGroupHeartbeat.api_key not in self._api_keys:
             return
         request = consumer_groups.ConsumerGroupHeartbeat(
             group_id=group,
@@ -165,6 +172,27 @@ class Scene:
             topic_partitions=(),
         )
         assert len((await self._operator.one(request)).assignment) == 2
+
+    async def _create_share_groups(self, busy, empty):
+        """Both have the records of two topics before them, and a secret start offset in the third."""
+        for group in (busy, empty):
+            self._secret("group", group, text=group)
+            secret = int(self._secret("offset", group, self.topics[2]))
+            self.secrets["offset", group, self.topics[2]].append(secret.to_bytes(8))
+            rows = [
+                share_groups.NewStartOffsetsTopic(
+                    topic_name=name, partitions=(share_groups.NewStartOffset(partition=0, start_offset=start),)
+                )
+                for name, start in zip(self.topics, (0, 0, secret), strict=True)
+            ]
+            await self._operator.one(share_groups.AlterShareGroupOffsets(group_id=group, topics=tuple(rows)))
+        request = share_groups.ShareGroupHeartbeat(
+            group_id=busy,
+            member_id=self._secret("member", busy),
+            member_epoch=0,
+            subscribed_topic_names=(*self.topics,),
+        )
+        await self._operator.one(request)
 
     async def _begin_transaction(self, name, written):
         self._secret("transaction", name, text=name)
@@ -244,6 +272,20 @@ class Scene:
                 if topic.name in existing_topics:
                     first = topic.partitions[0]
                     found["offset", group.group_id, topic.name] = first.committed_offset, first.metadata
+        if share_groups.ShareGroupDescribe.api_key in self._api_keys:
+            found |= await self._share_facts(names)
+        return found
+
+    async def _share_facts(self, names):
+        found = {}
+        for each in await self._operator.rows(share_groups.ShareGroupDescribe(group_ids=names), "groups"):
+            if each.members:
+                found["members", each.group_id] = [member.member_id for member in each.members]
+        rows = tuple(share_groups.ShareOffsetsGroup(group_id=name) for name in names)
+        for group in await self._operator.rows(share_groups.DescribeShareGroupOffsets(groups=rows), "groups"):
+            for topic in group.topics:
+                if (start := topic.partitions[0].start_offset) >= 0:
+                    found["share start", group.group_id, topic.topic_name] = start
         return found
 
     async def _cluster_facts(self):

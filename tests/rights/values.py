@@ -67,7 +67,14 @@ _ACL_FIELDS = {"resource_type": 2, "resource_name": "elsewhere", "operation": 3,
 _HTTP_ACL_FIELDS = {"resource_type": "TOPIC", "operation": "READ", "pattern_type": "LITERAL"}
 _JOIN = {"member_id": "hers", "member_epoch": 0, "topic_partitions": ()}
 _JOIN |= _each("instance_id rack_id server_assignor subscribed_topic_regex", None)
+_SHARE = {"member_id": "hers", "rack_id": None, "is_renew_ack": False, "max_records": 10, "acknowledge_types": b"\1"}
+_OPEN = _SHARE | _each("session_epoch share_session_epoch", 0) | _each("acknowledgements acknowledgement_batches", ())
+_CLOSE = _SHARE | _each("session_epoch share_session_epoch", -1)
 BY_ACTION = {
+    "ShareGroupHeartbeat": [_SHARE | {"member_epoch": 0}, _SHARE | {"member_epoch": -1}],
+    "ShareFetch": [_OPEN, _OPEN, _CLOSE],
+    "ShareAcknowledge": _CLOSE,
+    "ExchangeShareState": {"leader_epoch": 0},
     "ConsumerGroupHeartbeat": [_JOIN, _JOIN | {"subscribed_topic_regex": ".*"}, _JOIN | {"member_epoch": -1}],
     "CreateAcls": _ACL_FIELDS,
     "DeleteAcls": _ACL_FIELDS | {"resource_type_filter": 2},
@@ -196,7 +203,7 @@ class Values:
                 return rng.choice([-1, 0])
             case "offset" | "transaction_version":
                 return rng.randint(0, 1)
-            case "count" | "total" | "committed_offset":
+            case "count" | "total" | "committed_offset" | "start_offset":
                 return rng.randint(2, 3)
             case "password":
                 return "another password"

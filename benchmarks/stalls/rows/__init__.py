@@ -13,12 +13,25 @@ from benchmarks.stalls.rows import (
     nodes,
     records,
     replication,
+    share_groups,
+    share_records,
     topics,
     transactions,
     upkeep,
     zookeeper,
 )
 
-_APIS: Final = (records, admin, groups, consumer_groups, transactions, zookeeper, nodes, http)
+_APIS: Final = (
+    records,
+    admin,
+    groups,
+    consumer_groups,
+    share_groups,
+    share_records,
+    transactions,
+    zookeeper,
+    nodes,
+    http,
+)
 _ROWS: Final = [row for module in (*_APIS, jobs, topics, replication, upkeep) for row in module.ROWS]
 ROWS: Final = sorted(_ROWS, key=lambda row: "wide" in row.needs)

@@ -36,6 +36,8 @@ from raftkafka.model.features import TRANSACTIONS
 from raftkafka.model.ids import GroupId, NodeId
 from raftkafka.model.slices import sliced
 
+_KEY_TYPE_SHARE: Final = 2
+"""Only Kafka's brokers ask for it."""
 ANSWER_MAX_BYTES: Final = 8 << 20
 """Approximate size limit of a response; the last description may exceed it. Later groups need another request."""
 
@@ -64,6 +66,11 @@ class GroupsHandler:
 
     def _find(self, key_type: int, key: str, listener: str) -> Coordinator:
         try:
+            if key_type == _KEY_TYPE_SHARE:
+                raise ApiError(
+                    ErrorCode.INVALID_REQUEST,
+                    "there is no share coordinator: a share group's own coordinator (key_type 0) stores its state",
+                )
             if key_type not in (KEY_TYPE_GROUP, KEY_TYPE_TRANSACTION):
                 raise ApiError(ErrorCode.INVALID_REQUEST, f"key_type is 0 or 1, not {key_type}")
             if key_type == KEY_TYPE_GROUP:

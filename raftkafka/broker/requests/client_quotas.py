@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, TypeVar
 
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.pending import Outcome, mapped
@@ -20,10 +20,14 @@ from raftkafka.metadata.image import Image, QuotaEntity
 from raftkafka.metadata.quotas import CONSUMER_BYTE_RATE, PRODUCER_BYTE_RATE, REQUEST_PERCENTAGE, QuotaOf, quota_of
 from raftkafka.model.api.fetch import Fetch, FetchResponse
 from raftkafka.model.api.produce import Produce
+from raftkafka.model.api.share_fetch import ShareFetch, ShareFetchResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.slices import with_own_time
 from raftkafka.model.users import spellings_of
 from raftkafka.ports.probe import Probe
+
+_Fetch = TypeVar("_Fetch", bound=Fetch | ShareFetch)
+_Fetched = TypeVar("_Fetched", bound=FetchResponse | ShareFetchResponse)
 
 CLIENTS_MAX: Final = 10_000
 """Maximum number of tracked rates; the least recently used is evicted. Clients choose their ids, so this needs a bound."""
@@ -140,9 +144,9 @@ class ClientQuotas:
         throttle_ms = self._count(context, REQUEST_PERCENTAGE, share, spent_s)
         return with_throttle(outcome, throttle_ms) if throttle_ms else outcome
 
-    # Fetch
+    # Fetch and ShareFetch
 
-    def bounded(self, context: RequestContext, request: Fetch) -> Fetch:
+    def bounded(self, context: RequestContext, request: _Fetch) -> _Fetch:
         """The request, limited to the bytes that the quota allows across all windows."""
         quota = self.limits(context).consume
         if quota is None:
@@ -150,7 +154,7 @@ class ClientQuotas:
         most = max(1, int(quota.rate * max(1, self._num - 1) * self._size_s))
         return request if request.max_bytes <= most else replace(request, max_bytes=most)
 
-    def on_fetched(self, context: RequestContext, response: FetchResponse) -> FetchResponse:
+    def on_fetched(self, context: RequestContext, response: _Fetched) -> _Fetched:
         """Count the response's bytes, and return it with its throttle time, if any."""
         quota = self.limits(context).consume
         count = sum([len(each.records) for each in response.partitions])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
+from itertools import chain
 from operator import attrgetter
 from typing import Any, Final
 
@@ -13,6 +14,7 @@ from raftkafka.broker.requests.services import Routes
 from raftkafka.model.api import Request, name_of, response_of
 from raftkafka.model.api.fetch import Fetch, FetchResponse
 from raftkafka.model.api.produce import Produce, ProduceResponse
+from raftkafka.model.api.share_fetch import ShareFetch, ShareFetchResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced_rows
@@ -21,11 +23,13 @@ from raftkafka.ports.probe import Probe
 _NONE: Final = ErrorCode.NONE
 """Looking up an enum member costs ten times as much as reading a global."""
 _CODE_OF: Final = attrgetter("error_code")
+_ACKNOWLEDGE_CODE_OF: Final = attrgetter("acknowledge_error_code")
 
 READS: Final = frozenset(
     {"Fetch", "ListOffsets", "OffsetFetch", "ListGroups", "DescribeGroups", "ListTransactions", "DescribeTransactions"}
     | {"DescribeAcls", "DescribeCluster", "DescribeConfigs", "DescribeLogDirs", "DescribeProducers", "DescribeQuorum"}
-    | {"DescribeUpkeep", "ConsumerGroupDescribe"}
+    | {"DescribeUpkeep", "ConsumerGroupDescribe", "ShareGroupDescribe", "DescribeShareGroupOffsets"}
+    | {"DescribeSharePartitions"}
 )
 """The handlers of these APIs have no effects, so they are cancelled when their connection closes. All others finish."""
 
@@ -85,7 +89,7 @@ class Dispatch:
             throttle_ms = quotas.on_produce(context, request)
             produced = handler(context, request)
             return with_throttle(produced, throttle_ms) if throttle_ms else produced
-        if isinstance(request, Fetch):
+        if isinstance(request, Fetch | ShareFetch):
             return mapped(handler(context, quotas.bounded(context, request)), partial(quotas.on_fetched, context))
         return handler(context, request)
 
@@ -109,6 +113,9 @@ def error_of(response: object) -> ErrorCode:
         return ErrorCode(own)
     if type(response) is FetchResponse:
         return next(filter(None, map(_CODE_OF, response.partitions)), none)
+    if type(response) is ShareFetchResponse:
+        codes = chain(map(_CODE_OF, response.partitions), map(_ACKNOWLEDGE_CODE_OF, response.partitions))
+        return next(filter(None, codes), none)
     for part in sliced_rows(_parts(response)):
         try:
             code = part.error_code

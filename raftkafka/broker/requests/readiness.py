@@ -34,6 +34,9 @@ from raftkafka.model.api.produce import Produce
 from raftkafka.model.api.producers import DescribeProducers, InitProducerId
 from raftkafka.model.api.quorum import AddRaftVoter, RemoveRaftVoter
 from raftkafka.model.api.sasl import CLUSTER_SECRET, SaslAuthenticate, SaslHandshake
+from raftkafka.model.api.share_fetch import ShareAcknowledge, ShareFetch
+from raftkafka.model.api.share_groups import AlterShareGroupOffsets, DeleteShareGroupOffsets, DescribeShareGroupOffsets
+from raftkafka.model.api.share_state import DescribeSharePartitions
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId, TopicIdPartition
@@ -54,11 +57,14 @@ _STARTED: Final = 1
 _CAUGHT_UP: Final = 2
 _OPENED: Final = 3
 
-_FOR_LEADERS: Final = frozenset({Produce, Fetch, ListOffsets, OffsetForLeaderEpoch, DeleteRecords, DescribeProducers})
+_FOR_LEADERS: Final = frozenset(
+    {Produce, Fetch, ListOffsets, OffsetForLeaderEpoch, DeleteRecords, DescribeProducers}
+    | {ShareFetch, ShareAcknowledge, DescribeSharePartitions}
+)
 _NATIVE_AT_START: Final = frozenset(
     {ApiVersions, SaslAuthenticate, DescribeQuorum, AddRaftVoter, RemoveRaftVoter}
     # These are refused with an error that sends the client to another node.
-    | {Metadata, DescribeCluster, Produce, Fetch}
+    | {Metadata, DescribeCluster, Produce, Fetch, ShareFetch, ShareAcknowledge}
 )
 
 Wait = Coroutine[Any, Any, int]
@@ -94,9 +100,14 @@ class Readiness:
         """True once this node has current metadata that lists it, and may lead."""
         # The requests that a client sends first to a coordinator.
         self._coordinated: dict[type[Request], Callable[[Any], list[TopicIdPartition | None]]] = {
-            JoinGroup: lambda request: [groups.partition_of(request.group_id)],
-            OffsetCommit: lambda request: [groups.partition_of(request.group_id)],
-            OffsetFetch: lambda request: [groups.partition_of(each.group_id) for each in sliced_rows(request.groups)],
+            **dict.fromkeys(
+                (JoinGroup, OffsetCommit, AlterShareGroupOffsets, DeleteShareGroupOffsets),
+                lambda request: [groups.partition_of(request.group_id)],
+            ),
+            **dict.fromkeys(
+                (OffsetFetch, DescribeShareGroupOffsets),
+                lambda request: [groups.partition_of(each.group_id) for each in sliced_rows(request.groups)],
+            ),
             InitProducerId: lambda request: (
                 [transactions.partition_of(request.transactional_id)] if request.transactional_id else []
             ),

@@ -19,6 +19,7 @@ from raftkafka.broker.requests.pending import Outcome, Pending
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.produce import Produce
+from raftkafka.model.api.share_fetch import ShareAcknowledge, ShareFetch
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import TimestampMs, TopicId
@@ -26,7 +27,12 @@ from raftkafka.ports.consensus import Consensus
 from raftkafka.ports.probe import Probe
 from raftkafka.ports.tracer import Span, SpanKind, Tracer
 
-_WAITS: Final[dict[type[Any], str]] = {Produce: "wait for replicas", Fetch: "wait for records"}
+_WAITS: Final[dict[type[Any], str]] = {
+    Produce: "wait for replicas",
+    Fetch: "wait for records",
+    ShareFetch: "wait for records",
+    ShareAcknowledge: "wait for the coordinator",
+}
 
 
 class TracedDispatch:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from raftkafka.model.api import Request
-from raftkafka.wire.session import Incoming
+from raftkafka.wire.session import Incoming, parts_of
 
 
 class KafkaIncoming(Incoming):
@@ -28,4 +28,4 @@ class KafkaIncoming(Incoming):
     @property
     def parts(self) -> int:  # type: ignore[override]
         """Computed on demand, because only a response that waits needs it."""
-        return len(getattr(self.request, "partitions", None) or getattr(self.request, "topics", None) or (1,))
+        return parts_of(self.api_key, self.request)

@@ -33,7 +33,7 @@ from raftkafka.model.api.share_groups import (
 from raftkafka.model.errors import ApiError
 from raftkafka.model.slices import sliced_rows
 from raftkafka.wire.kafka import consumer_groups
-from raftkafka.wire.kafka.api import Api
+from raftkafka.wire.kafka.api import Api, TopicNames
 from raftkafka.wire.kafka.layout import ERROR, INT32, INT64, STRING, UUID, Field, Structure, array
 
 _THROTTLE: Final = Field("throttle_time_ms", INT32)
@@ -124,6 +124,14 @@ DESCRIBE_SHARE_GROUP_OFFSETS: Final = Api(
     refuse=_refuse_groups,
 )
 
+
+def _looked_up(asked: AlterShareGroupOffsets, names: TopicNames, version: int) -> AlterShareGroupOffsets:
+    """`names` notes a topic that this node lacks, so that the request waits for newer metadata."""
+    for each in sliced_rows(asked.topics):
+        names.topic_id(each.topic_name)
+    return asked
+
+
 ALTER_SHARE_GROUP_OFFSETS: Final = Api(
     low=0,
     high=0,
@@ -149,6 +157,7 @@ ALTER_SHARE_GROUP_OFFSETS: Final = Api(
             _rows("partitions", AlteredShareOffset, Field("partition", INT32), *_ERROR),
         ),
     ),
+    asks=_looked_up,
 )
 
 DELETE_SHARE_GROUP_OFFSETS: Final = Api(

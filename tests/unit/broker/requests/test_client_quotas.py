@@ -10,6 +10,7 @@ from raftkafka.broker.requests.pending import Pending
 from raftkafka.metadata.commands import AlterClientQuotas
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.api.produce import Produce, ProducePartition, ProduceResponse
+from raftkafka.model.api.share_fetch import ShareFetch, ShareFetchPartitionResponse, ShareFetchResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.ids import PartitionIndex, TopicId
 
@@ -160,6 +161,19 @@ async def test_the_answer_carries_the_throttle_time_whenever_it_comes():
     answer = with_throttle(later, 9)
     later.set_result(ProduceResponse(partitions=()))
     assert (await answer).throttle_time_ms == 9
+
+
+async def test_share_fetches_and_fetches_have_one_quota(office):
+    def share_fetch(context, request):
+        row = ShareFetchPartitionResponse(topic_id=TOPIC, partition=0, records=bytes(request.max_bytes))
+        return ShareFetchResponse(partitions=(row,))
+
+    routes = {ShareFetch: share_fetch, Fetch: lambda context, request: fetched(500)}
+    dispatch = Dispatch(routes, client_quotas=office.quotas, probe=office.probe, now=lambda: 0.0)
+    quota(office, client_id="app", consumer=100)
+    dispatch(context := client(), Fetch(partitions=()))
+    told = dispatch(context, ShareFetch(group_id="g", member_id="m", session_epoch=0))
+    assert (len(told.partitions[0].records), told.throttle_time_ms, context.throttled_s) == (1_000, 5_000, 5)
 
 
 async def test_dispatch_throttles_clients_and_never_nodes(office):

@@ -17,6 +17,7 @@ from raftkafka.model.api.cluster import ApiVersions, DescribeCluster
 from raftkafka.model.api.elections import ElectedPartition, ElectedTopic, ElectLeadersResponse
 from raftkafka.model.api.offsets import ListOffsets
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslHandshake
+from raftkafka.model.api.share_fetch import ShareFetchPartitionResponse, ShareFetchResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 
@@ -72,6 +73,12 @@ async def test_what_is_ready_costs_no_task_and_what_is_not_is_awaited(world, dis
     assert dispatch(CONTEXT, ListOffsets(partitions=())).partitions == ()
     assert len((await dispatch(CONTEXT, DescribeCluster())).brokers) == 1
     assert [api for api, _ in world.requests] == ["LIST_OFFSETS", "DESCRIBE_CLUSTER"]
+
+
+def test_a_refused_acknowledgement_is_the_error_of_a_share_fetch():
+    code = ErrorCode.INVALID_RECORD_STATE
+    row = ShareFetchPartitionResponse(topic_id=bytes(16), partition=0, acknowledge_error_code=code)
+    assert error_of(ShareFetchResponse(partitions=(row,))) is code
 
 
 def test_an_answer_whose_topics_only_group_partitions_stands_for_the_first_error_among_them():

@@ -14,6 +14,7 @@ from raftkafka.model.api.configs import AlterConfigs
 from raftkafka.model.api.groups import ListGroups
 from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.api.sasl import CLUSTER_SECRET, SaslHandshake
+from raftkafka.model.api.share_fetch import ShareAcknowledge, ShareFetch, SharePartitionRow
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import TopicIdPartition
@@ -139,6 +140,14 @@ async def test_a_disk_that_hangs_delays_one_write_and_no_metadata(world, readine
     assert await waited_s(readiness, Metadata(topics=("orders",))) == 0
     assert await waited_s(readiness, write(ORDERS)) == LOGS_WAIT_S
     assert await waited_s(readiness, write(ORDERS)) == 0
+
+
+@pytest.mark.parametrize("kind", [ShareFetch, ShareAcknowledge])
+async def test_a_share_session_waits_for_a_log_that_is_being_opened(world, readiness, slow_disk, kind):
+    world.create("orders", 1)
+    later(2, slow_disk.set)
+    row = SharePartitionRow(topic_id=ORDERS.topic_id, partition=0)
+    assert await waited_s(readiness, kind(group_id="g", member_id="m", session_epoch=1, partitions=(row,))) == 2
 
 
 async def test_an_image_that_stays_behind_delays_few_requests(world, readiness):
