@@ -198,6 +198,11 @@ class Scene:
     async def settle(self) -> None:
         await asyncio.gather(*[node.order("settle") for node in self.running()])
 
+    async def rest(self) -> None:
+        """As `settle`, outside a measurement. Only a running meter tells when a node is idle."""
+        for order in ("begin", "settle"):
+            await asyncio.gather(*[node.order(order) for node in self.running()])
+
     async def until_idle_and(self, condition: Condition) -> None:
         """Ask only idle nodes. A question costs time for every item, so asking at intervals would cost quadratic time."""
 
@@ -210,8 +215,8 @@ class Scene:
     @asynccontextmanager
     async def measured(self) -> AsyncIterator[None]:
         """Sets `reading` to that of the node with the longest turn, with the largest time and memory of any node."""
-        for order in ("begin", "settle", "begin"):
-            await asyncio.gather(*[node.order(order) for node in self.running()])
+        await self.rest()
+        await asyncio.gather(*[node.order("begin") for node in self.running()])
         yield
         await self.settle()
         readings = [await node.order("end") for node in self.running()]

@@ -50,7 +50,7 @@ async def share_group(scene: Scene, topics: Iterable[str], *configs: tuple[str, 
         await scene.operator.ask(request)
     yield group
     await scene.operator.ask(DeleteGroups(groups_names=(group,)))
-    await scene.settle()
+    await scene.rest()
     await scene.node.order("shift_shares", BEYOND_LOCKS_S)
     await scene.node.order("duty", UPKEEP)
 

@@ -38,7 +38,7 @@ CONSTANTS = {
     **_each("pattern_type resource_pattern_type", 3),
     **_each("validate_only dry_run verify_only enable2_pc keep_prepared_txn strict", False),
     **_each("group_instance_id configuration_keys cursor cluster_id transactional_id_pattern held rack", None),
-    **_each("resource_name_filter host_filter search key field limit since_ms from_ms to_ms in", None),
+    **_each("resource_name_filter host_filter search key field limit since_ms from_ms to_ms in until", None),
     **_each("state_filters states_filter types_filter producer_id_filters components assignments", ()),
     **_each("forgotten forgotten_topics_data resource_types headers delete", ()),
     **_each("salt salted_password", bytes(32)),

@@ -189,7 +189,7 @@ async def _upkeep(scene: Scene) -> None:
     async with _all_partitions(scene) as queue:
         async with _holding(scene, queue):
             pass
-        await scene.settle()
+        await scene.rest()
         await scene.node.order("shift_shares", BEYOND_LOCKS_S)
         async with scene.measured():
             await scene.node.order("duty", UPKEEP)

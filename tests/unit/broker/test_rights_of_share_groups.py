@@ -99,7 +99,9 @@ def test_offsets_of_a_hidden_topic_are_refused_if_named_and_omitted_otherwise():
         return api.DescribedShareOffsetsGroup(group_id=group.group_id, topics=tuple(topics))
 
     named = tuple([api.ShareOffsetsTopic(topic_name=name, partitions=(0,)) for name in ("hidden", "seen")])
-    wanted = [api.ShareOffsetsGroup(group_id=g, topics=t) for g, t in (("hidden", named), ("own", None), ("seen", named))]
+    wanted = [
+        api.ShareOffsetsGroup(group_id=g, topics=t) for g, t in (("hidden", named), ("own", None), ("seen", named))
+    ]
     told = checked(
         api.DescribeShareGroupOffsets(groups=tuple(wanted)),
         lambda passed: api.DescribeShareGroupOffsetsResponse(groups=tuple(map(described, passed.groups))),

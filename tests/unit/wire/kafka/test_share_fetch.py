@@ -132,7 +132,9 @@ def test_an_acknowledge_response_names_the_new_leader(version):
     )
     told = answered(*ask(79, version), ShareAcknowledgeResponse(lock_timeout_ms=7, partitions=rows))
     [topic] = told.responses
-    found = [(at.partition_index, at.error_code, at.error_message, at.current_leader.leader_id) for at in topic.partitions]
+    found = [
+        (at.partition_index, at.error_code, at.error_message, at.current_leader.leader_id) for at in topic.partitions
+    ]
     assert found == [(0, 0, None, -1), (1, 6, "gone", 2)]
     assert [each.host for each in told.node_endpoints] == ["node2"]
     assert version == 1 or told.acquisition_lock_timeout_ms == 7
