@@ -36,6 +36,8 @@ if TYPE_CHECKING:
         TransactionStateError,
     )
     from raftkafka.client.producer.producer import Producer
+    from raftkafka.client.share.consumer import ShareConsumer
+    from raftkafka.client.share.errors import AcknowledgementFailedError, AcknowledgementFailure, RejectRecord
     from raftkafka.client.types import (
         AuthenticationFailedError,
         BatchMetadata,
@@ -47,6 +49,7 @@ if TYPE_CHECKING:
         OffsetAndMetadata,
         OffsetAndTimestamp,
         RecordMetadata,
+        ShareRecord,
         TopicPartition,
     )
     from raftkafka.model.api.configs import AlterableConfig, AlterOperation, ResourceType
@@ -54,6 +57,7 @@ if TYPE_CHECKING:
     from raftkafka.model.api.partitions import NewPartitions
     from raftkafka.model.api.quotas import QuotaAlteration, QuotaEntityPart, QuotaFilter, QuotaMatch, QuotaOperation
     from raftkafka.model.api.scram import ScramDeletion, ScramUpsertion
+    from raftkafka.model.api.share_fetch import AcknowledgeType
     from raftkafka.model.api.topics import NewTopic
     from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
     from raftkafka.model.rights import (
@@ -68,6 +72,9 @@ if TYPE_CHECKING:
 
 _HOMES = {
     "AbortTransactionSpec": "raftkafka.client.admin.transaction_types",
+    "AcknowledgeType": "raftkafka.model.api.share_fetch",
+    "AcknowledgementFailedError": "raftkafka.client.share.errors",
+    "AcknowledgementFailure": "raftkafka.client.share.errors",
     "AclBinding": "raftkafka.model.rights",
     "AclFilter": "raftkafka.model.rights",
     "AclOperation": "raftkafka.model.rights",
@@ -108,10 +115,13 @@ _HOMES = {
     "RaftKafkaError": "raftkafka.model.errors",
     "RebalanceInProgressError": "raftkafka.client.consumer.group.errors",
     "RecordMetadata": "raftkafka.client.types",
+    "RejectRecord": "raftkafka.client.share.errors",
     "ResourceType": "raftkafka.model.api.configs",
     "ScramDeletion": "raftkafka.model.api.scram",
     "ScramMechanism": "raftkafka.model.rights",
     "ScramUpsertion": "raftkafka.model.api.scram",
+    "ShareConsumer": "raftkafka.client.share.consumer",
+    "ShareRecord": "raftkafka.client.types",
     "ShiftBy": "raftkafka.client.admin.offset_resets",
     "ToCurrent": "raftkafka.client.admin.offset_resets",
     "ToEarliest": "raftkafka.client.admin.offset_resets",
@@ -126,6 +136,9 @@ _HOMES = {
 
 __all__ = [
     "AbortTransactionSpec",
+    "AcknowledgeType",
+    "AcknowledgementFailedError",
+    "AcknowledgementFailure",
     "AclBinding",
     "AclFilter",
     "AclOperation",
@@ -166,10 +179,13 @@ __all__ = [
     "RaftKafkaError",
     "RebalanceInProgressError",
     "RecordMetadata",
+    "RejectRecord",
     "ResourceType",
     "ScramDeletion",
     "ScramMechanism",
     "ScramUpsertion",
+    "ShareConsumer",
+    "ShareRecord",
     "ShiftBy",
     "ToCurrent",
     "ToEarliest",

@@ -67,6 +67,19 @@ class ConsumerRecord(NamedTuple):
     headers: Headers
 
 
+class ShareRecord(NamedTuple):
+    """A `ConsumerRecord` that a share group has delivered. `delivery_count` is 1 for the first delivery."""
+
+    topic: str
+    partition: int
+    offset: int
+    timestamp_ms: int
+    key: bytes | None
+    value: bytes | None
+    headers: Headers
+    delivery_count: int
+
+
 class Batch(NamedTuple):
     """Concatenated raw record batches of one partition.
 

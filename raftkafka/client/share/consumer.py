@@ -1,0 +1,317 @@
+"""The public consumer of a share group. Layer 3.
+
+Invariant: only a handler that has returned, or a call of `acknowledge`, accepts a record. The application learns of each
+acknowledgement that the broker has not confirmed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from inspect import iscoroutinefunction
+from operator import index
+from random import Random
+from types import TracebackType
+from typing import Final, Self, Unpack
+from uuid import UUID
+
+from raftkafka.client.connection.address import parse_bootstrap, protocol_of
+from raftkafka.client.connection.backoff import Backoff
+from raftkafka.client.connection.busy_polling import BUSY_POLL_US, busy_poll, checked_busy_poll
+from raftkafka.client.connection.connection import Connection
+from raftkafka.client.connection.first_contact import FirstContact
+from raftkafka.client.connection.pool import Connect
+from raftkafka.client.connection.router import Router
+from raftkafka.client.connection.security import SecurityOptions, client_security
+from raftkafka.client.consumer.group.coordinator import Coordinator
+from raftkafka.client.consumer.group.subscription import checked_topics
+from raftkafka.client.share.errors import AcknowledgementFailedError, AcknowledgementFailure
+from raftkafka.client.share.fetcher import ShareFetcher
+from raftkafka.client.share.member import ShareMember
+from raftkafka.client.share.polls import Polls
+from raftkafka.client.share.settings import ShareSettings
+from raftkafka.client.share.workers import Handler, Workers
+from raftkafka.client.types import NothingToReadError, NotRunningError, ShareRecord
+from raftkafka.model.api.share_fetch import AcknowledgeType
+from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode
+from raftkafka.model.ids import GroupId, MemberId
+from raftkafka.wire.busy_poll import BusyPoll
+
+_log = logging.getLogger("raftkafka.client")
+
+FAILURES_MAX: Final = 1_000
+"""How many failures the next `commit` reports. The callback gets all of them."""
+_VERDICTS: Final = (AcknowledgeType.ACCEPT, AcknowledgeType.RELEASE, AcknowledgeType.REJECT)
+
+
+class ShareConsumer:
+    """A member of a share group (KIP-932). Use `async with ShareConsumer(...)`, or `start` and `stop`.
+
+    After `subscribe`, either `run` a handler, or `poll`, `acknowledge` and `commit`. A record is locked for this
+    consumer until it is acknowledged, and the consumer renews the lock for up to `max_hold_ms`. Where the group starts,
+    its isolation level, its locks and its retries are configs of the group.
+
+    `on_acknowledgement_failed` is called on the event loop with each acknowledgement that the broker has not confirmed.
+    Without it, the consumer logs a warning. The other arguments are those of `Consumer`.
+    """
+
+    def __init__(
+        self,
+        bootstrap_servers: str | Sequence[str] = "localhost:9092",
+        *,
+        group_id: str,
+        client_id: str = "raftkafka-share-consumer",
+        max_poll_records: int = 500,
+        max_hold_ms: int = 3_600_000,
+        on_acknowledgement_failed: Callable[[AcknowledgementFailure], object] | None = None,
+        fetch_min_bytes: int = 1,
+        fetch_max_bytes: int = 52_428_800,
+        fetch_max_wait_ms: int = 500,
+        client_rack: str = "",
+        check_crcs: bool = True,
+        request_timeout_ms: int = 30_000,
+        default_api_timeout_ms: int = 60_000,
+        retry_backoff_ms: int = 20,
+        retry_backoff_max_ms: int = 1_000,
+        metadata_max_age_ms: int = 300_000,
+        connect_timeout_ms: int = 10_000,
+        allow_auto_create_topics: bool = True,
+        busy_poll_us: int = BUSY_POLL_US,
+        connect: Connect | None = None,
+        random: Random | None = None,
+        **options: Unpack[SecurityOptions],
+    ) -> None:
+        async def open_connection(host: str, port: int) -> Connection:
+            return await Connection.open(
+                host,
+                port,
+                client_id=client_id,
+                connect_timeout_s=connect_timeout_ms / 1000,
+                busy_poll=self._busy_poll,
+                tls=security.tls,
+                login=security.login,
+            )
+
+        callback = on_acknowledgement_failed
+        if callback is not None and (not callable(callback) or iscoroutinefunction(callback)):
+            raise ConfigurationError("on_acknowledgement_failed must be a plain function")
+        self._bootstrap = parse_bootstrap(bootstrap_servers)
+        security = client_security(options, protocol=protocol_of(bootstrap_servers))
+        self._connect: Connect = connect or FirstContact(open_connection, security.tls)
+        self._busy_poll_us = checked_busy_poll(busy_poll_us)
+        self._busy_poll: BusyPoll | None = None
+        self._random = random or Random()
+        self._on_failure = callback
+        self._api_timeout_s = default_api_timeout_ms / 1000
+        self._metadata_max_age_s = metadata_max_age_ms / 1000
+        self._allow_auto_create_topics = allow_auto_create_topics
+        self._settings = ShareSettings(
+            group_id=GroupId(group_id),
+            client_rack=client_rack,
+            fetch_min_bytes=fetch_min_bytes,
+            fetch_max_bytes=fetch_max_bytes,
+            fetch_max_wait_ms=fetch_max_wait_ms,
+            max_poll_records=max_poll_records,
+            max_hold_ms=max_hold_ms,
+            check_crcs=check_crcs,
+            request_timeout_s=request_timeout_ms / 1000,
+            backoff=Backoff(first_s=retry_backoff_ms / 1000, max_s=retry_backoff_max_ms / 1000),
+        )
+        self._failures: list[AcknowledgementFailure] = []
+        self._workers: Workers | None = None
+        self._stopping: asyncio.Task[None] | None = None
+        self._running = False
+
+    async def start(self) -> None:
+        if self._running:
+            return
+        await self.stop()  # an earlier stop may still be under way
+        settings, random = self._settings, self._random
+        member_id = MemberId(str(UUID(int=random.getrandbits(128), version=4)))
+        self._busy_poll = busy_poll(self._busy_poll_us)
+        self._router = router = Router(
+            bootstrap=self._bootstrap,
+            connect=self._connect,
+            random=random,
+            metadata_max_age_s=self._metadata_max_age_s,
+            allow_auto_topic_creation=self._allow_auto_create_topics,
+            on_abandoned=self._abandoned,
+        )
+        coordinator = Coordinator(
+            router=router,
+            group_id=settings.group_id,
+            backoff=settings.backoff,
+            random=random,
+            request_timeout_s=settings.request_timeout_s,
+        )
+        self._fetcher = fetcher = ShareFetcher(
+            router=router, settings=settings, member_id=member_id, random=random, failed=self._failed
+        )
+        self._member = ShareMember(
+            router=router, coordinator=coordinator, fetcher=fetcher, settings=settings, member_id=member_id
+        )
+        self._polls = fetcher.demand = Polls(fetcher)
+        self._running, self._stopping = True, None
+        await router.start()
+
+    async def stop(self) -> None:
+        """Cancel the running handlers, confirm the finished work, release all other records and leave the group."""
+        if self._running:
+            self._running = False
+            # In a task of its own, because the caller may be one of the handlers.
+            self._stopping = asyncio.get_running_loop().create_task(self._stop())
+        if self._stopping is not None:
+            await asyncio.shield(self._stopping)
+
+    async def _stop(self) -> None:
+        try:
+            self._polls.stop()
+            if self._workers is not None:
+                await self._workers.cancel()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(self._settings.request_timeout_s):
+                    await self._fetcher.close()
+            await self._member.leave()
+        finally:
+            await self._router.stop()
+            self._fetcher.stop()
+
+    def _abandoned(self) -> None:
+        _log.warning(
+            "a consumer of share group %r was not stopped: its last acknowledgements may be lost. Use `async with`, or "
+            "await stop()",
+            self._settings.group_id,
+        )
+
+    async def __aenter__(self) -> Self:
+        await self.start()
+        return self
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        await self.stop()
+
+    # What to read
+
+    def subscribe(self, topics: Iterable[str]) -> None:
+        """Replace the subscription with these topics, and join the group."""
+        self._check_running()
+        if not (wanted := checked_topics(topics)):
+            raise ValueError("subscribe to at least one topic")
+        self._member.subscribe(wanted)
+
+    async def unsubscribe(self) -> None:
+        """Leave the group and release the buffered records. Those that the application has can still be acknowledged."""
+        self._check_running()
+        await self._member.leave()
+        await self._retreat()
+
+    def subscription(self) -> list[str]:
+        return list(self._member.topics) if self._running else []
+
+    # With a handler
+
+    async def run(self, handler: Handler, *, concurrency: int = 1) -> None:
+        """Call `handler` with each record, up to `concurrency` times at once, until `drain`, `stop` or a cancellation.
+
+        A record is accepted if the handler returns, rejected if it raises `RejectRecord`, and released for another
+        delivery if it raises anything else. A handler that is not a coroutine function runs in a thread. Before `run`
+        ends, it confirms the finished work and releases the other records.
+
+        Raises:
+            ApiError: the group or a topic refuses this consumer. The running handlers have finished first.
+        """
+        self._check_readable()
+        if not callable(handler):
+            raise TypeError(f"the handler must be a function, not {type(handler).__name__}")
+        if index(concurrency) < 1:
+            raise ValueError(f"concurrency is {concurrency}, but it must be at least 1")
+        fetcher, polls = self._fetcher, self._polls
+        # Two fetches: one is on its way while the handlers work on the other.
+        workers = Workers(fetcher, handler, concurrency=concurrency, prefetch_max=2 * self._settings.max_poll_records)
+        self._workers = fetcher.demand = workers
+        try:
+            await workers.run()
+        finally:
+            try:
+                await self._retreat()
+            finally:
+                self._workers, fetcher.demand = None, polls
+        error, fetcher.error = fetcher.error, None
+        if error is not None:
+            raise error
+
+    def drain(self) -> None:
+        """Make `run` take no more records, and return when its handlers have finished. Call it on the event loop."""
+        if self._workers is not None:
+            self._workers.drain()
+
+    async def _retreat(self) -> None:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(self._settings.request_timeout_s):
+                await self._fetcher.retreat()
+
+    # Without a handler
+
+    async def poll(self, timeout_ms: int = 0, max_records: int | None = None) -> list[ShareRecord]:
+        """Acquire up to `max_records` records (default `max_poll_records`), waiting up to `timeout_ms` for the first.
+
+        Each of them must be passed to `acknowledge`, before or after the next poll.
+
+        Raises:
+            ApiError: the group or a topic refuses this consumer. The next poll retries.
+        """
+        self._check_readable()
+        limit = self._settings.max_poll_records if max_records is None else index(max_records)
+        if limit < 1:
+            raise ValueError(f"max_records is {limit}, but it must be at least 1")
+        return await self._polls.poll(timeout_ms / 1000, limit)
+
+    def acknowledge(self, record: ShareRecord, kind: AcknowledgeType = AcknowledgeType.ACCEPT) -> None:
+        """Accept, release or reject a record of `poll`. The consumer sends this soon, and `commit` waits for the outcome."""
+        self._check_running()
+        if kind not in _VERDICTS:
+            raise ValueError(f"a record is acknowledged with ACCEPT, RELEASE or REJECT, not {kind!r}")
+        self._polls.acknowledge(record, kind)
+
+    async def commit(self) -> None:
+        """Wait until the broker has stored all acknowledgements so far.
+
+        Raises:
+            AcknowledgementFailedError: some acknowledgements since the last commit have failed. The others are stored.
+            ApiError: REQUEST_TIMED_OUT after `default_api_timeout_ms`; the next commit reports the outcome.
+        """
+        self._check_running()
+        try:
+            async with asyncio.timeout(self._api_timeout_s):
+                await self._fetcher.flush()
+        except TimeoutError:
+            raise ApiError(ErrorCode.REQUEST_TIMED_OUT, "the acknowledgements are not confirmed yet") from None
+        failures, self._failures = self._failures, []
+        if failures:
+            raise AcknowledgementFailedError(failures)
+
+    def _failed(self, failure: AcknowledgementFailure) -> None:
+        if len(self._failures) < FAILURES_MAX:
+            self._failures.append(failure)
+        if self._on_failure is None:
+            _log.warning("group %s: records may be delivered again: %s", self._settings.group_id, failure)
+            return
+        try:
+            self._on_failure(failure)
+        except Exception:
+            _log.exception("on_acknowledgement_failed has failed for %s", failure)
+
+    def _check_running(self) -> None:
+        if not self._running:
+            raise NotRunningError("the consumer is not running: use `async with`, or start() it")
+
+    def _check_readable(self) -> None:
+        self._check_running()
+        if not self._member.topics:
+            raise NothingToReadError("this consumer has nothing to read: subscribe() to topics first")
+        if self._workers is not None or self._polls.is_polling:
+            raise ValueError("another task is in run() or poll() of this consumer")

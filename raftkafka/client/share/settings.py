@@ -1,0 +1,33 @@
+"""The settings of a share consumer, checked. Layer 3, pure."""
+
+from __future__ import annotations
+
+from raftkafka.client.connection.backoff import Backoff
+from raftkafka.model.errors import ConfigurationError
+from raftkafka.model.fields import INT32_MAX
+from raftkafka.model.frozen import frozen
+from raftkafka.model.ids import GroupId
+
+
+@frozen
+class ShareSettings:
+    group_id: GroupId
+    client_rack: str
+    fetch_min_bytes: int
+    fetch_max_bytes: int
+    fetch_max_wait_ms: int
+    max_poll_records: int
+    max_hold_ms: int
+    check_crcs: bool
+    request_timeout_s: float
+    backoff: Backoff
+
+    def __post_init__(self) -> None:
+        if not isinstance(self.group_id, str):
+            raise ConfigurationError(f"group_id must be a str, not {type(self.group_id).__name__}")
+        if not self.group_id.strip():
+            raise ConfigurationError("group_id is empty")
+        for name in ("fetch_min_bytes", "fetch_max_bytes", "fetch_max_wait_ms", "max_poll_records", "max_hold_ms"):
+            given, least = getattr(self, name), 0 if name in ("fetch_min_bytes", "fetch_max_wait_ms") else 1
+            if not isinstance(given, int) or not least <= given <= INT32_MAX:
+                raise ConfigurationError(f"{name} is {given!r}, but it must be an integer from {least} to {INT32_MAX}")
