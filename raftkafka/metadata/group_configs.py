@@ -226,7 +226,10 @@ def why_not_for_group(configs: Mapping[str, str], settings: GroupSettings) -> st
     for section, part in (("consumer", settings.consumer), ("share", settings.share)):
         session, heartbeat = f"{section}.session.timeout.ms", f"{section}.heartbeat.interval.ms"
         session_ms = int(configs.get(session, part.session_timeout_ms))
-        heartbeat_ms = int(configs.get(heartbeat, part.nominal("heartbeat_interval_ms")))
+        # An interval that the coordinator chooses adapts to the session, so only its lower bound is in the way.
+        heartbeat_ms = int(
+            configs.get(heartbeat, part.heartbeat_interval_ms or part.bounds("heartbeat_interval_ms")[0])
+        )
         if session_ms <= heartbeat_ms and (session in configs or heartbeat in configs):
             return f"{session}={session_ms} must be greater than {heartbeat}={heartbeat_ms}"
     return None

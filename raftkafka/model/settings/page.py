@@ -108,7 +108,7 @@ The settings `group.consumer.min.*`, `group.share.min.*` and their `max` twins c
 the bounds may go down to 1, so `group.share.min.record.lock.duration.ms=100` is valid. They may go up to 1,000 deliveries and 10,000 record locks.
 
 Give all nodes the same bounds: the controller refuses a value outside its bounds with INVALID_CONFIG, and any other node moves a stored value into its own. The
-session timeout must be longer than the heartbeat interval, which counts as 5,000 if it is not set.
+session timeout must be longer than the heartbeat interval, which counts as its lower bound if it is not set.
 
 Kafka's other group configs (`streams.*`, `share.assignment.interval.ms` and `*.assignor.offload.enable`) are checked against Kafka's default bounds and stored,
 but have no effect. At most 10,000 groups can have configs. Their ids are limited to 512 characters, and values to 255.
