@@ -56,7 +56,8 @@ class Delivery:
 
 class Deliveries:
     """The attributes are read-only. `version` rises with each change that must be stored, and `due_s` is a lower bound
-    for the time at which `expire` has work. `outcomes` counts records by what has happened to them.
+    for the time at which `expire` has work. `outcomes` counts records by what has happened to them. A test cluster
+    sets `watch` to hear of each such outcome, and of each span that is archived.
     """
 
     def __init__(self, next_offset: int, spans: Iterable[Span] = (), outcomes: Counter[str] | None = None) -> None:
@@ -67,6 +68,7 @@ class Deliveries:
         self.version = 0
         self.due_s = inf
         self.outcomes = Counter() if outcomes is None else outcomes
+        self.watch: Callable[[str, Span], None] | None = None
 
     @property
     def start_offset(self) -> int:
@@ -172,7 +174,8 @@ class Deliveries:
                     continue
                 self.version += 1
                 if kind <= _ACCEPT:
-                    self.outcomes["accepted"] += span.size * kind
+                    if kind is _ACCEPT:
+                        self._count("accepted", span)
                     self.spans.remove(span)
                 elif kind is _RELEASE:
                     self._release(span, "released", settings, now_s)
@@ -217,7 +220,7 @@ class Deliveries:
 
     def _release(self, span: Span, outcome: str, settings: ShareGroupSettings, now_s: float) -> None:
         self.version += 1
-        self.outcomes[outcome] += span.size
+        self._count(outcome, span)
         if span.deliveries >= settings.delivery_count_limit:
             self._give_up(span, State.EXHAUSTED, settings)
         elif settings.retry_backoff_ms:
@@ -229,11 +232,16 @@ class Deliveries:
             self.spans.set_state(span, _AVAILABLE)
 
     def _give_up(self, span: Span, state: State, settings: ShareGroupSettings) -> None:
-        self.outcomes[state.name.lower()] += span.size
+        self._count(state.name.lower(), span)
         if settings.dead_letter_topic:
             self.spans.set_state(span, state)
         else:
             self.spans.remove(span)
+
+    def _count(self, outcome: str, span: Span) -> None:
+        self.outcomes[outcome] += span.size
+        if self.watch is not None:
+            self.watch(outcome, span)
 
     # Dead letters
 
@@ -245,6 +253,8 @@ class Deliveries:
         """The letters of these failed records are committed."""
         for span in self.spans.cut(first, last):
             self.spans.remove(span)
+            if self.watch is not None:
+                self.watch("archived", span)
         self.version += 1
 
 

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from raftkafka.testing.container import KafkaContainer
     from raftkafka.testing.errors import ClusterError, NoEffectWarning, WaitTimeoutError
     from raftkafka.testing.faults.plan import Fault
+    from raftkafka.testing.share_records import SharedRecord
 
 _HOMES = {
     "BlockingCluster": "raftkafka.testing.blocking",
@@ -23,6 +24,7 @@ _HOMES = {
     "Fault": "raftkafka.testing.faults.plan",
     "KafkaContainer": "raftkafka.testing.container",
     "NoEffectWarning": "raftkafka.testing.errors",
+    "SharedRecord": "raftkafka.testing.share_records",
     "WaitTimeoutError": "raftkafka.testing.errors",
 }
 
@@ -34,6 +36,7 @@ __all__ = [
     "Fault",
     "KafkaContainer",
     "NoEffectWarning",
+    "SharedRecord",
     "WaitTimeoutError",
 ]
 

@@ -25,6 +25,7 @@ from raftkafka.testing.faults.names import ErrorName
 from raftkafka.testing.faults.plan import Fault
 from raftkafka.testing.forks import ForkSafeLoop
 from raftkafka.testing.reported import REPORTED
+from raftkafka.testing.share_records import SharedRecord
 
 _T = TypeVar("_T")
 
@@ -104,6 +105,9 @@ class BlockingCluster:
 
     def committed(self, group: str) -> dict[TopicPartition, int]:
         return self._call(self._cluster.committed(group))
+
+    def share_records(self, topic: str, group: str, *, uncommitted: bool = False) -> list[SharedRecord]:
+        return self._call(self._cluster.share_records(topic, group, uncommitted=uncommitted))
 
     def wait_until_consumed(self, topic: str, group: str, *, timeout: float = WAIT_S) -> None:
         self._call(self._cluster.wait_until_consumed(topic, group, timeout=timeout))

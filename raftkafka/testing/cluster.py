@@ -33,6 +33,7 @@ from raftkafka.testing.node_files import make_nodes, own_connect, place_of
 from raftkafka.testing.nodes import Nodes
 from raftkafka.testing.ports import NodePorts
 from raftkafka.testing.reported import REPORTED
+from raftkafka.testing.share_records import SharedRecord
 from raftkafka.testing.story import Story
 
 NODES_MAX: Final = 9
@@ -144,8 +145,16 @@ class Cluster:
         """The committed offsets of a group, by `(topic, partition)`."""
         return await self._of_contents.committed(group)
 
+    async def share_records(self, topic: str, group: str, *, uncommitted: bool = False) -> list[SharedRecord]:
+        """As `records`, with the `state` and the `delivery_count` of each record in a share group."""
+        return await self._of_contents.share_records(topic, group, uncommitted=uncommitted)
+
     async def wait_until_consumed(self, topic: str, group: str, *, timeout: float = WAIT_S) -> None:
-        """Wait until the group has committed every record of the topic. Raises WaitTimeoutError after `timeout` seconds."""
+        """Wait until the group has committed every record of the topic or, in a share group, has finished it.
+
+        Raises:
+            WaitTimeoutError: after `timeout` seconds.
+        """
         await self._of_contents.wait_until_consumed(topic, group, timeout=timeout)
 
     def story(self, since: float = 0) -> str:
@@ -289,7 +298,8 @@ class Cluster:
     async def advance(self, seconds: float) -> None:
         """Move the wall clock of all nodes, and do what became due: retention, compaction, expiry. In this process only.
 
-        Time-outs, heartbeats and elections go on in real time. Records carry the time of their producer, which does not move.
+        The locks and back-offs of share groups move too. Time-outs, heartbeats and elections go on in real time.
+        Records carry the time of their producer, which does not move.
         """
         async with self._turn:
             check_type("seconds", seconds, int | float)
@@ -368,7 +378,7 @@ class Cluster:
         self._nodes = make_nodes(directory, self._ports, processes=self._processes, given=self._properties)
         self._forks.protect([port.number for ports in self._ports.values() for port in ports.all], directory)
         places = {node_id: place_of(node_id, directory, ports) for node_id, ports in self._ports.items()}
-        self._contents = Contents(self.bootstrap, own_connect(places[first], self._properties))
+        self._contents = Contents(self.bootstrap, own_connect(places[first], self._properties), self._nodes.fates())
         return {node_id: place.directory for node_id, place in places.items()}
 
     async def _recover(self) -> None:

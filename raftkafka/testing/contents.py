@@ -1,4 +1,4 @@
-"""Reads the records and committed offsets of a running cluster, creates its topics and configures its groups. Layer 6.
+"""Reads the records, committed offsets and share states of a running cluster, creates its topics and configures its groups. Layer 6.
 
 It uses ordinary clients, so the nodes can be in any process. Invariant: reading changes nothing. It joins no group and creates no topic.
 """
@@ -9,8 +9,11 @@ from __future__ import annotations
 
 import asyncio
 from asyncio.tasks import sleep
+from collections import Counter
 from collections.abc import Mapping
 from contextlib import suppress
+from itertools import groupby
+from operator import attrgetter
 from typing import Final
 
 from raftkafka.client import (
@@ -28,6 +31,7 @@ from raftkafka.client.connection.pool import Connect
 from raftkafka.model.errors import ErrorCode
 from raftkafka.testing.errors import ClusterError, WaitTimeoutError, check_type
 from raftkafka.testing.properties import OWN_CLIENT_ID
+from raftkafka.testing.share_records import Fates, SharedRecord, with_states
 from raftkafka.testing.visibility import VisibilityAdmin
 
 _POLL_MS: Final = 10
@@ -38,7 +42,8 @@ _READ_S: Final = 30
 class Contents:
     """`connect` opens the connections if the listener needs TLS or a login. `Cluster` documents the calls."""
 
-    def __init__(self, bootstrap: str, connect: Connect | None = None) -> None:
+    def __init__(self, bootstrap: str, connect: Connect | None = None, fates: Fates | None = None) -> None:
+        self._fates = fates
         self._bootstrap = bootstrap
         self._connect = connect
 
@@ -86,23 +91,50 @@ class Contents:
             await admin.wait_until_visible([])
             return await _committed(admin, group)
 
+    async def share_records(self, topic: str, group: str, *, uncommitted: bool) -> list[SharedRecord]:
+        check_type("group", group, str)
+        records = await self.records(topic, at_least=0, uncommitted=uncommitted, timeout=0)
+        async with self.admin() as admin:
+            (described,) = await admin.describe_groups([group])
+            if described.state != "Dead" and described.group_type != "share":
+                raise ClusterError(f"{group} is not a share group")
+            return await self._with_states(admin, group, records)
+
+    async def _with_states(self, admin: Admin, group: str, records: list[ConsumerRecord]) -> list[SharedRecord]:
+        by_place = {
+            TopicPartition(*place): list(found)
+            for place, found in groupby(
+                sorted(records, key=attrgetter("partition", "offset")), key=lambda each: each[:2]
+            )
+        }
+        described = await admin.describe_share_partitions(group, by_place) if by_place else {}
+        return [
+            each
+            for place, found in by_place.items()
+            for each in with_states(found, group, described.get(place), self._fates)
+        ]
+
     async def wait_until_consumed(self, topic: str, group: str, *, timeout: float) -> None:
+        check_type("group", group, str)
         now = asyncio.get_running_loop().time
         deadline = now() + timeout
         # The end of a log is no target: transaction markers and aborted records may follow the last visible record.
         targets: dict[TopicPartition, int] = {}
+        records: list[ConsumerRecord] = []
         async with self.admin() as admin, self._consumer() as consumer:
             await admin.wait_until_visible(await _partitions(admin, topic))
             while True:
-                committed = await _committed(admin, group)
+                # A group that does not exist yet may still become a share group.
+                is_shared = (await admin.describe_share_groups([group]))[0].state != "Dead"
+                committed = {} if is_shared else await _committed(admin, group)
                 partitions = await _partitions(admin, topic)
                 for each in await _read_to_end(consumer, partitions):
                     targets[TopicPartition(topic, each.partition)] = each.offset + 1
-                behind = [
-                    f"{each} is at {committed[each]} of {end}" if each in committed else f"{each} has no commit"
-                    for each, end in sorted(targets.items())
-                    if committed.get(each, 0) < end
-                ]
+                    records.append(each._replace(key=None, value=None, headers=()))
+                if is_shared:
+                    behind = _unfinished(await self._with_states(admin, group, records))
+                else:
+                    behind = _uncommitted(targets, committed)
                 if partitions and not behind:
                     return
                 if now() >= deadline:
@@ -140,6 +172,19 @@ async def _partitions(admin: Admin, topic: str) -> list[TopicPartition]:
 async def _committed(admin: Admin, group: str) -> dict[TopicPartition, int]:
     check_type("group", group, str)
     return {key: each.offset for key, each in (await admin.list_consumer_group_offsets(group)).items()}
+
+
+def _uncommitted(targets: Mapping[TopicPartition, int], committed: Mapping[TopicPartition, int]) -> list[str]:
+    return [
+        f"{each} is at {committed[each]} of {end}" if each in committed else f"{each} has no commit"
+        for each, end in sorted(targets.items())
+        if committed.get(each, 0) < end
+    ]
+
+
+def _unfinished(records: list[SharedRecord]) -> list[str]:
+    counts = Counter([(each.topic, each.partition, each.state) for each in records if not each.is_finished])
+    return [f"{topic}-{partition} has {count} {state}" for (topic, partition, state), count in counts.items()]
 
 
 async def _read_to_end(consumer: Consumer, partitions: list[TopicPartition]) -> list[ConsumerRecord]:

@@ -12,15 +12,17 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from raftkafka.model.api.share_fetch import ShareFetch
 from raftkafka.model.settings.values import Settings
 from raftkafka.node.descriptors import raise_limit
 from raftkafka.node.lifecycle import Node
 from raftkafka.testing.clock import MovableClock
 from raftkafka.testing.disk import UnsyncedDisk
 from raftkafka.testing.errors import ClusterError
-from raftkafka.testing.faults.plan import FaultPlan
+from raftkafka.testing.faults.plan import FaultPlan, Rule
 from raftkafka.testing.interceptor import NodeInterceptor
 from raftkafka.testing.new_topics import NewTopics
+from raftkafka.testing.share_records import Fates
 from raftkafka.testing.story import Story
 
 _POLL_S: Final = 0.002
@@ -41,7 +43,8 @@ class InProcessNodes:
         raise_limit()
         self._settings = settings
         self._clock = MovableClock()
-        self._faults = FaultPlan()
+        self._faults = FaultPlan(self._end_share_fetches)
+        self._fates = Fates()
         self._story = Story()
         self._running: dict[int, _Running] = {}
         self._new_topics = NewTopics(lambda: [each.node for each in self._running.values()])
@@ -49,7 +52,7 @@ class InProcessNodes:
 
     async def launch(self, node_id: int) -> None:
         disk = UnsyncedDisk(moved_ms=lambda: self._clock.moved_ms)
-        interceptor = NodeInterceptor(self._faults, self._story, self._new_topics)
+        interceptor = NodeInterceptor(self._faults, self._story, self._new_topics, self._fates)
         node = Node(self._settings[node_id], disk=disk, clock=self._clock, interceptor=interceptor)
         try:
             await node.start()
@@ -101,15 +104,27 @@ class InProcessNodes:
 
     async def advance(self, seconds: float) -> None:
         self._clock.advance(seconds)
+        for running in self._running.values():
+            running.node.parts.shares.table.advance(max(0, seconds))  # a lock never grows longer
         for running in list(self._running.values()):
             await running.node.parts.housekeeping.run_now()
 
     def faults(self) -> FaultPlan:
         return self._faults
 
+    def _end_share_fetches(self, rule: Rule) -> None:
+        """A share fetch meets these faults when it begins, so those that are waiting must begin again."""
+        if rule.effect == "hold" or (rule.effect == "fail" and rule.api is ShareFetch):
+            for running in self._running.values():
+                running.node.parts.shares.sessions.hurry()
+
+    def fates(self) -> Fates:
+        return self._fates
+
     def story(self) -> Story:
         for running in self._running.values():
             running.interceptor.narrator.tell_rebalances()
+            running.interceptor.narrator.shares.tell_obstacles()
         return self._story
 
     def failures(self) -> Mapping[int, str]:

@@ -11,27 +11,32 @@ from typing import Any
 
 from raftkafka.broker.requests.pending import Outcome, Pending
 from raftkafka.broker.requests.services import Services
+from raftkafka.broker.shares.share_partition import SharePartition
 from raftkafka.listeners.surroundings import Dispatch
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.groups import FindCoordinator
 from raftkafka.model.api.partitions import CreatePartitions
+from raftkafka.model.api.share_fetch import ShareFetch
 from raftkafka.model.api.topics import CreateTopics
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError
+from raftkafka.share.spans import Span
 from raftkafka.testing.faults.injection import Injection
 from raftkafka.testing.faults.plan import FaultPlan
 from raftkafka.testing.narrator import Narrator
 from raftkafka.testing.new_topics import NewTopics
 from raftkafka.testing.properties import OWN_CLIENT_ID
+from raftkafka.testing.share_records import Fates
 from raftkafka.testing.story import Story
 
 
 class NodeInterceptor:
     """Implements `node.parts.interceptor.Interceptor` for one run of one node."""
 
-    def __init__(self, plan: FaultPlan, story: Story, new_topics: NewTopics) -> None:
+    def __init__(self, plan: FaultPlan, story: Story, new_topics: NewTopics, fates: Fates) -> None:
+        self._fates = fates
         self._new_topics = new_topics
         self._plan = plan
         self._story = story
@@ -42,7 +47,13 @@ class NodeInterceptor:
         self._store = services.store
         self._injection = Injection(dispatch, plan=self._plan, store=services.store)
         self.narrator = Narrator(self._story, services)
+        services.shares.table.around.watch = self._delivery_ended
         return self._intercept
+
+    def _delivery_ended(self, share: SharePartition, outcome: str, span: Span) -> None:
+        offsets = range(span.first, span.last + 1)
+        self._fates.note(share.group_id, share.partition.topic_partition, outcome, offsets, span.deliveries)
+        self.narrator.shares.ended(share, outcome, span)
 
     def closed(self, context: RequestContext, reason: str) -> None:
         self.narrator.closed(context, reason)
@@ -56,7 +67,7 @@ class NodeInterceptor:
     def _intercept(self, context: RequestContext, request: Request) -> Outcome:
         if context.is_node or context.client_id == OWN_CLIENT_ID:
             return self._dispatch(context, request)
-        self.narrator.asked(context)
+        self.narrator.asked(context, request)
         try:
             outcome = self._injection.begin(context, request)
         except ApiError as error:
@@ -70,7 +81,7 @@ class NodeInterceptor:
         finishing = asyncio.ensure_future(self._finish(context, request, outcome))
         self._watch(finishing)
         answer = Pending.of(finishing)
-        if isinstance(request, Fetch) and isinstance(outcome, Pending):
+        if isinstance(request, Fetch | ShareFetch) and isinstance(outcome, Pending):
             answer.listen(lambda _: outcome.cancel())
         return answer
 

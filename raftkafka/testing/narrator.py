@@ -23,20 +23,26 @@ from raftkafka.model.api.group_members import JoinGroup, JoinGroupResponse, Leav
 from raftkafka.model.api.groups import GroupEvent
 from raftkafka.model.api.offsets import EARLIEST, LATEST, ListOffsets
 from raftkafka.model.api.produce import Produce
+from raftkafka.model.api.share_fetch import ShareAcknowledge, ShareFetch, ShareFetchResponse
+from raftkafka.model.api.share_groups import ShareGroupDescribe, ShareGroupHeartbeat, ShareGroupHeartbeatResponse
 from raftkafka.model.api.topics import CreateTopics, DeleteTopicsResponse
 from raftkafka.model.api.transactions import EndTxn, TxnOffsetCommit
 from raftkafka.model.context import ANONYMOUS, RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.testing.faults.injection import topic_of
+from raftkafka.testing.share_narrator import ShareNarrator
 from raftkafka.testing.story import Story
 
 _ROWS: Final = ("partitions", "topics", "groups", "coordinators", "members", "results", "resources", "transactions")
 _ROUTINE: Final = (ErrorCode.NONE, ErrorCode.MEMBER_ID_REQUIRED)
 _ENDS: Final = {EARLIEST: "the beginning", LATEST: "the end"}
+_Heartbeat = ConsumerGroupHeartbeat | ShareGroupHeartbeat
+_HeartbeatResponse = ConsumerGroupHeartbeatResponse | ShareGroupHeartbeatResponse
 
 
 class Narrator:
     def __init__(self, story: Story, services: Services) -> None:
+        self.shares = ShareNarrator(story, services)
         self._story = story
         self._services = services
         self._node = f"node {services.settings.node_id}"
@@ -45,12 +51,14 @@ class Narrator:
         """By connection: the last assignment and the last report of a member. Heartbeats repeat both."""
         self._last_told: dict[str, GroupEvent] = {}
 
-    def asked(self, context: RequestContext) -> None:
+    def asked(self, context: RequestContext, request: Request) -> None:
         if context.client_address not in self._connected:
             self._connected.add(context.client_address)
             software = " ".join(filter(None, context.software))
             user = "" if context.principal == ANONYMOUS else f" as {context.principal}"
             self._story.tell(_client(context), f"connects to {self._node}{user}{software and f' with {software}'}")
+        if isinstance(request, ShareFetch | ShareAcknowledge):
+            self.shares.asked(_client(context), request)
 
     def closed(self, context: RequestContext, reason: str) -> None:
         self._connected.discard(context.client_address)
@@ -66,14 +74,18 @@ class Narrator:
         else:
             errors = list(self._errors(response, getattr(request, "group_id", "")))
         for subject, code, message in dict.fromkeys(errors):
-            # Admin clients describe every group as a consumer group first, and as a classic one after this error.
-            is_probe = isinstance(request, ConsumerGroupDescribe) and code is ErrorCode.GROUP_ID_NOT_FOUND
+            # Admin clients describe every group as a consumer group first, and as another kind after this error.
+            is_probe = (
+                isinstance(request, ConsumerGroupDescribe | ShareGroupDescribe) and code is ErrorCode.GROUP_ID_NOT_FOUND
+            )
             if code not in _ROUTINE and not is_probe:
                 refused = f"{type(request).__name__}{subject and f' for {subject}'} from {_client(context)}"
                 self._story.tell(self._node, f"refuses {refused}: {code.name}{message and f' ({message})'}")
+        if isinstance(request, ShareFetch) and isinstance(response, ShareFetchResponse):
+            self.shares.delivered(_client(context), request, response)
         if errors:
             return
-        if isinstance(request, ConsumerGroupHeartbeat) and isinstance(response, ConsumerGroupHeartbeatResponse):
+        if isinstance(request, _Heartbeat) and isinstance(response, _HeartbeatResponse):
             for action in self._steps(self._last_said.setdefault(context.client_address, {}), request, response):
                 self._story.tell(_client(context), action)
         else:
@@ -89,13 +101,16 @@ class Narrator:
                 if event is self._last_told.get(group.group_id):
                     break
                 is_new_epoch = before is None or before.generation_id != event.generation_id
-                if event.group_state == "PreparingRebalance" or (event.group_state == "Assigning" and is_new_epoch):
+                assigns = event.group_state == "Assigning" or group.membership.protocol_type == "share"
+                if event.group_state == "PreparingRebalance" or (assigns and is_new_epoch):
                     reason = event.reason.removesuffix(": not specified")
                     ago_s = (now_ms - event.time_ms) / 1000
                     self._story.tell(f"group {group.group_id}", f"rebalances: {reason}", ago_s=ago_s)
             self._last_told[group.group_id] = group.membership.history[-1]
 
     def _errors(self, value: Any, subject: str) -> Iterator[tuple[str, ErrorCode, str]]:
+        if getattr(value, "acknowledge_error_code", None):
+            yield subject, value.acknowledge_error_code, value.acknowledge_error_message or ""
         if getattr(value, "error_code", None):
             yield subject, value.error_code, getattr(value, "error_message", None) or ""
             return
@@ -129,10 +144,8 @@ class Narrator:
             case _, DeleteTopicsResponse() as deleted:
                 yield f"deletes {self._topics(deleted.topics)}", ""
 
-    def _steps(
-        self, said: dict[str, str], request: ConsumerGroupHeartbeat, response: ConsumerGroupHeartbeatResponse
-    ) -> Iterator[str]:
-        """What is new in a heartbeat of the consumer protocol."""
+    def _steps(self, said: dict[str, str], request: _Heartbeat, response: _HeartbeatResponse) -> Iterator[str]:
+        """What is new in a heartbeat of a consumer group or a share group."""
         group = f"group {request.group_id}"
         if request.member_epoch in (LEAVE_EPOCH, STATIC_LEAVE_EPOCH):
             yield f"leaves {group}" + ("" if request.member_epoch == LEAVE_EPOCH else " and keeps its partitions")
@@ -141,7 +154,8 @@ class Narrator:
             said.clear()
             said["owns"] = self._partitions(())
             yield f"joins {group} in epoch {response.member_epoch}"
-        for verb, rows in (("owns", request.topic_partitions), ("is assigned", response.assignment)):
+        owned = request.topic_partitions if isinstance(request, ConsumerGroupHeartbeat) else None
+        for verb, rows in (("owns", owned), ("is assigned", response.assignment)):
             if rows is not None and said.get(verb) != (partitions := self._partitions(rows)):
                 said[verb] = partitions
                 yield f"{verb} {partitions} in {group}"

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Protocol
 
 from raftkafka.testing.faults.plan import FaultPlan
+from raftkafka.testing.share_records import Fates
 from raftkafka.testing.story import Story
 
 
@@ -32,6 +33,10 @@ class Nodes(Protocol):
 
     def faults(self) -> FaultPlan:
         """Raises ClusterError if the nodes cannot inject faults."""
+        ...
+
+    def fates(self) -> Fates | None:
+        """How the records of share groups have ended; None if the nodes do not tell."""
         ...
 
     def story(self) -> Story:

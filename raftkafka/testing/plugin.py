@@ -97,7 +97,7 @@ def rk_topic(request: pytest.FixtureRequest, rk_name: Callable[[str], str]) -> s
 
 @pytest.fixture
 def rk_group(rk_name: Callable[[str], str]) -> str:
-    """A consumer group id that no other test uses."""
+    """A group id that no other test uses."""
     return rk_name("group")
 
 

@@ -59,6 +59,9 @@ class ProcessNodes:
     def faults(self) -> FaultPlan:
         raise ClusterError("fail, delay and hold need nodes in this process; leave out processes=True")
 
+    def fates(self) -> None:
+        return None
+
     def story(self) -> Story:
         return self._story
 

@@ -61,9 +61,14 @@ def node_properties(
         "group.initial.rebalance.delay.ms": "0",
         "offsets.topic.num.partitions": "3",
         "transaction.state.log.num.partitions": "3",
-        # Kafka's lower bounds would make a test wait 45 s for the end of a session.
+        # Kafka's lower bounds would make a test wait 45 s for the end of a session, and 15 s for that of a lock.
         "group.consumer.min.session.timeout.ms": "1",
         "group.consumer.min.heartbeat.interval.ms": "1",
+        "group.share.min.session.timeout.ms": "1",
+        "group.share.min.heartbeat.interval.ms": "1",
+        "group.share.min.record.lock.duration.ms": "1",
+        "group.share.min.delivery.count.limit": "1",
+        "group.share.min.partition.max.record.locks": "1",
         "cluster.secret.file": str(secret),
     }
     if nodes > 1:

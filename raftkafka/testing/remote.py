@@ -12,6 +12,7 @@ from raftkafka.testing.blocking import BlockingCluster
 from raftkafka.testing.cluster import WAIT_S
 from raftkafka.testing.contents import Contents
 from raftkafka.testing.errors import ClusterError
+from raftkafka.testing.share_records import SharedRecord
 
 _T = TypeVar("_T")
 
@@ -39,6 +40,9 @@ class RemoteCluster:
 
     def committed(self, group: str) -> dict[TopicPartition, int]:
         return _run(self._contents.committed(group))
+
+    def share_records(self, topic: str, group: str, *, uncommitted: bool = False) -> list[SharedRecord]:
+        return _run(self._contents.share_records(topic, group, uncommitted=uncommitted))
 
     def wait_until_consumed(self, topic: str, group: str, *, timeout: float = WAIT_S) -> None:
         _run(self._contents.wait_until_consumed(topic, group, timeout=timeout))

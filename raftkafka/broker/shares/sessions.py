@@ -153,6 +153,12 @@ class Sessions:
         self.close(session)
         in_slices(session.release)
 
+    def hurry(self) -> None:
+        """For a test cluster: end the waiting fetches, so that the next ones meet an injected fault."""
+        for session in self._sessions.values():
+            if session.fetch is not None:
+                session.fetch.hurry()
+
     def tidy(self) -> None:
         """May pause."""
         for session in sliced(list(self._sessions.values())):

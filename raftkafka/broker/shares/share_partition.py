@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Coroutine
+from functools import partial
 from math import inf
 from typing import Any, Final, Protocol
 
@@ -25,6 +26,7 @@ from raftkafka.model.ids import GroupId, MemberId, Offset, TimestampMs
 from raftkafka.model.settings.values import ShareGroupSettings
 from raftkafka.ports.clock import Clock
 from raftkafka.share.deliveries import Deliveries
+from raftkafka.share.spans import Span
 from raftkafka.storage.log_reads import LogChangedError
 
 SCAN_GAP_S: Final = 0.000_01
@@ -39,7 +41,9 @@ class Sleeper(Protocol):
 
 @mutable
 class Surroundings:
-    """What all share-partitions of a node have in common. `skew_s` lets a test cluster move their time forward."""
+    """What all share-partitions of a node have in common. A test cluster moves their time forward with `skew_s`, and
+    follows their records with `watch`.
+    """
 
     link: StateLink
     clock: Clock
@@ -49,6 +53,7 @@ class Surroundings:
     loop_time: Callable[[], float]
     counts: Outcomes
     skew_s: float = 0.0
+    watch: Callable[[SharePartition, str, Span], None] | None = None
 
     @property
     def outcomes(self) -> Counter[str]:
@@ -169,6 +174,8 @@ class SharePartition:
         """Follows each change of the state. The caller sees to it that the change is stored."""
         if (deliveries := self.stored.deliveries) is None:
             return
+        if self._around.watch is not None and deliveries.watch is None:
+            deliveries.watch = partial(self._around.watch, self)
         if deliveries.due_s < inf:
             self._around.timers.set(self.name, deliveries.due_s - self._around.skew_s)
         if deliveries.letters_due and (self._letters is None or self._letters.done()):

@@ -302,7 +302,7 @@ class ShareConsumer:
             return
         try:
             self._on_failure(failure)
-        except Exception:
+        except Exception:  # noqa: BLE001 - the application's error must not break the session
             _log.exception("on_acknowledgement_failed has failed for %s", failure)
 
     def _check_running(self) -> None:

@@ -20,12 +20,14 @@ from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.fetch import Fetch, FetchResponse
 from raftkafka.model.api.produce import Produce, ProducePartition
+from raftkafka.model.api.share_fetch import ShareAcknowledge, ShareFetch
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import CorruptionError, ErrorCode
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.record.header import read_header
 from raftkafka.testing.faults.plan import Effect, FaultPlan, Rule
 from raftkafka.testing.faults.rows import ROWS, names_topics, refusal, refused_row
+from raftkafka.testing.faults.shares import ShareInjection
 
 _LOOK_S: Final = 0.02
 """How soon a waiting response notices that its fault has ended."""
@@ -48,6 +50,7 @@ class Injection:
         self._store = store
         self._topic_of = partial(topic_of, store)
         self._sessions: dict[int, set[TopicIdPartition]] = {}
+        self._shares = ShareInjection(self._topic_of)
         self._first_batch_failed: set[tuple[TopicIdPartition, int, int]] = set()
 
     def begin(self, context: RequestContext, request: Request) -> Outcome:
@@ -55,7 +58,11 @@ class Injection:
         proceed, api = partial(self._dispatch, context), type(request)
         if isinstance(request, Fetch):
             return self._fetch(context, request)
-        rule = self._take("fail", context, request, self._topics(request))
+        topics = self._topics(request)
+        rule = self._take("fail", context, request, topics)
+        if isinstance(request, ShareFetch | ShareAcknowledge):
+            held = {each for each in topics if api is ShareFetch and self._take("hold", context, request, {each})}
+            return self._shares.begin(request, proceed, rule, held)
         if isinstance(request, Produce) and (rule is not None or self._first_batch_failed):
             return self._produce(context, request, rule)
         if rule is None:
@@ -93,7 +100,7 @@ class Injection:
     def _take(self, effect: Effect, context: RequestContext, request: Request, topics: set[str | None]) -> Rule | None:
         if not topics and names_topics(type(request)):
             return None  # the response has no row that could carry an error
-        found = self._plan.find(effect, type(request), context.client_id, topics)
+        found = self._plan.find(effect, Fetch if effect == "hold" else type(request), context.client_id, topics)
         if found is None:
             return None
         rule, fault = found
@@ -103,6 +110,8 @@ class Injection:
     def _topics(self, request: Request) -> set[str | None]:
         if not names_topics(type(request)):
             return set()
+        if isinstance(request, ShareFetch):
+            return set(map(self._topic_of, self._shares.partitions(request)))
         field, _ = ROWS[type(request).__name__]
         rows = self._fetched(request) if isinstance(request, Fetch) else getattr(request, field)
         # Metadata without a list asks for all topics.

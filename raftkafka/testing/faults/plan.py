@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from typing import Literal, Self
 
@@ -74,14 +74,16 @@ class Rule:
 
 
 class FaultPlan:
-    """Rules apply in the order in which the test added them."""
+    """Rules apply in the order in which the test added them. `on_add` is called after each new one."""
 
-    def __init__(self) -> None:
+    def __init__(self, on_add: Callable[[Rule], None] = lambda _: None) -> None:
+        self._on_add = on_add
         self._rules: list[tuple[Rule, Fault]] = []
 
     def add(self, rule: Rule) -> Fault:
         fault = Fault()
         self._rules.append((rule, fault))
+        self._on_add(rule)
         return fault
 
     def find(

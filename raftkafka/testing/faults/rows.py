@@ -24,6 +24,7 @@ _BY_TOPIC: Final = {
         ("Metadata", "CreateTopics", "DeleteTopics", "CreatePartitions", "OffsetCommit", "TxnOffsetCommit"),
         ("topics", "topics"),
     ),
+    **dict.fromkeys(("ShareFetch", "ShareAcknowledge", "DescribeSharePartitions"), ("partitions", "partitions")),
     "AddPartitionsToTxn": ("topics", "topics"),
     **dict.fromkeys(("DescribeConfigs", "AlterConfigs", "IncrementalAlterConfigs"), ("resources", "resources")),
 }
@@ -33,6 +34,8 @@ ROWS: Final = {
     "FindCoordinator": ("coordinator_keys", "coordinators"),
     "DescribeGroups": ("groups", "groups"),
     "ConsumerGroupDescribe": ("group_ids", "groups"),
+    "ShareGroupDescribe": ("group_ids", "groups"),
+    "DescribeShareGroupOffsets": ("groups", "groups"),
     "DeleteGroups": ("groups_names", "results"),
     "CreateAcls": ("creations", "results"),
     "DeleteAcls": ("filters", "filter_results"),

@@ -1,0 +1,396 @@
+"""The native share consumer, against a cluster that shows the state of each record."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from collections import Counter
+from contextlib import asynccontextmanager
+
+import pytest
+
+from raftkafka.client import (
+    AcknowledgementFailedError,
+    AcknowledgeType,
+    Admin,
+    ApiError,
+    Consumer,
+    ErrorCode,
+    NothingToReadError,
+    NotRunningError,
+    Producer,
+    RejectRecord,
+    ShareConsumer,
+)
+from raftkafka.model.errors import ConfigurationError
+from raftkafka.testing import Cluster
+from tests.clusters import PATIENCE_S, eventually
+
+pytestmark = pytest.mark.integration
+
+SHORT_LOCK = {"share.record.lock.duration.ms": "1000"}
+
+
+class Queue:
+    """The topic `jobs` and the share group `g`."""
+
+    def __init__(self, cluster):
+        self.cluster = cluster
+        self.failures = []
+
+    async def configure(self, configs):
+        await self.cluster.configure_group("g", {"share.auto.offset.reset": "earliest", **configs})
+
+    async def put(self, count, partitions=1):
+        async with Producer(self.cluster.bootstrap) as producer:
+            await asyncio.gather(*[producer.send("jobs", b"%d" % n, partition=n % partitions) for n in range(count)])
+
+    async def states(self):
+        return [(each.state, each.delivery_count) for each in await self.cluster.share_records("jobs", "g")]
+
+    async def consumed(self):
+        await self.cluster.wait_until_consumed("jobs", "g", timeout=PATIENCE_S)
+
+    async def told(self, text):
+        await until(lambda: text in self.cluster.story(), text)
+
+    @asynccontextmanager
+    async def member(self, **options):
+        options.setdefault("on_acknowledgement_failed", self.failures.append)
+        async with ShareConsumer(self.cluster.bootstrap, group_id="g", **options) as consumer:
+            consumer.subscribe(["jobs"])
+            yield consumer
+
+    @asynccontextmanager
+    async def worker(self, handler, concurrency=1, **options):
+        async with self.member(**options) as consumer:
+            running = asyncio.create_task(consumer.run(handler, concurrency=concurrency))
+            await asyncio.sleep(0)
+            try:
+                yield consumer
+            finally:
+                await consumer.stop()
+                await running
+
+
+async def until(condition, what):
+    async def holds():
+        return condition()
+
+    await eventually(holds, what)
+
+
+async def polled(consumer, count):
+    records = []
+    async with asyncio.timeout(PATIENCE_S):
+        while len(records) < count:
+            records += await consumer.poll(1000, count - len(records))
+    return records
+
+
+async def accept(record):
+    pass
+
+
+@pytest.fixture
+async def queue():
+    async with Cluster(topics=["jobs"]) as cluster:
+        found = Queue(cluster)
+        await found.configure({})
+        yield found
+
+
+async def test_a_handler_accepts_releases_and_rejects(queue):
+    await queue.configure({"share.delivery.count.limit": "3"})
+    await queue.put(4)
+
+    async def handle(record):
+        if record.value == b"2":
+            raise RejectRecord("of no use")
+        if record.value == b"3" or (record.value, record.delivery_count) == (b"1", 1):
+            raise OSError
+
+    async with queue.worker(handle, concurrency=2):
+        await queue.consumed()
+    assert await queue.states() == [("accepted", 1), ("accepted", 2), ("rejected", 1), ("exhausted", 3)]
+    assert queue.failures == []
+
+
+async def test_polled_records_are_acknowledged_one_by_one_and_stopping_releases_the_rest(queue):
+    await queue.put(5)
+    async with queue.member() as consumer:
+        first, second, third, _ = await polled(consumer, 4)
+        assert (first.topic, first.offset, first.value, first.delivery_count) == ("jobs", 0, b"0", 1)
+        consumer.acknowledge(first)
+        consumer.acknowledge(second, AcknowledgeType.RELEASE)
+        consumer.acknowledge(third, AcknowledgeType.REJECT)
+        with pytest.raises(ValueError, match="acknowledged already"):
+            consumer.acknowledge(first)
+        await consumer.commit()
+        expected = [("accepted", 1), ("available", 1), ("rejected", 1), ("acquired", 1), ("available", 0)]
+        assert await queue.states() == expected
+    assert (await queue.states())[3] == ("available", 1)
+    assert "leaves group g" in queue.cluster.story()
+
+
+async def test_a_lost_lock_fails_its_own_acknowledgement_only(queue):
+    await queue.put(2)
+    async with queue.member() as consumer:
+        (early,) = await polled(consumer, 1)
+        await queue.cluster.advance(20)
+        (late,) = await polled(consumer, 1)
+        await queue.cluster.advance(11)
+        consumer.acknowledge(early)
+        consumer.acknowledge(late)
+        with pytest.raises(AcknowledgementFailedError) as raised:
+            await consumer.commit()
+        assert raised.value.code is ErrorCode.INVALID_RECORD_STATE
+        assert [each.offsets for each in raised.value.failures] == [each.offsets for each in queue.failures] == [(0,)]
+        assert await queue.states() == [("available", 1), ("accepted", 1)]
+        await consumer.commit()
+
+
+async def test_slow_handlers_take_only_what_they_work_on_and_cancelling_releases_it(queue):
+    await queue.put(6)
+    started = []
+
+    async def handle(record):
+        started.append(record.offset)
+        await (asyncio.Future() if record.offset else asyncio.sleep(0.3))
+
+    async with queue.member() as consumer:
+        running = asyncio.create_task(consumer.run(handle, concurrency=2))
+        await until(lambda: len(started) == 3, "the third record")
+        running.cancel()
+        await asyncio.wait([running])
+        assert running.cancelled()
+        assert await queue.states() == [("accepted", 1), *[("available", 1)] * 2, *[("available", 0)] * 3]
+
+
+async def test_wrong_use_is_refused():
+    for wrong in ({"group_id": ""}, {"group_id": None}, {"max_poll_records": 0}, {"on_acknowledgement_failed": accept}):
+        with pytest.raises(ConfigurationError, match=next(iter(wrong))):
+            ShareConsumer(**{"group_id": "g", **wrong})
+    with pytest.raises(NotRunningError):
+        await ShareConsumer(group_id="g").poll()
+
+
+@pytest.mark.long
+async def test_wrong_calls_are_refused(queue):
+    async with ShareConsumer(queue.cluster.bootstrap, group_id="g") as consumer:
+        with pytest.raises(NothingToReadError):
+            await consumer.run(accept)
+        with pytest.raises(TypeError, match="list of names"):
+            consumer.subscribe("jobs")
+        consumer.subscribe(["jobs"])
+        with pytest.raises(ValueError, match="concurrency"):
+            await consumer.run(accept, concurrency=0)
+        waiting = asyncio.create_task(consumer.poll(600_000))
+        await asyncio.sleep(0)
+        with pytest.raises(ValueError, match="another task"):
+            await consumer.run(accept)
+    assert await waiting == []
+
+
+@pytest.mark.long
+async def test_locks_are_renewed_while_a_blocking_handler_runs(queue):
+    await queue.configure(SHORT_LOCK)
+    await queue.put(2)
+    both, finish = threading.Barrier(2), threading.Event()
+
+    def handle(record):
+        both.wait(PATIENCE_S)
+        finish.wait(PATIENCE_S)
+
+    async with queue.worker(handle, concurrency=2):
+        await queue.told("renew its locks in group g (7 times)")
+        finish.set()
+        await queue.consumed()
+    assert await queue.states() == [("accepted", 1)] * 2
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("configs", "options"), [({"share.renew.acknowledge.enable": "false"}, {}), ({}, {"max_hold_ms": 1})]
+)
+async def test_without_renewals_a_slow_record_is_delivered_again_and_reported(queue, configs, options):
+    await queue.configure(SHORT_LOCK | configs)
+    await queue.put(3)
+    again = asyncio.Event()
+
+    async def handle(record):
+        if record.offset == 1:
+            await again.wait() if record.delivery_count == 1 else again.set()
+
+    async with queue.worker(handle, concurrency=2, **options):
+        await queue.consumed()
+    assert await queue.states() == [("accepted", 1), ("accepted", 2), ("accepted", 1)]
+    assert [(each.offsets, each.error.code) for each in queue.failures] == [((1,), ErrorCode.INVALID_RECORD_STATE)]
+
+
+@pytest.mark.long
+async def test_a_worker_that_becomes_slow_gives_its_prefetch_to_the_others(queue):
+    await queue.configure(SHORT_LOCK)
+    await queue.put(3000)
+    stuck, others = asyncio.Event(), set()
+
+    async def slows_down(record):
+        if record.offset == 1000:
+            stuck.set()
+            await asyncio.Future()
+
+    async def helps(record):
+        others.add(record.offset)
+
+    async with queue.worker(slows_down):
+        await stuck.wait()
+        async with queue.worker(helps):
+            await until(lambda: others == set(range(1001, 3000)), "all records but the stuck one")
+        assert (await queue.states())[1000] == ("acquired", 1)
+
+
+@pytest.mark.long
+async def test_draining_lets_the_handlers_finish_and_a_handler_may_stop_its_consumer(queue):
+    await queue.put(3)
+    async with queue.member() as consumer:
+
+        async def drains(record):
+            consumer.drain()
+            await asyncio.sleep(0.01)
+
+        await consumer.run(drains)
+        assert await queue.states() == [("accepted", 1), ("available", 0), ("available", 0)]
+
+        async def stops(record):
+            await consumer.stop()
+
+        await consumer.run(stops)
+    assert await queue.states() == [("accepted", 1), ("available", 1), ("available", 0)]
+
+
+@pytest.mark.long
+async def test_polls_without_a_timeout_get_records_of_a_new_subscription(queue):
+    await queue.put(1)
+    async with queue.member() as consumer:
+        await consumer.unsubscribe()
+        consumer.subscribe(["later", "jobs"])
+        (record,) = await eventually(consumer.poll, "a record")
+        await consumer.unsubscribe()
+        consumer.acknowledge(record)
+        await consumer.commit()
+    assert await queue.states() == [("accepted", 1)]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("api", "error"),
+    [
+        ("ShareFetch", "SHARE_SESSION_NOT_FOUND"),
+        ("ShareFetch", "SHARE_SESSION_LIMIT_REACHED"),
+        ("ShareAcknowledge", "INVALID_SHARE_SESSION_EPOCH"),
+        ("ShareGroupHeartbeat", "FENCED_MEMBER_EPOCH"),
+        ("ShareGroupHeartbeat", "UNKNOWN_MEMBER_ID"),
+        ("ShareGroupHeartbeat", "NOT_COORDINATOR"),
+    ],
+)
+async def test_a_member_keeps_its_records_through_a_new_session_or_membership(queue, api, error):
+    await queue.configure(SHORT_LOCK)
+    await queue.put(1)
+    started, finish = asyncio.Event(), asyncio.Event()
+
+    async def handle(record):
+        started.set()
+        await finish.wait()
+
+    async with queue.worker(handle, concurrency=2):
+        await started.wait()
+        fault = await queue.cluster.fail(api, error, times=2)
+        await until(lambda: fault.hits == 2, "both failures")
+        finish.set()
+        await queue.put(1)
+        await queue.consumed()
+    assert await queue.states() == [("accepted", 1)] * 2
+    assert queue.failures == []
+
+
+@pytest.mark.long
+async def test_a_refusal_ends_run_with_its_reason(queue):
+    async with Consumer(queue.cluster.bootstrap, group_id="g") as other:
+        other.subscribe(["jobs"])
+        while not other.assignment():
+            await other.poll(20)
+        async with queue.member() as consumer:
+            with pytest.raises(ApiError, match="not a share group"):
+                await consumer.run(accept)
+
+
+@pytest.mark.long
+async def test_offsets_that_compaction_has_removed_are_acknowledged_as_gaps(queue):
+    configs = {"cleanup.policy": "compact", "segment.ms": "1000", "min.cleanable.dirty.ratio": "0.01"}
+    await queue.cluster.create_topic("compacted", configs=configs)
+    async with Producer(queue.cluster.bootstrap, linger_ms=50) as producer:
+        await asyncio.gather(*[producer.send("compacted", b"v", key=bytes([key])) for key in b"abcbd"])
+
+    async def is_compacted():
+        await queue.cluster.advance(3600)
+        return len(await queue.cluster.records("compacted")) == 4
+
+    await eventually(is_compacted, "the compaction")
+    async with queue.member() as consumer:
+        consumer.subscribe(["compacted"])
+        records = await polled(consumer, 4)
+        assert [each.offset for each in records] == [0, 2, 3, 4]
+        for each in records:
+            consumer.acknowledge(each)
+        await consumer.commit()
+        async with Admin(queue.cluster.bootstrap) as admin:
+            assert (await admin.list_share_group_offsets("g"))["compacted", 0][:2] == (5, 0)
+
+
+@pytest.mark.long
+async def test_quick_handlers_need_few_requests(queue):
+    await queue.put(20_000)
+    counters = [await queue.cluster.delay(api, 0) for api in ("ShareFetch", "ShareAcknowledge")]
+    seen = []
+
+    async def handle(record):
+        seen.append(record.offset)
+
+    async with queue.worker(handle, concurrency=8):
+        await until(lambda: len(seen) >= 20_000, "all records")
+    assert sorted(seen) == list(range(20_000))
+    assert sum([each.hits for each in counters]) < 400
+    assert set(await queue.states()) == {("accepted", 1)}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("processes", [False, True])
+async def test_workers_outlive_the_crash_of_each_node(processes):
+    """Each node leads partitions, and one is the coordinator. A record comes again only after a reported failure."""
+    async with Cluster(nodes=3, topics={"jobs": 6}, processes=processes) as cluster:
+        queue, handled, allowed = Queue(cluster), Counter(), asyncio.Semaphore(0)
+        await queue.configure({"share.delivery.count.limit": "10"})
+        await queue.put(1200, partitions=6)
+
+        async def handle(record):
+            await allowed.acquire()
+            handled[record.partition, record.offset] += 1
+
+        def allow(count):
+            for _ in range(count):
+                allowed.release()
+
+        async with queue.worker(handle, 4), queue.worker(handle, 4), queue.worker(handle, 1):
+            for node in cluster.node_ids:
+                target = handled.total() + 150
+                allow(300)
+                await until(lambda target=target: handled.total() >= target, "progress before a crash")
+                await cluster.kill(node)
+                await until(lambda target=target: handled.total() >= target + 150, "progress after a crash")
+                await cluster.restart(node)
+            allow(100_000)
+            await queue.consumed()
+        failed = Counter([(each.topic_partition.partition, at) for each in queue.failures for at in each.offsets])
+        assert set(handled) == {(partition, offset) for partition in range(6) for offset in range(200)}
+        assert {place: count for place, count in handled.items() if count > 1 + failed[place]} == {}
+        assert {state for state, _ in await queue.states()} == {"finished" if processes else "accepted"}
