@@ -47,7 +47,7 @@ def test_the_page_explains_exactly_the_exported_exceptions():
     assert explained == {name for name in client.__all__ if name.endswith("Error")}
 
 
-@pytest.mark.parametrize("name", ["Producer", "Consumer", "Admin"])
+@pytest.mark.parametrize("name", ["Producer", "Consumer", "ShareConsumer", "Admin"])
 def test_the_page_lists_every_setting_with_its_default(name):
     rows = dict(re.findall(r"^\| `(\w+)` \| ([^|]*)\|", PAGE.read_text(encoding="utf-8"), re.MULTILINE))
     for parameter in inspect.signature(getattr(client, name)).parameters.values():
