@@ -20,6 +20,7 @@ if TYPE_CHECKING:
         ToOffsets,
         ToTimestamp,
     )
+    from raftkafka.client.admin.redrive import SkippedLetter
     from raftkafka.client.admin.transaction_types import AbortTransactionSpec
     from raftkafka.client.consumer.consumer import Consumer
     from raftkafka.client.consumer.group.errors import (
@@ -123,6 +124,7 @@ _HOMES = {
     "ShareConsumer": "raftkafka.client.share.consumer",
     "ShareRecord": "raftkafka.client.types",
     "ShiftBy": "raftkafka.client.admin.offset_resets",
+    "SkippedLetter": "raftkafka.client.admin.redrive",
     "ToCurrent": "raftkafka.client.admin.offset_resets",
     "ToEarliest": "raftkafka.client.admin.offset_resets",
     "ToLatest": "raftkafka.client.admin.offset_resets",
@@ -187,6 +189,7 @@ __all__ = [
     "ShareConsumer",
     "ShareRecord",
     "ShiftBy",
+    "SkippedLetter",
     "ToCurrent",
     "ToEarliest",
     "ToLatest",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import threading
+import time
 from collections import Counter
 from contextlib import asynccontextmanager
 
@@ -314,6 +315,38 @@ async def test_a_member_keeps_its_records_through_a_new_session_or_membership(qu
 
 
 @pytest.mark.long
+async def test_acknowledgements_and_renewals_do_not_wait_for_slow_responses(queue):
+    await queue.configure(SHORT_LOCK)
+    await queue.put(3)
+    async with queue.member() as consumer:
+        first, second, third = await polled(consumer, 3)
+        with await queue.cluster.delay("ShareAcknowledge", 600_000):
+            consumer.acknowledge(first)
+            await queue.told("accepts offset 0")
+            consumer.acknowledge(second)
+            await queue.told("renew its locks in group g (5 times)")
+        consumer.acknowledge(third)
+        await consumer.commit()
+    assert await queue.states() == [("accepted", 1)] * 3
+
+
+@pytest.mark.long
+async def test_a_passing_refusal_ends_run_after_its_handlers(queue):
+    await queue.put(1)
+
+    async def handle(record):
+        await queue.cluster.fail("ShareGroupHeartbeat", "GROUP_AUTHORIZATION_FAILED")
+        await queue.told("GROUP_AUTHORIZATION_FAILED")
+        later = await queue.cluster.delay("ShareGroupHeartbeat", 0)
+        await until(lambda: later.hits > 1, "heartbeats that succeed")
+
+    async with queue.member() as consumer:
+        with pytest.raises(ApiError, match="GROUP_AUTHORIZATION_FAILED"):
+            await consumer.run(handle)
+        assert await queue.states() == [("accepted", 1)]
+
+
+@pytest.mark.long
 async def test_a_refusal_ends_run_with_its_reason(queue):
     async with Consumer(queue.cluster.bootstrap, group_id="g") as other:
         other.subscribe(["jobs"])
@@ -329,13 +362,15 @@ async def test_offsets_that_compaction_has_removed_are_acknowledged_as_gaps(queu
     configs = {"cleanup.policy": "compact", "segment.ms": "1000", "min.cleanable.dirty.ratio": "0.01"}
     await queue.cluster.create_topic("compacted", configs=configs)
     async with Producer(queue.cluster.bootstrap, linger_ms=50) as producer:
-        await asyncio.gather(*[producer.send("compacted", b"v", key=bytes([key])) for key in b"abcbd"])
+        await asyncio.gather(*[producer.send("compacted", b"v", key=bytes([key])) for key in b"abcb"])
+        await queue.cluster.advance(3600)
+        await producer.send_and_wait("compacted", b"v", key=b"d", timestamp_ms=int(time.time() + 3600) * 1000)
 
     async def is_compacted():
         await queue.cluster.advance(3600)
         return len(await queue.cluster.records("compacted")) == 4
 
-    await eventually(is_compacted, "the compaction")
+    await eventually(is_compacted, "the compaction", timeout_s=9)
     async with queue.member() as consumer:
         consumer.subscribe(["compacted"])
         records = await polled(consumer, 4)

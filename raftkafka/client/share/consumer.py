@@ -240,9 +240,9 @@ class ShareConsumer:
                 await self._retreat()
             finally:
                 self._workers, fetcher.demand = None, polls
-        error, fetcher.error = fetcher.error, None
-        if error is not None:
-            raise error
+        if workers.error is not None:
+            fetcher.error = None
+            raise workers.error
 
     def drain(self) -> None:
         """Make `run` take no more records, and return when its handlers have finished. Call it on the event loop."""

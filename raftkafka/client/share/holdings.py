@@ -73,7 +73,7 @@ class Holdings:
                 self._report(lot, unsent, lot.lost)
             if now - lot.received_at >= self._max_hold_s:
                 lot.renew_at = inf
-            if lot.open and lot.renew_at < self.renew_at:
+            if (lot.open or lot.unsent) and lot.renew_at < self.renew_at:
                 self.renew_at = lot.renew_at
             self.has_unsent = self.has_unsent or bool(lot.unsent)
         self.lots = [lot for lot in self.lots if lot.open or lot.unsent or lot.in_flight]

@@ -46,6 +46,7 @@ LINGER_S: Final = 0.01
 """How long acknowledgements wait for a fetch that can carry them."""
 IN_FLIGHT_MAX: Final = 16
 """Renewals go on while earlier responses wait for a new coordinator."""
+_WARNED_AT: Final = 5
 
 
 class Sent:
@@ -121,7 +122,10 @@ class ShareSession:
             self._fetch(0 if has_news else wanted, {})
             wanted = 0
         if holdings.renew_at <= now and len(self._in_flight) < IN_FLIGHT_MAX:
-            self._acknowledge(holdings.take_renewals(now), renews=True)
+            if holdings.has_unsent:  # they wait behind a slow response, and their locks are not renewed
+                self._acknowledge(holdings.take_acknowledgements())
+            if renewals := holdings.take_renewals(now):
+                self._acknowledge(renewals, renews=True)
         is_free = all(each is self.fetch for each in self._in_flight)
         if holdings.has_unsent and is_free and (is_urgent or (now >= self._acknowledge_at and not wanted)):
             self._acknowledge(holdings.take_acknowledgements())
@@ -234,6 +238,9 @@ class ShareSession:
         self._epoch, self._known = OPEN_EPOCH, ()
         self._back_off()
         if error.code.retriable:
+            if self._failures == _WARNED_AT:
+                text = "group %s: node %d keeps refusing this consumer: %s"
+                _log.warning(text, self._around.settings.group_id, self._node, error)
             for parcel in sent.parcels.values():
                 self.holdings.put_back(parcel)
         else:

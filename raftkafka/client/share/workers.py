@@ -22,6 +22,7 @@ from raftkafka.client.share.fetcher import ShareFetcher
 from raftkafka.client.share.lots import Lot
 from raftkafka.client.types import ShareRecord
 from raftkafka.model.api.share_fetch import AcknowledgeType
+from raftkafka.model.errors import ApiError
 
 _log = logging.getLogger("raftkafka.client")
 
@@ -37,9 +38,10 @@ _AsyncHandler = Callable[[ShareRecord], Awaitable[object]]
 
 
 class Workers:
-    """Implements `fetcher.Demand`. It is used for one `run`."""
+    """Implements `fetcher.Demand`. It is used for one `run`, which ends early with an `error` of the fetcher."""
 
     def __init__(self, fetcher: ShareFetcher, handler: Handler, *, concurrency: int, prefetch_max: int) -> None:
+        self.error: ApiError | None = None
         self._fetcher = fetcher
         self._handler = handler
         self._concurrency = concurrency
@@ -72,6 +74,7 @@ class Workers:
 
     def arrived(self) -> None:
         if self._fetcher.error is not None:
+            self.error = self.error or self._fetcher.error
             self.drain()
         else:
             self._rouse(self._fetcher.buffered)

@@ -7,7 +7,7 @@ import time
 import confluent_kafka
 import pytest
 
-from raftkafka.client import AcknowledgementFailedError, AcknowledgeType, ErrorCode, Producer, ShareConsumer
+from raftkafka.client import AcknowledgementFailedError, AcknowledgeType, ApiError, ErrorCode, Producer, ShareConsumer
 from raftkafka.testing import Cluster, ClusterError, WaitTimeoutError
 from raftkafka.testing.remote import RemoteCluster
 from tests.clusters import PATIENCE_S, eventually
@@ -172,8 +172,8 @@ def test_a_consumer_group_has_no_share_records(broker, produce):
         broker.share_records("t", "g")
 
 
-@pytest.mark.parametrize("kind", ["consumer", "share"])
-async def test_a_short_session_needs_no_heartbeat_interval(cluster, kind):
-    await cluster.configure_group("g", {f"{kind}.session.timeout.ms": "3000"})
-    with pytest.raises(Exception, match=f"{kind}.session.timeout.ms=3000 must be greater"):
-        await cluster.configure_group("g", {f"{kind}.heartbeat.interval.ms": "3000"})
+async def test_a_short_session_needs_no_heartbeat_interval(cluster):
+    for kind in ("consumer", "share"):
+        await cluster.configure_group("g", {f"{kind}.session.timeout.ms": "3000"})
+        with pytest.raises(ApiError, match=f"{kind}.session.timeout.ms=3000 must be greater"):
+            await cluster.configure_group("g", {f"{kind}.heartbeat.interval.ms": "3000"})
