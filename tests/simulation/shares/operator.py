@@ -68,7 +68,7 @@ class Operator:
 
     async def move_leaders(self) -> None:
         """Often the partition and the coordinator move in one step, so that one node is deposed twice."""
-        await self._repeat([self._move], self._random.choice([0.7, 1.5]))
+        await self._repeat([self._move], self._random.choice([0.6, 1.0]))
 
     async def disturb(self) -> None:
         deeds = [self._reset, self._reset, self._delete_records, self._add_partition, self.create_letters_topic]

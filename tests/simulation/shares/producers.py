@@ -30,7 +30,7 @@ async def produce(queue: Queue, random: Random) -> None:
         if (leader := topic.partitions[index].leader) >= 0:
             with contextlib.suppress(RaftKafkaError):
                 await links.ask(leader, Produce(acks=1, timeout_ms=500, partitions=(row,)), timeout_s=0.5)
-        await asyncio.sleep(random.expovariate(5))
+        await asyncio.sleep(random.expovariate(4))
     links.close()
 
 

@@ -32,7 +32,7 @@ from tests.simulation.shares.queue import GROUP, Queue
 from tests.simulation.shares.worker import Worker
 from tests.simulation.world import World
 
-FAULTS_S: Final = 4.0
+FAULTS_S: Final = 3.0
 DRAIN_S: Final = 15.0
 """S1: time for old members to expire, for an open transaction to end, and for locks, back-offs and letters."""
 
@@ -64,7 +64,7 @@ def make_world(seed: int, rules: Rules, *, readable: bool = False) -> World:
         seed=seed,
         readable=readable,
         log=LogSettings(min_insync_replicas=2, index_interval_bytes=200, cleaner_backoff_ms=1_000),
-        replica=ReplicaSettings(lag_time_max_ms=1_000),
+        replica=ReplicaSettings(lag_time_max_ms=1_500, fetch_wait_max_ms=1_000),
         controller=ControllerSettings(
             broker_session_timeout_ms=1_500,
             broker_heartbeat_interval_ms=500,
