@@ -180,7 +180,7 @@ def letters_first(of: Evidence) -> Iterator[str]:
         if each.has_failed:
             failures.setdefault(each.offset, []).append(each.at)
         elif each.was is not None and each.was.has_failed:
-            since = failures[each.offset][-1]
+            since = failures.get(each.offset, [-inf])[-1]
             if not any(letter.offset == each.offset and since <= letter.at <= each.at for letter in letters):
                 yield f"{of.name(each.offset)} is archived at {_time(each.at)} without a letter"
         elif of.has_failed(each) and not (
@@ -206,7 +206,7 @@ def lag_is_counted(of: Evidence) -> Iterator[str]:
         counted = [
             (state.start_offset, sum(not state.has_finished(offset) for offset in lag.log))
             if state.next_offset is not None
-            else (lag.start_offset, -1 if lag.start_offset else len(lag.log))  # 0 for a partition that was added
+            else ((0, len(lag.log)) if lag.start_offset == 0 and of.partition in of.history.added else (-1, -1))
             for state in of.during(lag.sent_at, lag.at)
         ]
         if (lag.start_offset, lag.lag) not in counted:

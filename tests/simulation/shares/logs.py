@@ -28,7 +28,7 @@ from tests.simulation.shares.queue import LETTERS_TOPIC, PARTITIONS_MAX, TOPIC, 
 
 _KNOWN_TOPIC: Final = 10_003
 _STATE: Final = 10_004
-_HEAD: Final = Struct(">bqqii")
+_HEAD: Final = Struct(">bqqiii")
 _RANGE: Final = Struct(">qibh")
 
 

@@ -32,10 +32,13 @@ Bug = contextlib.AbstractContextManager[None]
 def store_records_in_flight_as_finished() -> Bug:
     """A snapshot leaves out the records that are locked."""
 
-    def encode(self: Deliveries) -> bytes:
-        return snapshot.encode(self.next_offset, [each for each in self.spans if each.state is not State.ACQUIRED])
+    def make(original: Any) -> Any:
+        def encode(next_offset: int, spans: Any = (), *given: Any) -> Any:
+            return original(next_offset, [each for each in spans if each.state is not State.ACQUIRED], *given)
 
-    return _replaced(Deliveries, "snapshot", lambda _: encode)
+        return encode
+
+    return _replaced(snapshot, "encode", make)
 
 
 def start_added_partitions_at_their_end() -> Bug:

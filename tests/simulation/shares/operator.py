@@ -68,15 +68,15 @@ class Operator:
 
     async def move_leaders(self) -> None:
         """Often the partition and the coordinator move in one step, so that one node is deposed twice."""
-        await self._repeat([self._move], self._random.choice([0.6, 1.0]))
+        await self._repeat([self._move], self._random.choice([0.5, 0.8]))
 
     async def disturb(self) -> None:
         deeds = [self._reset, self._reset, self._delete_records, self._add_partition, self.create_letters_topic]
-        await self._repeat(self._random.sample(deeds, 3), self._random.choice([0.7, 2.0]))
+        await self._repeat(self._random.sample(deeds, 3), self._random.choice([0.4, 1.0]))
 
     async def _repeat(self, deeds: list[Callable[[], Awaitable[None]]], mean_pause_s: float) -> None:
         while True:
-            await asyncio.sleep(self._random.uniform(0.2, 2 * mean_pause_s))
+            await asyncio.sleep(self._random.uniform(0.1, 2 * mean_pause_s))
             try:
                 await self._random.choice(deeds)()
             except RaftKafkaError as error:
@@ -146,21 +146,35 @@ class Operator:
                 queue.actions["resets"] += 1
 
     async def read_lag(self) -> None:
-        """It counts for the partitions whose logs have not changed meanwhile."""
-        queue, response = self._queue, None
-        while response is None:
-            sent_at, logs = queue.now, self._logs()
-            response = await self._coordinator.ask(
-                DescribeShareGroupOffsets(groups=(ShareOffsetsGroup(group_id=GROUP),))
-            )
-        for row in [each for topic in response.topics for each in topic.partitions]:
-            if (log := logs.get(row.partition)) is not None and log == self._logs().get(row.partition):
-                self._history.lags.append(Lag(sent_at, queue.now, row.partition, row.start_offset, row.lag, log))
+        """Repeats the request until the logs and their leaders are the same before and after it."""
+        queue = self._queue
+        while True:
+            if (before := self._at_rest()) is None:
+                await asyncio.sleep(0.1)
+                continue
+            sent_at, request = queue.now, DescribeShareGroupOffsets(groups=(ShareOffsetsGroup(group_id=GROUP),))
+            response = await self._coordinator.ask(request)
+            if response is not None and before == self._at_rest():
+                self._history.lags += [
+                    Lag(sent_at, queue.now, row.partition, row.start_offset, row.lag, before[row.partition][1])
+                    for topic in response.topics
+                    for row in topic.partitions
+                ]
+                return
 
-    def _logs(self) -> dict[int, range]:
-        return {
-            each.topic_partition.partition: range(each.log.log_start_offset, each.high_watermark)
-            for node in self._queue.world.nodes.values()
+    def _at_rest(self) -> dict[int, tuple[int, range]] | None:
+        """The leader epoch and the offsets of each partition; None unless all have a leader that all nodes know."""
+        world, topic = self._queue.world, self._queue.topic
+        nodes = [each for each in world.nodes.values() if each.is_up and each.node and each.node._parts]
+        if any(each.stopping or (each.node and each.node.image.topics.get(topic.topic_id) != topic) for each in nodes):
+            return None
+        found = {
+            int(each.topic_partition.partition): (
+                int(each.leader_epoch),
+                range(each.log.log_start_offset, each.high_watermark),
+            )
+            for node in nodes
             for each in node.partitions()
             if each.topic == TOPIC and each.leader is not None and each.leader.hw_serves_consumers()
         }
+        return found if len(found) == len(topic.partitions) else None

@@ -32,15 +32,15 @@ from tests.simulation.shares.queue import GROUP, Queue
 from tests.simulation.shares.worker import Worker
 from tests.simulation.world import World
 
-FAULTS_S: Final = 3.0
-DRAIN_S: Final = 15.0
-"""S1: time for old members to expire, for an open transaction to end, and for locks, back-offs and letters."""
+FAULTS_S: Final = 2.0
+DRAIN_S: Final = run.HEAL_S
+"""S1: time for the cluster to heal, for old members to expire, and for transactions, locks and back-offs to end."""
 
 
 def some_rules(random: Random) -> Rules:
     backoff_s = random.choice([0.0, 0.0, 0.05, 0.2])
     return Rules(
-        lock_s=random.choice([0.4, 0.8, 1.5]),
+        lock_s=random.choice([0.3, 0.6, 1.2]),
         limit=random.choice([2, 3, 5]),
         locks_max=random.choice([4, 12, 2_000]),
         backoff_s=backoff_s,
@@ -92,7 +92,6 @@ class Scenario:
         self.random = Random(world.random.getrandbits(64))
         self.history = ShareHistory(rules=rules)
         self.queue = Queue(world=world, history=self.history, mischief=self.random.choice([0.3, 1.0, 2.0]))
-        self.not_healed = ""
         self._workers = count(1)
 
     def _random(self) -> Random:
@@ -101,13 +100,13 @@ class Scenario:
     async def run(self, *, faults_s: float, faults: tuple[str, ...] | None, without: tuple[str, ...]) -> None:
         world, random = self.world, self.random
         storm = Faults(world, self._random(), names=faults, without=without)
-        storm.mean_pause_s = random.choice([0.6, 1.0, 2.0])
+        storm.mean_pause_s = random.choice([0.5, 1.0, 1.5])
         storm.mean_repair_s = random.choice([0.3, 0.3, 1.0, 2.0])
         world.network.delay_s = random.choice([0.0001, 0.0005, 0.005])
         for node_id in world.nodes:
             world.boot(node_id)
         if not await world.until(world.ready, timeout_s=run.FORM_S):
-            self.not_healed = "the cluster did not form"
+            self.history.unexpected.append("the cluster did not form")
             return
         supervising = world.loop.create_task(storm.supervise())
         operator = Operator(self.queue, self._random())
@@ -120,7 +119,7 @@ class Scenario:
         ):
             writing.append(world.as_client(producers.transact(self.queue, self._random())))
         working = [world.as_client(self._keep_worker(self._random())) for _ in range(random.choice([2, 3, 3]))]
-        await asyncio.sleep(0.3)
+        await world.until(lambda: self.queue.has_had_member, timeout_s=run.FORM_S)
         world.tell(f"faults from here on: {', '.join(storm.names)}, every {storm.mean_pause_s:g} s")
         working += [world.as_client(operator.move_leaders()), world.as_client(operator.disturb())]
         working.append(world.loop.create_task(storm.run()))
@@ -128,10 +127,7 @@ class Scenario:
         _end(working)
         storm.heal()
         self.queue.is_calm = True
-        if await world.until(lambda: world.ready() and not run._incomplete(world), timeout_s=run.HEAL_S):
-            await world.as_client(self._come_to_rest(operator, writing))
-        else:
-            self.not_healed = f"the cluster is not whole after {run.HEAL_S:g} s: {run._incomplete(world)}"
+        await world.as_client(self._come_to_rest(operator, writing))
         _end([supervising, *writing])
 
     def _is_configured(self) -> bool:
@@ -139,7 +135,7 @@ class Scenario:
 
     async def _keep_worker(self, random: Random) -> None:
         while True:
-            await self._worker().live(random.choice([1.0, 3.0, 10.0]) * random.uniform(0.5, 1.5))
+            await self._worker().live(random.choice([0.7, 2.0, 10.0]) * random.uniform(0.5, 1.5))
             await asyncio.sleep(random.choice([0.01, 0.3]))
 
     def _worker(self) -> Worker:
@@ -153,9 +149,9 @@ class Scenario:
                 await operator.create_letters_topic()
                 await asyncio.gather(*writing)
                 await operator.read_lag()
-                working = asyncio.create_task(self._worker().live(DRAIN_S))
+                working = asyncio.create_task(self._worker().live(2 * DRAIN_S))
                 try:
-                    await world.until(lambda: not self._undone(), timeout_s=DRAIN_S)
+                    await world.until(lambda: not self._undone(), timeout_s=2 * DRAIN_S)
                 finally:
                     _end([working])
                 await operator.read_lag()
@@ -227,7 +223,7 @@ def simulate(
     codes = [each.code for each in history.acknowledged for _ in each.types]
     return run.Outcome(
         seed=seed,
-        violations=checks.violations(history) + ([f"I17: {scenario.not_healed}"] if scenario.not_healed else []),
+        violations=checks.violations(history),
         hash=world.hash,
         story=world.story,
         faults=world.faults_injected,

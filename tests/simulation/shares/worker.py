@@ -117,7 +117,7 @@ class Worker:
             elif wanted:
                 held += await self._fetch(session, wanted, acks, random)
             if session.has_failed or not wanted:
-                await asyncio.sleep(LOOK_S)
+                await asyncio.sleep(LOOK_S if not wanted else LOOK_S / 4)
                 self._refresh()
             elif not queue.is_calm:
                 await asyncio.sleep(random.choice([0.01, 0.05, 0.2]))
