@@ -233,7 +233,7 @@ async def test_nodes_are_upgraded_and_downgraded_one_by_one_under_load(mixed: Mi
         await asyncio.gather(first.end(), second.end())
 
     async with Admin(mixed.bootstrap) as admin:
-        assert await admin.list_topics() == [f"step-{len(steps) - 1}", new, old]
+        assert await admin.list_topics() == ["dlq.queue", f"step-{len(steps) - 1}", new, old]
     await mixed.stop()
     for topic in (old, new):
         mixed.assert_replicas_equal(topic, PARTITIONS)

@@ -72,7 +72,7 @@ async def test_every_command_works(cluster: Cluster, tmp_path: Path, pages: list
     async def blocked_letter() -> None:
         """Follows `dead_letter`."""
         async with Admin(cluster.bootstrap) as admin:
-            await admin.delete_topic(LETTERS)
+            await admin.delete_topics([LETTERS])
         await work(cluster, [b"fail", b"good"])
 
     faults = {"hanging": hanging, "dead-letter": dead_letter, "blocked-letter": blocked_letter}

@@ -88,12 +88,13 @@ groups:
           description: "{{ $labels.directory }} has less than 5% free, or will be full within four hours at the current rate. A full disk accepts no records."
           runbook_url: ops/runbooks/disk-filling.md
 
+      # `rk group redrive` keeps its progress in a share group without members, whose lag is no backlog.
       - alert: RaftKafkaConsumerLagGrowing
         expr: |
           raftkafka:group_topic_lag:records > 1000
             and deriv(raftkafka:group_topic_lag:records[10m]) > 0
           or
-          raftkafka:share_group_topic_lag:records > 1000
+          raftkafka:share_group_topic_lag:records{group!~".*[.]redrive"} > 1000
             and deriv(raftkafka:share_group_topic_lag:records[10m]) > 0
         for: 15m
         labels:

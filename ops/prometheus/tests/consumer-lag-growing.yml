@@ -91,3 +91,12 @@ tests:
         exp_samples:
           - labels: '{}'
             value: 300
+  - name: dead letters pile up and are not sent back
+    interval: 15s
+    input_series:
+      - series: 'raftkafka_share_group_lag_records{cluster="main", instance="n1:9644", job="raftkafka", group="mailer.redrive", topic="dlq.mailer", partition="0"}'
+        values: '0+100x160'
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="RaftKafkaConsumerLagGrowing", alertstate="firing"})
+        eval_time: 30m
+        exp_samples: []
