@@ -76,7 +76,7 @@ async def report(admin: Admin, groups: Iterable[GroupDescription]) -> list[Group
         committed = {} if group.group_type == SHARE else await admin.list_consumer_group_offsets(group.group_id)
         await sleep(0)  # with thousands of partitions, each step here takes milliseconds
         owners = {partition: member for member in group.members for partition in member.partitions}
-        partitions = sorted(shared or {**committed, **owners})  # these runs are mostly in order already
+        partitions = sorted(shared) or sorted({**committed, **owners})  # these runs are mostly in order already
         wanted |= dict.fromkeys(partitions)
         held.append((group, committed, shared, owners, partitions))
     await sleep(0)
