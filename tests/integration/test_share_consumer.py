@@ -245,6 +245,7 @@ async def test_a_worker_that_becomes_slow_gives_its_prefetch_to_the_others(queue
 
     async with queue.worker(slows_down):
         await stuck.wait()
+        await queue.told("releases offset")
         async with queue.worker(helps):
             await until(lambda: others == set(range(1001, 3000)), "all records but the stuck one")
         assert (await queue.states())[1000] == ("acquired", 1)
@@ -370,7 +371,7 @@ async def test_offsets_that_compaction_has_removed_are_acknowledged_as_gaps(queu
         await queue.cluster.advance(3600)
         return len(await queue.cluster.records("compacted")) == 4
 
-    await eventually(is_compacted, "the compaction", timeout_s=9)
+    await eventually(is_compacted, "the compaction")
     async with queue.member() as consumer:
         consumer.subscribe(["compacted"])
         records = await polled(consumer, 4)

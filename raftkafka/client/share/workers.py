@@ -52,15 +52,17 @@ class Workers:
         self._tasks: list[asyncio.Task[None]] = []
         self._idle: deque[asyncio.Future[None]] = deque()
         self._busy = self._handled = 0
-        self._mean_s = 0.0
+        self._mean_s = self._last_began_s = 0.0
         self._slice_ends_s = 0.0
         self._is_resting = self._is_draining = self._is_cancelled = False
 
     # For the fetcher
 
     def wanted(self, buffered: int) -> int:
+        # Handlers that hang are not in the mean yet.
+        duration_s = max(self._mean_s, perf_counter() - self._last_began_s if self._busy else 0.0, 1e-9)
+        quick = int(self._concurrency * PREFETCH_S / duration_s)
         # A few quick records prove little, so the prefetch grows with the number of records that were handled.
-        quick = int(self._concurrency * PREFETCH_S / max(self._mean_s, 1e-9))
         prefetch = min(quick, self._handled // 2, self._prefetch_max)
         if self._is_draining or buffered > prefetch // 2 + self._concurrency - self._busy:
             return 0
@@ -126,7 +128,8 @@ class Workers:
             record = lot.records[lot.taken]
             lot.taken += 1
             self._busy += 1
-            verdict, began_s = _RELEASE, perf_counter()
+            verdict = _RELEASE
+            began_s = self._last_began_s = perf_counter()
             try:
                 await handle(record)
                 verdict = _ACCEPT
