@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import Final
 
 from raftkafka.model.api.share_fetch import AcknowledgementBatch, AcknowledgeType
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.slices import sliced_rows
+from raftkafka.model.slices import pause, sliced, sliced_rows
+
+STEP_TYPES: Final = 1 << 20
 
 _TYPES: Final = tuple(AcknowledgeType)
 _RUN: Final = re.compile(b"\0+|\1+|\2+|\3+|\4+")
@@ -22,7 +24,8 @@ def check_form(batches: Sequence[AcknowledgementBatch], *, may_renew: bool) -> N
     Raises:
         ApiError: INVALID_REQUEST.
     """
-    previous = -1
+    pause()  # even one batch may split a partition's state into thousands of spans
+    previous, known = -1, _WITH_RENEW if may_renew else _WITHOUT_RENEW
     for batch in sliced_rows(batches):
         first, last, types = batch.first_offset, batch.last_offset, batch.acknowledge_types
         # As in Kafka, an overlap of one offset fails later, as a record in the wrong state.
@@ -30,18 +33,22 @@ def check_form(batches: Sequence[AcknowledgementBatch], *, may_renew: bool) -> N
             raise ApiError(ErrorCode.INVALID_REQUEST, "The acknowledged ranges must ascend, and must not overlap.")
         if len(types) not in (1, last - first + 1):
             raise ApiError(ErrorCode.INVALID_REQUEST, "A range needs one acknowledge type, or one for each offset.")
-        if unknown := types.translate(None, _WITH_RENEW if may_renew else _WITHOUT_RENEW):
+        if unknown := types.translate(None, known) if len(types) <= STEP_TYPES else _unknown_among_many(types, known):
             if unknown[0] == AcknowledgeType.RENEW:
                 raise ApiError(ErrorCode.INVALID_REQUEST, "A request that renews locks must say so.")
             raise ApiError(ErrorCode.INVALID_REQUEST, f"There is no acknowledge type {unknown[0]}.")
         previous = last
 
 
-def runs(batch: AcknowledgementBatch, start: int) -> Iterator[tuple[int, int, AcknowledgeType]]:
+def _unknown_among_many(types: bytes, known: bytes) -> bytes:
+    steps = (types[at : at + STEP_TYPES].translate(None, known) for at in sliced(range(0, len(types), STEP_TYPES)))
+    return next(filter(None, steps), b"")
+
+
+def runs(batch: AcknowledgementBatch, start: int) -> list[tuple[int, int, AcknowledgeType]]:
     """The first offset, last offset and type of each run from `start` on. The batch has passed `check_form`."""
     first, types = batch.first_offset, batch.acknowledge_types
     if len(types) == 1:
-        yield max(first, start), batch.last_offset, _TYPES[types[0]]
-        return
-    for run in _RUN.finditer(types, max(0, start - first)):
-        yield first + run.start(), first + run.end() - 1, _TYPES[types[run.start()]]
+        return [(first if first > start else start, batch.last_offset, _TYPES[types[0]])]  # noqa: FURB136 - `max` is slow
+    bounds = [run.span() for run in _RUN.finditer(types, max(0, start - first))]
+    return [(first + begin, first + end - 1, _TYPES[types[begin]]) for begin, end in bounds]

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import replace
 from math import inf
 from typing import Final, NamedTuple
 
@@ -24,9 +23,12 @@ from raftkafka.share.spans import Span, Spans, State
 
 OVERSHOOT_MAX: Final = 2_000
 """How many records a delivery may add to finish a batch. This bounds the spans, and with them every step."""
+DELIVERY_SPANS_MAX: Final = 500
+"""A delivery ends with this many spans, however many records the fetch asks for."""
 
-_AVAILABLE, _ACQUIRED, _WAITING = State.AVAILABLE, State.ACQUIRED, State.WAITING
-_ACCEPT, _RELEASE, _RENEW = AcknowledgeType.ACCEPT, AcknowledgeType.RELEASE, AcknowledgeType.RENEW
+_AVAILABLE, _ACQUIRED, _WAITING, _REJECTED = State.AVAILABLE, State.ACQUIRED, State.WAITING, State.REJECTED
+_ACCEPT, _RELEASE = AcknowledgeType.ACCEPT, AcknowledgeType.RELEASE
+_REJECT, _RENEW = AcknowledgeType.REJECT, AcknowledgeType.RENEW
 """Looking up an enum member costs ten times as much as reading a global."""
 
 
@@ -44,9 +46,11 @@ class Delivery:
     left: int
     finishes_batches: bool
     acquired: list[Acquired]
+    spans: int = 0
 
     def add(self, span: Span) -> None:
-        self.left -= span.size
+        self.spans += 1
+        self.left = self.left - span.size if self.spans < DELIVERY_SPANS_MAX else 0
         rows = self.acquired
         if rows and rows[-1].last + 1 == span.first and rows[-1].deliveries == span.deliveries:
             rows[-1] = Acquired(rows[-1].first, span.last, span.deliveries)
@@ -166,40 +170,49 @@ class Deliveries:
         Raises:
             ApiError: INVALID_RECORD_STATE, INVALID_REQUEST.
         """
-        for first, last, kind in self._held_runs(member_id, batches, settings):
-            for span in self.spans.cut(first, last):
-                if kind is _RENEW:
-                    span.due_s = now_s + settings.record_lock_duration_ms / 1000
-                    self.due_s = min(self.due_s, span.due_s)
-                    continue
+        finished: list[Span] = []
+        renewed_s = now_s + settings.record_lock_duration_ms / 1000
+        for span, kind in self.spans.cut_all(self._held_runs(member_id, batches, settings)):
+            if kind is _RENEW:
+                span.due_s = renewed_s
+                self.due_s = min(self.due_s, renewed_s)
+            elif kind is _RELEASE:
+                self._release(span, "released", settings, now_s)
+            elif kind is _REJECT:
                 self.version += 1
-                if kind <= _ACCEPT:
-                    if kind is _ACCEPT:
-                        self._count("accepted", span)
-                    self.spans.remove(span)
-                elif kind is _RELEASE:
-                    self._release(span, "released", settings, now_s)
-                else:
-                    self._give_up(span, State.REJECTED, settings)
+                self._give_up(span, _REJECTED, settings)
+            else:
+                finished.append(span)
+                if kind is _ACCEPT:
+                    self._count("accepted", span)
+        self.version += len(finished)
+        self.spans.remove_all(finished)
 
     def _held_runs(
         self, member_id: MemberId, batches: Sequence[AcknowledgementBatch], settings: ShareGroupSettings
     ) -> list[tuple[int, int, AcknowledgeType]]:
         found: list[tuple[int, int, AcknowledgeType]] = []
-        start = self.start_offset
+        start, previous, held_to = self.start_offset, -1, -1
+        ahead = self.spans.touching(batches[0].first_offset if batches else 0, self.next_offset)
         for batch in batches:
-            if batch.last_offset < start:
+            offset, last = batch.first_offset, batch.last_offset
+            if last < start:
                 continue
-            if batch.last_offset >= self.next_offset and self.spans:
-                raise ApiError(ErrorCode.INVALID_REQUEST, f"Offset {batch.last_offset} has not been delivered.")
-            offset = max(start, batch.first_offset)
-            if not found or found[-1][1] < offset:
-                for span in self.spans.touching(offset, batch.last_offset):
-                    if span.first > offset or span.holder != member_id:
+            if last >= self.next_offset and self.spans:
+                raise ApiError(ErrorCode.INVALID_REQUEST, f"Offset {last} has not been delivered.")
+            if offset <= previous:
+                raise _not_held(offset)
+            while held_to < last:
+                offset = max(offset, start, held_to + 1)
+                for span in ahead:
+                    if span.last >= offset:
                         break
-                    offset = span.last + 1
-            if offset <= batch.last_offset:
-                raise ApiError(ErrorCode.INVALID_RECORD_STATE, f"The member does not hold offset {offset}.")
+                else:
+                    raise _not_held(offset)
+                if span.first > offset or span.holder != member_id:
+                    raise _not_held(offset)
+                held_to = span.last
+            previous = last
             found += runs(batch, start)
         if not settings.renew_acknowledge_enable and any(kind is _RENEW for _, _, kind in found):
             raise ApiError(ErrorCode.INVALID_RECORD_STATE, "share.renew.acknowledge.enable is false for this group.")
@@ -232,7 +245,7 @@ class Deliveries:
             self.spans.set_state(span, _AVAILABLE)
 
     def _give_up(self, span: Span, state: State, settings: ShareGroupSettings) -> None:
-        self._count(state.name.lower(), span)
+        self._count("rejected" if state is _REJECTED else "exhausted", span)
         if settings.dead_letter_topic:
             self.spans.set_state(span, state)
         else:
@@ -247,7 +260,7 @@ class Deliveries:
 
     def failed(self) -> list[Span]:
         """Copies of the spans that wait for their letters."""
-        return [replace(each) for each in self.spans if each.state >= State.REJECTED]
+        return [each.copy() for each in self.spans if each.state >= _REJECTED]
 
     def archive(self, first: int, last: int) -> None:
         """The letters of these failed records are committed."""
@@ -256,6 +269,10 @@ class Deliveries:
             if self.watch is not None:
                 self.watch("archived", span)
         self.version += 1
+
+
+def _not_held(offset: int) -> ApiError:
+    return ApiError(ErrorCode.INVALID_RECORD_STATE, f"The member does not hold offset {offset}.")
 
 
 def _allowed_together(span: Span, limit: int) -> int | None:

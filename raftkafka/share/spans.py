@@ -6,14 +6,15 @@ Layer 1, pure. Invariants: spans never overlap, and `records` and `count` descri
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from enum import IntEnum
 from operator import attrgetter
-from typing import Final
+from typing import Final, TypeVar
 
 from raftkafka.model.ids import NO_MEMBER, MemberId
 
+_T = TypeVar("_T")
 _LAST: Final = attrgetter("last")
 
 
@@ -45,6 +46,16 @@ class Span:
     def size(self) -> int:
         return self.last - self.first + 1
 
+    def copy(self) -> Span:
+        """`dataclasses.replace` takes ten times as long."""
+        return Span(self.first, self.last, self.state, self.deliveries, self.together, self.holder, self.due_s)
+
+    def split_off(self, last: int) -> Span:
+        """The records up to `last`. This span keeps the others."""
+        head = self.copy()
+        head.last, self.first = last, last + 1
+        return head
+
 
 class Spans:
     """Only `set_state` may change the state of a span. `records` is read-only."""
@@ -72,7 +83,7 @@ class Spans:
         self.records += span.size
 
     def set_state(self, span: Span, state: State, due_s: float = 0.0, holder: MemberId = NO_MEMBER) -> None:
-        size = span.size
+        size = span.last - span.first + 1
         self._counts[span.state] -= size
         self._counts[state] += size
         span.state, span.due_s, span.holder = state, due_s, holder
@@ -87,20 +98,40 @@ class Spans:
 
     def cut(self, first: int, last: int) -> list[Span]:
         """The spans within this range, after splitting those that cross its ends."""
-        begin = self._split(first)
-        return self._spans[begin : self._split(last + 1)]
+        return [span for span, _ in self.cut_all([(first, last, None)])] if first <= last else []
+
+    def cut_all(self, ranges: Sequence[tuple[int, int, _T]]) -> list[tuple[Span, _T]]:
+        """As `cut`, in one pass, for ascending ranges that do not overlap. Each span comes with the tag of its range."""
+        spans, count = self._spans, len(self._spans)
+        begin = at = bisect_left(spans, ranges[0][0], key=_LAST) if ranges else 0
+        passed: list[Span] = []
+        found: list[tuple[Span, _T]] = []
+        for first, last, tag in ranges:
+            while at < count and (span := spans[at]).first <= last:
+                if span.first < first <= span.last:
+                    passed.append(span.split_off(first - 1))
+                if span.last > last:
+                    span = span.split_off(last)
+                else:
+                    at += 1
+                passed.append(span)
+                if span.first >= first:
+                    found.append((span, tag))
+        spans[begin:at] = passed
+        return found
 
     def remove(self, span: Span) -> None:
         del self._spans[bisect_left(self._spans, span.last, key=_LAST)]
         self._counts[span.state] -= span.size
         self.records -= span.size
 
-    def _split(self, offset: int) -> int:
-        """Returns the index of the first span that begins at or after `offset`."""
-        spans = self._spans
-        at = bisect_left(spans, offset, key=_LAST)
-        if at == len(spans) or (span := spans[at]).first >= offset:
-            return at
-        spans.insert(at, replace(span, last=offset - 1))
-        span.first = offset
-        return at + 1
+    def remove_all(self, gone: Sequence[Span]) -> None:
+        """As `remove`, in one pass, for ascending spans."""
+        if not gone:
+            return
+        spans, firsts = self._spans, {span.first for span in gone}
+        begin, end = bisect_left(spans, gone[0].last, key=_LAST), bisect_left(spans, gone[-1].last, key=_LAST) + 1
+        spans[begin:end] = [span for span in spans[begin:end] if span.first not in firsts]
+        for span in gone:
+            self._counts[span.state] -= (size := span.last - span.first + 1)
+            self.records -= size

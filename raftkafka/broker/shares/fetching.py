@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import asyncio
 from asyncio.tasks import sleep
-from typing import Final
+from collections.abc import Callable, Sequence
+from typing import Final, TypeVar
 
 from raftkafka.broker.fetch.memory import Reservation
 from raftkafka.broker.fetch.records import trimmed
@@ -29,7 +30,7 @@ from raftkafka.model.api.share_fetch import AcquiredRecords, ShareFetch, ShareFe
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_EPOCH, NO_NODE, LeaderEpoch, NodeId, Offset, TopicIdPartition
-from raftkafka.model.slices import sliced_rows
+from raftkafka.model.slices import FEW_ROWS, sliced, sliced_rows
 
 LOAD_TIMEOUT_S: Final = 5.0
 LOADS_MAX: Final = 3
@@ -37,6 +38,7 @@ LOADS_MAX: Final = 3
 POLL_S: Final = 0.01
 """How often a fetch looks again at a partition that gives no notice: it has too few bytes, or no start offset yet."""
 
+_T = TypeVar("_T")
 _NONE: Final = ErrorCode.NONE
 _MOVED: Final = (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH)
 
@@ -45,6 +47,20 @@ def leader_hint(image: Image, key: TopicIdPartition, *codes: ErrorCode) -> tuple
     """Where a client with one of these errors should ask (KIP-951)."""
     state = image.partition(key) if any(each in _MOVED for each in codes) else None
     return (NO_NODE, NO_EPOCH) if state is None else (state.leader, state.leader_epoch)
+
+
+def _for_each(items: Sequence[_T], act: Callable[[_T], object]) -> None:
+    """For callers that cannot pause. The first few items are done at once, and the others in the background."""
+    for each in items[:FEW_ROWS]:
+        act(each)
+    if len(items) > FEW_ROWS:
+        in_slices(lambda: [act(each) for each in sliced(items[FEW_ROWS:])]).add_done_callback(asyncio.Future.result)
+
+
+def _give_back(taken: Taken) -> None:
+    if (deliveries := taken.share.stored.deliveries) is not None:
+        deliveries.take_back(taken.delivery)
+        taken.share.changed()
 
 
 class ShareFetching:
@@ -168,7 +184,7 @@ class ShareFetching:
         due, reader, min_bytes = self._session.due, self._reader, self._request.min_bytes
         lacking = min_bytes if min_bytes > 1 and self._loop.time() < self._deadline else 0
         held_back: list[tuple[Row, SharePartition]] = []
-        for row in sliced_rows(list(due)):
+        for row in sliced(list(due)):
             if reader.is_full or self._is_over:
                 break
             if row not in due or (share := row.share) is None or share.stored.deliveries is None:
@@ -245,8 +261,7 @@ class ShareFetching:
 
     def _pass_on(self) -> None:
         woken_by, self._woken_by = self._woken_by, []
-        for share in woken_by:
-            share.offer()
+        _for_each(woken_by, SharePartition.offer)
 
     async def _read_cold(self) -> None:
         cold = self._reader.cold
@@ -303,11 +318,10 @@ class ShareFetching:
         self._take_back([each for each in reader.taken if outcomes[each.share] is not _NONE])
 
     def _take_back(self, taken: list[Taken]) -> None:
-        for each in list(taken):
-            self._reader.taken.remove(each)
-            if (deliveries := each.share.stored.deliveries) is not None:
-                deliveries.take_back(each.delivery)
-                each.share.changed()
+        if taken:
+            returned, ids = list(taken), set(map(id, taken))
+            self._reader.taken[:] = [each for each in self._reader.taken if id(each) not in ids]
+            _for_each(returned, _give_back)
 
     def _response(self) -> ShareFetchResponse:
         reader, verdicts, image = self._reader, self._acknowledged.verdicts, self._store.image

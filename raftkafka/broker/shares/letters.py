@@ -6,6 +6,7 @@ Whatever keeps a letter from being written, the record waits. A failover may the
 
 from __future__ import annotations
 
+import asyncio
 import logging
 from asyncio.tasks import sleep
 from bisect import bisect_left
@@ -42,6 +43,8 @@ PURPOSE: Final = "dead letters"
 LETTERS_MAX: Final = 500
 STEP_BYTES: Final = 256 << 10
 """One step reads about this much of the source, and sends about this much."""
+STEPS_MAX: Final = 32
+"""Of different share-partitions at once. One commit may end them all in the same turn of the event loop."""
 TIMEOUT_S: Final = 5.0
 RETRY_MIN_S: Final = 0.05
 RETRY_MAX_S: Final = 2.0
@@ -77,15 +80,17 @@ class DeadLetters:
         self._channel = channel
         self._clock = clock
         self._commits = PendingProduces(has_lease)
+        self._steps = asyncio.Semaphore(STEPS_MAX)
 
     async def write_all(self, share: SharePartition) -> None:
         """Returns when no letter is due. The share-partition cancels it when it closes."""
         retry_s, deliveries = RETRY_MIN_S, share.stored.deliveries
-        while deliveries is not None and (failed := deliveries.failed()):
+        while deliveries is not None and (failed := deliveries.failed()[:LETTERS_MAX]):
             if await share.stored.synced() is not ErrorCode.NONE:
                 return
             try:
-                done = await self._step(share, failed)
+                async with self._steps:
+                    done = await self._step(share, failed)
             except (ApiError, PeerUnavailableError) as error:
                 share.obstacle = error.message if isinstance(error, ApiError) else str(error)
                 if retry_s < RETRY_MAX_S <= 2 * retry_s:

@@ -22,7 +22,7 @@ from raftkafka.model.api.share_state import (
 )
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId
-from raftkafka.model.slices import sliced_rows
+from raftkafka.model.slices import sliced
 from raftkafka.ports.peer import Peers, PeerUnavailableError
 
 PURPOSE: Final = "shares"
@@ -79,7 +79,7 @@ class StateLink:
         queued, self._queued = self._queued, []
         requests: dict[NodeId, _Sent] = {}
         sizes: dict[NodeId, int] = {}
-        for sender in sliced_rows(queued):
+        for sender in sliced(queued):
             if (row := sender.next_row()) is None:
                 continue
             key = self._groups.topic.partition_of(row.group_id)
@@ -109,9 +109,7 @@ class StateLink:
         if len(results) != len(sent):
             results = (_UNAVAILABLE,) * len(sent)
         rows = list(zip(sent, results, strict=True))
-        failed = await in_slices(
-            lambda: [one for (one, row), result in sliced_rows(rows) if one.on_result(row, result)]
-        )
+        failed = await in_slices(lambda: [one for (one, row), result in sliced(rows) if one.on_result(row, result)])
         if failed:
             await sleep(RETRY_S)
             for sender in failed:

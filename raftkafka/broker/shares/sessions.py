@@ -93,7 +93,7 @@ class Session:
     def release(self) -> None:
         """May pause."""
         self.clear()
-        for share in sliced_rows(list(self.holds.values())):
+        for share in sliced(list(self.holds.values())):
             share.release_all(self.member_id)
         self.holds.clear()
 

@@ -12,8 +12,8 @@ from raftkafka.model.api.share_fetch import AcknowledgementBatch
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.settings.values import ShareGroupSettings
 from raftkafka.share import snapshot
-from raftkafka.share.acknowledgements import check_form
-from raftkafka.share.deliveries import OVERSHOOT_MAX, Deliveries, Delivery
+from raftkafka.share.acknowledgements import STEP_TYPES, check_form
+from raftkafka.share.deliveries import DELIVERY_SPANS_MAX, OVERSHOOT_MAX, Deliveries, Delivery
 from raftkafka.share.spans import State
 from tests.example_counts import examples
 
@@ -85,6 +85,32 @@ def test_refused_acknowledgements_change_nothing(member, batches, code):
     before = queue.states()
     assert queue.ack(member, *batches) is code
     assert (queue.states(), queue.deliveries.version) == (before, 0)
+
+
+def test_one_request_acknowledges_parts_of_several_deliveries():
+    queue = Queue()
+    for member in "aaba":
+        queue.fetch(member, 3)
+    batches = (1, 1, ACCEPT), (2, 4, RELEASE, ACCEPT, ACCEPT), (10, 10, REJECT)
+    assert queue.ack("a", *batches[:2], (5, 6, ACCEPT)) is ErrorCode.INVALID_RECORD_STATE
+    assert queue.ack("a", *batches) is ErrorCode.NONE
+    held = dict.fromkeys((0, 5, 6, 7, 8, 9, 11), (State.ACQUIRED, 1))
+    assert queue.states() == held | {2: (State.AVAILABLE, 1)}
+    assert queue.ack("a", (0, 0, ACCEPT), (3, 3, ACCEPT)) is ErrorCode.INVALID_RECORD_STATE
+
+
+def test_an_unknown_type_is_found_at_the_end_of_a_long_list():
+    row = AcknowledgementBatch(first_offset=0, last_offset=STEP_TYPES, acknowledge_types=bytes(STEP_TYPES) + b"\5")
+    with pytest.raises(ApiError, match="type 5"):
+        check_form([row], may_renew=True)
+
+
+def test_scattered_records_come_in_several_deliveries():
+    count = DELIVERY_SPANS_MAX + 1
+    queue = Queue(2 * count)
+    queue.fetch("a", 2 * count)
+    queue.ack("a", (0, 2 * count - 1, *(RELEASE, ACCEPT) * count))
+    assert [len(queue.fetch("b", count)) for _ in range(2)] == [DELIVERY_SPANS_MAX, 1]
 
 
 def test_a_renewed_lock_lasts_longer_and_stores_nothing():
