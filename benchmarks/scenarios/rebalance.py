@@ -34,7 +34,7 @@ TARGET: Final = 0.25
 class _Groups:
     """All groups on one broker. `waited_ms` has a list of times for each client and round."""
 
-    def __init__(self, broker: Broker, members: Members, count: int) -> None:
+    def __init__(self, broker: Broker, members: Members[Ledger], count: int) -> None:
         self._broker = broker
         self._members = members
         self._programs = {each.name: members.program(each) for each in CLIENTS}
@@ -91,7 +91,7 @@ def _measure(plan: Plan) -> Iterator[Figure]:
     with both_brokers(plan.directory) as brokers, ExitStack() as running:
         both = []
         for broker in brokers:
-            members = Members(broker.bootstrap, plan.directory / f"events-{broker.pid}")
+            members = Members(broker.bootstrap, plan.directory / f"events-{broker.pid}", Ledger())
             both.append(_Groups(broker, running.enter_context(members.running()), plan.number(GROUPS)))
             both[-1].start()
         sides = compare([each.round for each in both], brokers, plan.runs)

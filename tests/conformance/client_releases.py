@@ -161,8 +161,10 @@ def sample() -> None:
     _fetch_java(JAVA_SAMPLE)
     _compile_java("KafkaClient", JAVA_SAMPLE[0])
     _compile_java("Members", JAVA_SAMPLE[-1])
+    _compile_java("Workers", JAVA_SAMPLE[-1])
     if _has_go():
-        _run("go", "build", "-o", f"{BUILT}/", "./copier", "./franz", "./members", "./sarama", cwd=PROGRAMS / "go")
+        packages = ("./copier", "./franz", "./members", "./sarama", "./workers")
+        _run("go", "build", "-o", f"{BUILT}/", *packages, cwd=PROGRAMS / "go")
     if shutil.which("npm"):
         shutil.copytree(PROGRAMS / "node", BUILT / "node", dirs_exist_ok=True)
         _run("npm", "install", "--silent", "--prefix", BUILT / "node")

@@ -11,13 +11,24 @@ import subprocess
 from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Final
+from typing import Final, Generic, Protocol, TypeVar
 
 from tests.kafka_clients import Client, compiled, java, python
 
 LIBRDKAFKA: Final = python("confluent-kafka", "members.py")
 JAVA: Final = java("4.4.0", "Members")
 CLIENTS: Final = (LIBRDKAFKA, JAVA, compiled("franz-go", "members"))
+
+
+class Judge(Protocol):
+    """`story` has the lines that help to understand a failure."""
+
+    story: list[str]
+
+    def apply(self, line: str) -> None: ...
+
+
+_J = TypeVar("_J", bound=Judge)
 
 
 class Ledger:
@@ -83,11 +94,11 @@ class Program:
 
     def join(self, member: str, group: str, topics: str, *, protocol: str = "consumer", **options: object) -> None:
         self._members.add(member)
-        self._command("join", member, group, topics, f"protocol={protocol}", *(f"{k}={v}" for k, v in options.items()))
+        self.command("join", member, group, topics, f"protocol={protocol}", *(f"{k}={v}" for k, v in options.items()))
 
     def leave(self, member: str) -> None:
         self._members.remove(member)
-        self._command("leave", member)
+        self.command("leave", member)
 
     def kill(self) -> None:
         self._process.kill()
@@ -100,19 +111,19 @@ class Program:
     def is_running(self) -> bool:
         return self._process.returncode is None
 
-    def _command(self, *words: str) -> None:
+    def command(self, *words: str) -> None:
         assert self._process.stdin is not None
         self._process.stdin.write(" ".join(words).encode() + b"\n")
 
 
-class Members:
+class Members(Generic[_J]):
     """The programs that share a ledger. Their groups must read different topics."""
 
-    def __init__(self, bootstrap: str, events: Path) -> None:
+    def __init__(self, bootstrap: str, events: Path, ledger: _J) -> None:
         self._bootstrap = bootstrap
         self._events = events
         self._position = 0
-        self._ledger = Ledger()
+        self._ledger = ledger
         self._programs: list[Program] = []
         events.touch(exist_ok=False)
 
@@ -120,7 +131,7 @@ class Members:
         self._programs.append(Program(client, self._bootstrap, self._events))
         return self._programs[-1]
 
-    def ledger(self) -> Ledger:
+    def ledger(self) -> _J:
         """The ledger, after it has judged all new lines."""
         with self._events.open("rb") as events:
             events.seek(self._position)
@@ -131,7 +142,7 @@ class Members:
         return self._ledger
 
     @contextlib.contextmanager
-    def running(self) -> Iterator[Members]:
+    def running(self) -> Iterator[Members[_J]]:
         """Kills the programs on exit. A failure gets the members' last reports as a note."""
         try:
             yield self

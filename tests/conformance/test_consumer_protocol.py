@@ -41,7 +41,7 @@ ROUND_S: Final = 0.1
 class Scene:
     """A group, the load on its topics, and an admin client."""
 
-    def __init__(self, bootstrap: str, members: Members) -> None:
+    def __init__(self, bootstrap: str, members: Members[Ledger]) -> None:
         self.program = members.program
         self.ledger = members.ledger
         self._admin = AdminClient({"bootstrap.servers": bootstrap})
@@ -129,12 +129,12 @@ async def cluster(new_cluster: ClusterFactory) -> Cluster:
 
 
 @pytest.fixture
-def members(cluster: Cluster, tmp_path: Path) -> Members:
-    return Members(cluster.bootstrap, tmp_path / "events")
+def members(cluster: Cluster, tmp_path: Path) -> Members[Ledger]:
+    return Members(cluster.bootstrap, tmp_path / "events", Ledger())
 
 
 @contextlib.asynccontextmanager
-async def under_load(cluster: Cluster, members: Members) -> AsyncIterator[Scene]:
+async def under_load(cluster: Cluster, members: Members[Ledger]) -> AsyncIterator[Scene]:
     scene = Scene(cluster.bootstrap, members)
     await scene.create(TOPIC, PARTITIONS)
     writing = asyncio.create_task(scene.write())
