@@ -48,6 +48,7 @@ class ApacheKafka:
             f"controller.listener.names=CONTROLLER\nlog.dirs={self.data}\n"
             "offsets.topic.replication.factor=1\ntransaction.state.log.replication.factor=1\n"
             "transaction.state.log.min.isr=1\ntransaction.state.log.num.partitions=1\n"
+            "share.coordinator.state.topic.replication.factor=1\nshare.coordinator.state.topic.min.isr=1\n"
             f"security.inter.broker.protocol={protocol}\n"
             "log.cleaner.backoff.ms=100\nlog.initial.task.delay.ms=100\n"
             + "".join([f"{key}={value}\n" for key, value in more.items()]),

@@ -20,16 +20,25 @@ from pathlib import Path
 from typing import Final
 from xml.etree import ElementTree
 
+from raftkafka.testing import BlockingCluster
 from tests.clusters import Cluster
 from tests.conformance.apache_kafka import MISSING, ApacheKafka
 from tests.kafka_clients import PROGRAMS
 
 TESTS: Final = tuple(f"tests/integration/{each}" for each in ("admin", "consumer", "producer", "serialization"))
+SHARE_TESTS: Final = ("tests/integration/share_consumer", "tests/integration/share_consumer_sasl")
+"""Not `share_consumer_oauth`: it needs a broker that accepts unsigned tokens."""
+_PYTEST: Final = (sys.executable, "-m", "pytest", "-p", "running_clusters", "-p", "no:randomly", "--disable-warnings")
+_ENVIRONMENT: Final = {**os.environ, "PYTHONPATH": str(PROGRAMS), "BROKERS": ""}
+"""With a value in BROKERS, the suite would use other brokers."""
 _SETTINGS: Final = {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "allow.everyone.if.no.acl.found": "true",
     "num.partitions": "4",
     "min.insync.replicas": "1",
+    # The suite starts its own brokers with these locks.
+    "group.share.record.lock.duration.ms": "1000",
+    "group.share.min.record.lock.duration.ms": "1000",
 }
 _SASL: Final = {
     "sasl.enabled.mechanisms": "PLAIN",
@@ -64,29 +73,44 @@ def _apache_kafka(directory: Path, has_sasl: bool) -> Iterator[str]:
         yield kafka.bootstrap
 
 
-def _outcomes(start: _Start, checkout: Path, protocol: str, tests: Sequence[str]) -> dict[str, str]:
-    """`passed`, `skipped` or `failed` for each test, by its pytest id."""
-    with (
-        tempfile.TemporaryDirectory() as name,
-        start(Path(name, "plain"), False) as plain,
-        start(Path(name, "sasl"), True) as sasl,
-    ):
-        clusters = {"none": {"bootstrap.servers": plain}, "PLAIN": {"bootstrap.servers": sasl, **_LOGIN}}
-        environment = {
-            "PYTHONPATH": str(PROGRAMS),
-            "SUITE_CLUSTERS": json.dumps(clusters),
-            "TEST_CONSUMER_GROUP_PROTOCOL": protocol,
-            # With this variable, the suite would use other brokers.
-            "BROKERS": "",
-        }
-        report = Path(name, "report.xml")
-        options = ("-p", "running_clusters", "-p", "no:randomly", "--timeout=180", "--tb=short", "--disable-warnings")
-        command = [sys.executable, "-m", "pytest", *options, f"--junit-xml={report}", "-ojunit_family=xunit1", *tests]
-        code = subprocess.run(command, cwd=checkout, env=os.environ | environment, check=False).returncode
-        if code not in (0, 1):
-            sys.exit(f"pytest could not run the tests: exit code {code}")
-        cases = ElementTree.parse(report).iter("testcase")
+def _outcomes(start: _Start, checkout: Path, protocol: str, jobs: Sequence[Sequence[str]]) -> dict[str, str]:
+    """`passed`, `skipped` or `failed` for each test, by its pytest id.
+
+    The jobs run side by side. Each has its own clusters, because the suite deletes topics that it has not created.
+    """
+    with tempfile.TemporaryDirectory() as name, contextlib.ExitStack() as running:
+        registry = running.enter_context(BlockingCluster(schema_registry=True)).schema_registry_url
+        shared = _ENVIRONMENT | {"SUITE_REGISTRY": registry, "TEST_CONSUMER_GROUP_PROTOCOL": protocol}
+        environments = []
+        for at in range(len(jobs)):
+            plain = running.enter_context(start(Path(name, f"plain-{at}"), False))
+            sasl = running.enter_context(start(Path(name, f"sasl-{at}"), True))
+            clusters = {"none": {"bootstrap.servers": plain}, "PLAIN": {"bootstrap.servers": sasl, **_LOGIN}}
+            environments.append(shared | {"SUITE_CLUSTERS": json.dumps(clusters)})
+        reports = {}
+        for at, (tests, environment) in enumerate(zip(jobs, environments, strict=True)):
+            report = Path(name, f"report-{at}.xml")
+            options = ("--timeout=180", "--tb=short", f"--junit-xml={report}", "-ojunit_family=xunit1")
+            process = subprocess.Popen([*_PYTEST, *options, *tests], cwd=checkout, env=environment)
+            running.callback(process.wait)
+            running.callback(process.kill)
+            reports[report] = process
+        for process in reports.values():
+            if process.wait() not in (0, 1):
+                sys.exit(f"pytest could not run the tests: exit code {process.returncode}")
+        cases = [case for report in reports for case in ElementTree.parse(report).iter("testcase")]
         return {f"{case.get('file')}::{case.get('name')}": _outcome({each.tag for each in case}) for case in cases}
+
+
+def _divided(checkout: Path, tests: Sequence[str], count: int) -> list[Sequence[str]]:
+    if count == 1:
+        return [tests]
+    command = [*_PYTEST, "--collect-only", "--quiet", *tests]
+    listed = subprocess.run(command, cwd=checkout, env=_ENVIRONMENT, stdout=subprocess.PIPE, text=True, check=False)
+    if listed.returncode:
+        sys.exit(f"pytest could not list the tests:\n{listed.stdout}")
+    names = [line for line in listed.stdout.splitlines() if "::" in line]
+    return [names[at::count] for at in range(min(count, len(names)))]
 
 
 def _outcome(tags: set[str]) -> str:
@@ -100,18 +124,21 @@ def _summary(outcomes: Mapping[str, str]) -> str:
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.conformance.confluent_suite", description=__doc__)
     parser.add_argument("checkout", type=Path, help="a directory with the repository of confluent-kafka-python")
-    parser.add_argument("tests", nargs="*", default=TESTS, help="paths or pytest ids in the checkout")
+    parser.add_argument("tests", nargs="*", help="paths or pytest ids in the checkout")
     parser.add_argument("--protocol", choices=("classic", "consumer"), default="consumer", help="default: consumer")
+    parser.add_argument("--shares", action="store_true", help="run the tests of the share consumer")
+    parser.add_argument("--jobs", type=int, choices=range(1, 17), default=1, metavar="N", help="tests at a time")
     arguments = parser.parse_intermixed_args()
     if not (arguments.checkout / "tests" / "integration").is_dir():
         parser.error(f"{arguments.checkout} has no directory tests/integration")
-    ours = _outcomes(_raftkafka, arguments.checkout, arguments.protocol, arguments.tests)
+    jobs = _divided(arguments.checkout, arguments.tests or (SHARE_TESTS if arguments.shares else TESTS), arguments.jobs)
+    ours = _outcomes(_raftkafka, arguments.checkout, arguments.protocol, jobs)
     print("raftkafka:", _summary(ours), flush=True)
     if not (failed := [test for test, outcome in ours.items() if outcome == "failed"]):
         return 0
     if MISSING is not None:
         sys.exit(f"the comparison {MISSING}")
-    theirs = _outcomes(_apache_kafka, arguments.checkout, arguments.protocol, failed)
+    theirs = _outcomes(_apache_kafka, arguments.checkout, arguments.protocol, [failed])
     print(f"raftkafka: {_summary(ours)}; the failed tests on Apache Kafka: {_summary(theirs)}")
     only_here = [test for test in failed if theirs[test] != "failed"]
     for test in only_here:

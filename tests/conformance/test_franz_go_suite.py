@@ -17,10 +17,11 @@ import pytest
 from tests.kafka_clients import PROGRAMS, compiled
 
 MODULE: Final = "github.com/twmb/franz-go"
-NEEDS_MORE: Final = "Share|Scram|OAuth|SASL|TLS"
-"""Tests of features that the node does not advertise: share groups and authentication."""
+NEEDS_MORE: Final = "Scram|OAuth|SASL|TLS"
+"""Tests of authentication, for which the node has no listener."""
 RECORDS: Final = 20_000
 OF_CONSUMER_PROTOCOL: Final = 10
+OF_SHARE_GROUPS: Final = ("TestShareGroupETL", "TestShareGroupAckOnClose", "TestShareGroupOffsetsAdmin")
 
 
 @pytest.mark.timeout(900)
@@ -57,5 +58,6 @@ async def test_its_own_tests_pass(new_cluster, tmp_path: Path):
     outcomes = {name: verdict for verdict, name in re.findall(r"--- (PASS|FAIL|SKIP): (\S+)", text)}
     print(Counter(outcomes.values()))
     assert process.returncode == 0, ([name for name, each in outcomes.items() if each == "FAIL"], text[-5_000:])
-    # The suite skips the tests of the consumer protocol unless the node announces it.
+    # The suite skips the tests of the consumer protocol and of share groups unless the node announces them.
     assert [verdict for name, verdict in outcomes.items() if "848" in name] == ["PASS"] * OF_CONSUMER_PROTOCOL
+    assert [outcomes[name] for name in OF_SHARE_GROUPS] == ["PASS"] * len(OF_SHARE_GROUPS)

@@ -1,6 +1,7 @@
 """A pytest plugin for confluent-kafka's tests. It replaces trivup, which would download and start Apache Kafka.
 
-SUITE_CLUSTERS holds the client settings of two running clusters, as JSON; see `confluent_suite.py`.
+SUITE_CLUSTERS holds the client settings of two running clusters, as JSON, and SUITE_REGISTRY the URL of a schema
+registry; see `confluent_suite.py`.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from types import ModuleType
 class KafkaCluster:
     def __init__(self, sasl_mechanism: str = "none", **_: object) -> None:
         self._settings = json.loads(os.environ["SUITE_CLUSTERS"])[sasl_mechanism]
+        self.sr = {"url": os.environ["SUITE_REGISTRY"]}
 
     def client_conf(self) -> dict[str, str]:
         return dict(self._settings)
