@@ -21,7 +21,8 @@ from benchmarks.load.control import Control
 from benchmarks.load.generator import Load
 from benchmarks.load.workloads import SHAPES, Variant
 from benchmarks.processes import compiler_s, compilers_first, cpu_s
-from benchmarks.warming import WarmUp, warm
+from benchmarks.table import PEERS
+from benchmarks.warming import TIME_MAX_S, WarmUp, warm
 
 ROOT: Final = Path(__file__).parents[1]
 BROKERS: Final = ("ours", "apache_kafka")
@@ -71,9 +72,13 @@ def _broker(brokers: Brokers) -> Broker:
     return Broker(f"127.0.0.1:{brokers.ports[0]}", brokers.pids[0], client)
 
 
-def compare(sides: Sequence[Callable[[], Run]], brokers: Sequence[Broker], runs: int) -> list[Side]:
+def compare(
+    sides: Sequence[Callable[[], Run]], brokers: Sequence[Broker], runs: int, warm_up_s: float = TIME_MAX_S
+) -> list[Side]:
     with compilers_first([each.pid for each in brokers]):
-        warm_ups = [warm(lambda side=side: side().compiler_cores, now=time.monotonic) for side in sides]
+        warm_ups = [
+            warm(lambda side=side: side().compiler_cores, now=time.monotonic, time_max_s=warm_up_s) for side in sides
+        ]
     turns = [[side() for side in sides] for _ in range(runs)]
     return [Side(warm_up, [turn[at] for turn in turns]) for at, warm_up in enumerate(warm_ups)]
 
@@ -96,7 +101,7 @@ def quotient(
         remarks["settled"] = all(side.warm_up.settled for side in sides)
     return Figure(
         name=name,
-        unit="of Apache Kafka's" if names == BROKERS else f"of {names[1]}",
+        unit=f"of {PEERS[names[1]]}'s" if names[1] in PEERS else f"of {names[1]}",
         runs=[one / other for one, other in zip(*found, strict=True)],
         target=target,
         lower_is_better=lower_is_better,

@@ -48,6 +48,7 @@ SCENARIOS: Final = (
     "tls",
     "transactions",
     "rebalance",
+    "queues",
     "fixture",
 )
 ON_DEMAND: Final = (
@@ -59,6 +60,7 @@ ON_DEMAND: Final = (
     "tls",
     "transactions",
     "rebalance",
+    "queues",
     "fixture",
 )
 """The first two take many minutes. The others need Java and the jars from `make conformance`."""
@@ -111,6 +113,9 @@ def _arguments() -> argparse.Namespace:
         "--directory", help="where the nodes keep their files; default: the system's temporary directory"
     )
     parser.add_argument("--no-limits", action="store_true", help="do not measure the machine itself")
+    parser.add_argument(
+        "--warm-up", type=float, default=TIME_MAX_S, help="most seconds for each workload and JVM in ceiling and queues"
+    )
     ceiling = parser.add_argument_group("the scenario `ceiling`")
     ceiling.add_argument(
         "--variants", nargs="+", choices=VARIANTS, default=(), metavar="NAME", help=", ".join(VARIANTS)
@@ -119,7 +124,6 @@ def _arguments() -> argparse.Namespace:
         "--shapes", nargs="+", default=(), metavar="SHAPE", help=f"{', '.join(SHAPES)}, or six numbers"
     )
     ceiling.add_argument("--seconds", type=float, default=1.5, help="of each produce run; a fetch run takes half")
-    ceiling.add_argument("--warm-up", type=float, default=TIME_MAX_S, help="most seconds for each workload and JVM")
     return parser.parse_args()
 
 

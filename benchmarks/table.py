@@ -1,4 +1,4 @@
-"""Prints the comparisons with Apache Kafka as Markdown tables, in the form that the documentation uses."""
+"""Prints the comparisons with other brokers as Markdown tables, in the form that the documentation uses."""
 
 from __future__ import annotations
 
@@ -8,17 +8,9 @@ from typing import Final
 
 from benchmarks.figures import Figure
 
-_COLUMNS: Final = (
-    "workload",
-    "unit",
-    "raftkafka",
-    "Apache Kafka",
-    "ratio (range)",
-    "target",
-    "brokers' cores",
-    "client's cores",
-    "share of limit",
-)
+PEERS: Final = {"apache_kafka": "Apache Kafka", "rabbitmq": "RabbitMQ"}
+"""The other brokers, by the key of their result in a figure's remarks."""
+_LAST_COLUMNS: Final = ("ratio (range)", "target", "brokers' cores", "client's cores", "share of limit")
 
 
 def shown(figure: Figure) -> Figure:
@@ -28,9 +20,14 @@ def shown(figure: Figure) -> Figure:
 
 
 def comparisons(figures: Sequence[Figure]) -> str:
-    """The table; empty if no figure is a comparison. A pair of cores is raftkafka's run and then Apache Kafka's."""
-    rows = [_row(figure) for figure in figures if "apache_kafka" in figure.remarks]
-    return _table(_COLUMNS, rows)
+    """A table for each peer that has figures. A pair of cores is raftkafka's run and then the peer's."""
+    return "".join(
+        _table(
+            ("workload", "unit", "raftkafka", name, *_LAST_COLUMNS),
+            [_row(figure) for figure in figures if peer in figure.remarks],
+        )
+        for peer, name in PEERS.items()
+    )
 
 
 def capacities(figures: Sequence[Figure]) -> str:
@@ -61,7 +58,7 @@ def _row(figure: Figure) -> tuple[str, ...]:
         figure.name + ("" if remarks.get("settled", True) else " (NOT SETTLED)"),
         str(remarks["measured_in"]),
         _number(remarks["ours"]),
-        _number(remarks["apache_kafka"]),
+        _number(next(remarks[peer] for peer in PEERS if peer in remarks)),
         f"{figure.median:.2f}{spread}",
         target,
         _pair(remarks.get("broker_cores")),

@@ -13,7 +13,8 @@ from benchmarks.warming import TIME_MAX_S
 class Plan:
     """`scale` 1.0 is the published size; `directory` holds the nodes' files.
 
-    `seconds`, `warm_up_s`, `variants` and `shapes` apply to the scenario `ceiling`. Without a choice, it runs all.
+    `seconds`, `variants` and `shapes` apply to the scenario `ceiling`. Without a choice, it runs all. `warm_up_s`
+    applies to `ceiling` and `queues`.
     """
 
     runs: int
