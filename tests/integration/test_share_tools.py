@@ -9,8 +9,9 @@ import pytest
 
 from raftkafka.client import Admin, Producer
 from raftkafka.testing import Cluster
+from tests.clusters import eventually
 from tests.integration.test_scripts_cluster import run
-from tests.share_queue import JOBS, busy_queue, configure, worker
+from tests.share_queue import CONFIGS, JOBS, LETTERS, TAKES_LETTERS, busy_queue, configure, worker
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 
@@ -95,3 +96,31 @@ async def test_the_script_refuses_what_it_must_not_do(cluster):
         ):
             assert re.search(error, await run(f"kafka-share-groups.sh S {line}", cluster, code=1)), line
         assert "jobs" in await run("kafka-consumer-groups.sh S --describe --all-groups", cluster)
+
+
+async def test_records_that_the_console_consumer_rejects_come_back_through_a_redrive_on_three_nodes():
+    async with Cluster(nodes=3, topics={"jobs": 3}) as cluster, Admin(cluster.bootstrap) as admin:
+        await admin.create_topic(LETTERS.topic, num_partitions=2, configs=TAKES_LETTERS)
+        await configure(admin, CONFIGS | {"share.retry.backoff.ms": "0"})
+        async with Producer(cluster.bootstrap) as producer:
+            for each in range(3):
+                await producer.send("jobs", b"job%d" % each, partition=each)
+
+        async def read(options: str) -> list[list[str]]:
+            shown = "--formatter-property print.partition=true --formatter-property print.delivery=true"
+            line = f"kafka-console-share-consumer.sh S --group g --topic jobs --max-messages 3 {shown} {options}"
+            return sorted(await rows(line, cluster))
+
+        async def has_letters() -> bool:
+            return len(await admin.list_dead_letters("g")) == 3
+
+        first = [[f"Partition:{each}", "Delivery:1", f"job{each}"] for each in range(3)]
+        assert await read("--value-deserializer LongDeserializer --reject-message-on-error") == []
+        await eventually(has_letters, "the letters are written")
+        assert len(await rows("rk group redrive g S", cluster)) == 1 + 3
+        assert await read("--reject") == first
+        await eventually(has_letters, "the records have failed again")
+        assert sum((await admin.redrive_dead_letters("g")).sent.values()) == 3
+        assert await read("") == first
+        assert [each[:2] for each in (await admin.list_share_group_offsets("g")).values()] == [(3, 0)] * 3
+        assert await read("--timeout-ms 100") == []

@@ -13,6 +13,7 @@ _MODULES: Final = {
     "ConfigCommand": "configs",
     "ConsoleConsumer": "console_consumer",
     "ConsoleProducer": "console_producer",
+    "ConsoleShareConsumer": "console_share_consumer",
     "ConsumerGroupCommand": "consumer_groups",
     "ConsumerPerformance": "consumer_perf",
     "DeleteRecordsCommand": "delete_records",

@@ -24,8 +24,8 @@ from raftkafka.record.header import iter_headers
 from raftkafka.record.iterate import Record, decode_records
 
 FETCH_BYTES: Final = 128 << 10
-RECORDS_MAX: Final = 500
-"""A read decodes no further batch once it has this many records."""
+RECORDS_MAX: Final = 200
+"""A read decodes no further batch once it has this many records, and a page of letters has no more."""
 _RETRY_S: Final = 0.1
 
 

@@ -4,10 +4,30 @@ from __future__ import annotations
 
 import os
 import sys
-from typing import Final, NoReturn
+from typing import TYPE_CHECKING, Final, NoReturn
 
 from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, ZOOKEEPER, start, tool, warn
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
+
+if TYPE_CHECKING:
+    from raftkafka.cli.scripts.console_consumer.formatter import Formatter
+
+FORMATTER_OPTIONS: Final = (
+    Option("formatter", "DefaultMessageFormatter, NoOpMessageFormatter or OffsetsMessageFormatter.", "class"),
+    Option("property", "A property of the formatter: print.key, print.timestamp, ...", "key=value"),
+    Option("formatter-config", "Properties file for the formatter; --property overrides it.", "config file"),
+    Option("key-deserializer", "String, ByteArray, Short, Integer or Long.", "class"),
+    Option("value-deserializer", "String, ByteArray, Short, Integer or Long.", "class"),
+    Option("formatter-property", "The newer name of --property.", "key=value"),
+)
+CLIENT_OPTIONS: Final = (
+    Option("max-messages", "Exit after this many records.", "num_messages"),
+    Option("timeout-ms", "Exit after this many milliseconds without a record.", "timeout_ms"),
+    Option("consumer-property", "A property of the consumer.", "key=value"),
+    Option("command-property", "The newer name of --consumer-property.", "key=value"),
+    Option("command-config", "Properties file for the consumer; --command-property overrides it.", "config file"),
+    Option("enable-systest-events", "Accepted and ignored."),
+)
 
 TOOL: Final = tool(
     "kafka-console-consumer.sh",
@@ -20,22 +40,12 @@ TOOL: Final = tool(
     Option("partition", "Read only this partition, starting at --offset.", "partition"),
     Option("offset", "A number, 'earliest' or 'latest' (default).", "consume offset"),
     Option("from-beginning", "Start at the earliest available record."),
-    Option("max-messages", "Exit after this many records.", "num_messages"),
-    Option("timeout-ms", "Exit after this many milliseconds without a record.", "timeout_ms"),
-    Option("formatter", "DefaultMessageFormatter, NoOpMessageFormatter or OffsetsMessageFormatter.", "class"),
-    Option("property", "A property of the formatter: print.key, print.timestamp, ...", "key=value"),
-    Option("formatter-config", "Properties file for the formatter; --property overrides it.", "config file"),
-    Option("key-deserializer", "String, ByteArray, Short, Integer or Long.", "class"),
-    Option("value-deserializer", "String, ByteArray, Short, Integer or Long.", "class"),
     Option("skip-message-on-error", "Skip records that cannot be formatted instead of exiting."),
-    Option("formatter-property", "The newer name of --property.", "key=value"),
-    Option("consumer-property", "A property of the consumer.", "key=value"),
-    Option("consumer.config", "Properties file for the consumer; --consumer-property overrides it.", "config file"),
-    Option("command-property", "The newer name of --consumer-property.", "key=value"),
-    Option("command-config", "The newer name of --consumer.config.", "config file"),
+    Option("consumer.config", "The older name of --command-config.", "config file"),
     Option("isolation-level", "read_uncommitted (default) or read_committed.", "level"),
     Option("group", "Join this consumer group.", "group"),
-    Option("enable-systest-events", "Accepted and ignored."),
+    *FORMATTER_OPTIONS,
+    *CLIENT_OPTIONS,
 )
 
 _FORMATTERS: Final = ("DefaultMessageFormatter", "NoOpMessageFormatter", "OffsetsMessageFormatter")
@@ -50,25 +60,13 @@ def run() -> NoReturn:
 def main(parsed: Parsed) -> int:
     """Print records until a limit or a signal, and return the exit code."""
     from raftkafka.cli.scripts.console_consumer.consume import Following
-    from raftkafka.cli.scripts.console_consumer.formatter import KEYS, formatter_of
-    from raftkafka.cli.scripts.console_consumer.offsets_formatter import OffsetsFormatter
     from raftkafka.cli.scripts.entry import run_async
     from raftkafka.cli.scripts.settings import arguments_for, read_file, words
     from raftkafka.client.consumer.consumer import Consumer
 
     include = parsed.either("include", "whitelist")
     _check(parsed, include)
-    shown = read_file(parsed.text("formatter-config")) | words(
-        (*parsed.many("property"), *parsed.many("formatter-property"))
-    )
-    for name in ("key", "value"):
-        if text := parsed.text(f"{name}-deserializer"):
-            shown.setdefault(f"{name}.deserializer", text)
-    if _formatter(parsed) == "NoOpMessageFormatter":
-        shown = {"print.value": "false"}
-    for key in shown:
-        if key not in KEYS:
-            warn(f"The property '{key}' was supplied but is not known to the formatter.")
+    formatter = chosen_formatter(parsed)
     properties = read_file(parsed.either("command-config", "consumer.config"))
     properties |= words((*parsed.many("consumer-property"), *parsed.many("command-property")))
     if parsed.has("from-beginning") and properties.get("auto.offset.reset", "earliest") != "earliest":
@@ -76,7 +74,7 @@ def main(parsed: Parsed) -> int:
             "Can't simultaneously specify --from-beginning and "
             f"'auto.offset.reset={properties['auto.offset.reset']}', please remove one option"
         )
-    group = _group(parsed, properties)
+    group = chosen_group(parsed, properties)
     if group is not None:
         properties["group.id"] = group
     if level := parsed.text("isolation-level"):
@@ -97,7 +95,7 @@ def main(parsed: Parsed) -> int:
         start="earliest" if offset is None and parsed.has("from-beginning") else offset,
         max_messages=parsed.number("max-messages"),
         timeout_ms=parsed.number("timeout-ms"),
-        formatter=OffsetsFormatter() if _formatter(parsed) == "OffsetsMessageFormatter" else formatter_of(shown),
+        formatter=formatter,
         skips_errors=parsed.has("skip-message-on-error"),
         in_group=group is not None,
     )
@@ -110,6 +108,28 @@ def main(parsed: Parsed) -> int:
         return 0
     finally:
         sys.stderr.write(f"Processed a total of {following.count} messages\n")
+
+
+def chosen_formatter(parsed: Parsed) -> Formatter:
+    """Raises UsageError, ConfigurationError."""
+    from raftkafka.cli.scripts.console_consumer.formatter import KEYS, formatter_of
+    from raftkafka.cli.scripts.console_consumer.offsets_formatter import OffsetsFormatter
+    from raftkafka.cli.scripts.settings import read_file, words
+
+    if _formatter(parsed) not in _FORMATTERS:
+        raise UsageError(f"formatter {parsed.text('formatter')} is not supported: choose from {', '.join(_FORMATTERS)}")
+    shown = read_file(parsed.text("formatter-config")) | words(
+        (*parsed.many("property"), *parsed.many("formatter-property"))
+    )
+    for name in ("key", "value"):
+        if text := parsed.text(f"{name}-deserializer"):
+            shown.setdefault(f"{name}.deserializer", text)
+    if _formatter(parsed) == "NoOpMessageFormatter":
+        shown = {"print.value": "false"}
+    for key in shown:
+        if key not in KEYS:
+            warn(f"The property '{key}' was supplied but is not known to the formatter.")
+    return OffsetsFormatter() if _formatter(parsed) == "OffsetsMessageFormatter" else formatter_of(shown)
 
 
 def _formatter(parsed: Parsed) -> str:
@@ -138,12 +158,10 @@ def _check(parsed: Parsed, include: str | None) -> None:
         )
     if parsed.text("isolation-level") not in {None, "read_committed", "read_uncommitted"}:
         raise UsageError("isolation-level must be read_committed or read_uncommitted")
-    if _formatter(parsed) not in _FORMATTERS:
-        raise UsageError(f"formatter {parsed.text('formatter')} is not supported: choose from {', '.join(_FORMATTERS)}")
     parsed.check_required("bootstrap-server")
 
 
-def _group(parsed: Parsed, properties: dict[str, str]) -> str | None:
+def chosen_group(parsed: Parsed, properties: dict[str, str]) -> str | None:
     named = [each for each in (parsed.text("group"), properties.get("group.id")) if each is not None]
     if len(set(named)) > 1:
         raise UsageError(

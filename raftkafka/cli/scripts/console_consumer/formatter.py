@@ -13,6 +13,7 @@ _FLAGS: Final = (
     "print.timestamp",
     "print.partition",
     "print.offset",
+    "print.delivery",
     "print.headers",
     "print.key",
     "print.value",
@@ -40,6 +41,7 @@ class Formatter:
     print_timestamp: bool = False
     print_partition: bool = False
     print_offset: bool = False
+    print_delivery: bool = False
     print_headers: bool = False
     print_key: bool = False
     print_value: bool = True
@@ -55,7 +57,7 @@ class Formatter:
     def values_only(self) -> bool:
         """Whether only values are printed, so that keys, headers and timestamps need no decoding."""
         others = (self.print_timestamp, self.print_partition, self.print_offset, self.print_headers, self.print_key)
-        return self.print_value and not any(others) and self.value is _as_it_is
+        return self.print_value and not any(others) and not self.print_delivery and self.value is _as_it_is
 
     def values(self, values: Sequence[bytes | None]) -> bytes:
         """Many values at once."""
@@ -63,7 +65,7 @@ class Formatter:
             values = [self.null_literal if value is None else value for value in values]
         return self.line_separator.join([*values, b""])  # type: ignore[list-item]  # None was replaced
 
-    def record(self, partition: int, record: Record, *, append_time: bool) -> bytes:
+    def record(self, partition: int, record: Record, *, append_time: bool, delivery_count: int | None = None) -> bytes:
         """Format one record. `append_time` gives its timestamp type. Raises FormatError."""
         columns: list[bytes] = []
         if self.print_timestamp:
@@ -73,6 +75,8 @@ class Formatter:
             columns.append(b"Partition:%d" % partition)
         if self.print_offset:
             columns.append(b"Offset:%d" % record.offset)
+        if self.print_delivery:
+            columns.append(f"Delivery:{delivery_count or 'NOT_PRESENT'}".encode())
         if self.print_headers:
             columns.append(
                 self.headers_separator.join(

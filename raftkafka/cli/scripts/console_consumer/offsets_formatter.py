@@ -17,7 +17,7 @@ class OffsetsFormatter(Formatter):
     def values_only(self) -> bool:
         return False
 
-    def record(self, partition: int, record: Record, *, append_time: bool) -> bytes:
+    def record(self, partition: int, record: Record, *, append_time: bool, delivery_count: int | None = None) -> bytes:
         """Raises FormatError if the record comes from another topic."""
         try:
             found = None if record.key is None else decode(record.key, record.value)

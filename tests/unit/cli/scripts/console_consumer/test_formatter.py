@@ -22,10 +22,10 @@ def test_values_alone() -> None:
 def test_everything() -> None:
     formatter = formatter_of({key: "true" for key in KEYS if key.startswith("print.")})
     assert not formatter.values_only
-    line = b"CreateTime:1700000000000\tPartition:3\tOffset:7\th:x,i:null\tk\tv\n"
+    line = b"CreateTime:1700000000000\tPartition:3\tOffset:7\tDelivery:NOT_PRESENT\th:x,i:null\tk\tv\n"
     assert formatter.record(3, RECORD, append_time=False) == line
     assert formatter.record(0, BARE, append_time=True) == (
-        b"LogAppendTime:-1\tPartition:0\tOffset:8\tNO_HEADERS\tnull\tnull\n"
+        b"LogAppendTime:-1\tPartition:0\tOffset:8\tDelivery:NOT_PRESENT\tNO_HEADERS\tnull\tnull\n"
     )
 
 
