@@ -35,7 +35,7 @@ from raftkafka.model.ids import NO_NODE
 from raftkafka.replica import follower
 from raftkafka.replica.leader import LeaderState
 from raftkafka.replica.producers import ProducerTable
-from raftkafka.storage import batches, scan
+from raftkafka.storage import batches, runs, scan
 from tests.simulation.disk import ProcessDisk
 
 
@@ -302,7 +302,8 @@ def count_a_stale_member() -> contextlib.AbstractContextManager[None]:
     return both()
 
 
-def serve_damaged_bytes() -> contextlib.AbstractContextManager[None]:
+@contextlib.contextmanager
+def serve_damaged_bytes() -> Iterator[None]:
     """Checksums are not verified, on reads or on writes."""
 
     class Anything(int):
@@ -314,7 +315,11 @@ def serve_damaged_bytes() -> contextlib.AbstractContextManager[None]:
         def __ne__(self, other: object) -> bool:
             return False
 
-    return _replaced(batches, "crc32c", lambda _: lambda content: Anything())
+    def make(_: Any) -> Any:
+        return lambda content: Anything()
+
+    with _replaced(batches, "crc32c", make), _replaced(runs, "crc32c", make):
+        yield
 
 
 def call_the_unknown_refused() -> contextlib.AbstractContextManager[None]:
