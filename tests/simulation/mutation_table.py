@@ -14,7 +14,7 @@ FAULTS_S = 20.0
 _FAILOVERS = ("kill", "stop", "slow_disks", "lag")
 FAULTS_OF = {
     "believe_that_everything_is_committed": ("isolate", "power", "slow_disk"),
-    "forget_the_vote": ("kill", "isolate", "bridge", "lag"),
+    "forget_the_vote": ("blackout", "slow_disks", "lag", "reset"),
     "serve_damaged_bytes": ("bit_flip", "stop"),
     "serve_groups_before_they_are_read": _FAILOVERS,
     "acknowledge_commits_before_they_are_replicated": ("isolate", "blackout", "slow_disks"),
