@@ -117,6 +117,17 @@ def upgrade_keeps_owned_partitions(found: Difference) -> bool:
     return is_cooperative and one > other
 
 
+def upgrade_computes_a_target(found: Difference) -> bool:
+    """Kafka has kept the classic group's generation and assignment, which was unfinished or has other partitions."""
+    before, ours, kafkas = _group_before(found), found.our_answers[-1], found.kafkas_answers[-1]
+    if not _is_beat(found) or _errors(found) != ("NONE", "NONE") or "group epoch" in before:
+        return False
+    if not before.get("group members") or ours["group epoch"] != kafkas["group epoch"] + 1:
+        return False
+    one, other = (sorted([place for _, places in each["group targets"] for place in places]) for each in (ours, kafkas))
+    return before["group state"] != "Stable" or one != other
+
+
 def refused_upgrade_releases_nothing(found: Difference) -> bool:
     if not _is_beat(found) or found.step.move != "join" or len(set(_errors(found))) > 1 or "NONE" in _errors(found):
         return False

@@ -106,6 +106,14 @@ KNOWN: Final = (
         diverges=True,
     ),
     Known(
+        "consumer protocol: upgrade of an unfinished assignment",
+        "If the classic group is rebalancing, or its assignment does not match its topics, the upgrade raises the epoch and "
+        "computes a target. Kafka does so only if the joining member changes the subscriptions.",
+        "In Kafka, the group can become Stable with partitions that have no owner.",
+        consumer_matchers.upgrade_computes_a_target,
+        diverges=True,
+    ),
+    Known(
         "consumer protocol: refused upgrade",
         "A refused heartbeat leaves a classic group's waiting joins and syncs alone. Kafka fails them with "
         "REBALANCE_IN_PROGRESS.",
