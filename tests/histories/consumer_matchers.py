@@ -49,7 +49,10 @@ def revocation_waits_for_report(found: Difference) -> bool:
     """The member has not reported its last assignment, and keeps a part of it that Kafka takes away."""
     if not _is_beat(found) or _errors(found) != ("NONE", "NONE"):
         return False
-    ours, kafkas = (set(each[-1]["assignment"]) for each in (found.our_answers, found.kafkas_answers))
+    ours, kafkas = (
+        {*answer["assignment"], *dict(answer["group assignments"]).get(answer["member"], ())}
+        for answer in (found.our_answers[-1], found.kafkas_answers[-1])
+    )
     return found.step.member in _group_before(found).get("unreported", ()) and bool(ours - kafkas)
 
 

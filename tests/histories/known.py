@@ -69,7 +69,8 @@ KNOWN: Final = (
     ),
     Known(
         "consumer protocol: revocation",
-        "A partition is not revoked before the member has reported owning it, unless its topic is deleted or unsubscribed.",
+        "A partition is not revoked before the member has reported owning it, unless its topic is deleted or unsubscribed. "
+        "An owned list from before that report releases nothing.",
         "librdkafka reports nothing as owned until it has applied its first assignment. Kafka takes that for a release, and "
         "gives the partition a second owner.",
         consumer_matchers.revocation_waits_for_report,
