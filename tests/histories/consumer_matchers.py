@@ -50,7 +50,7 @@ def revocation_waits_for_report(found: Difference) -> bool:
     if not _is_beat(found) or _errors(found) != ("NONE", "NONE"):
         return False
     ours, kafkas = (
-        {*answer["assignment"], *dict(answer["group assignments"]).get(answer["member"], ())}
+        {*answer["assignment"], *dict(answer.get("group assignments", ())).get(answer["member"], ())}
         for answer in (found.our_answers[-1], found.kafkas_answers[-1])
     )
     return found.step.member in _group_before(found).get("unreported", ()) and bool(ours - kafkas)
