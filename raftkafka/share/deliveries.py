@@ -17,7 +17,6 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import mutable
 from raftkafka.model.ids import MemberId
 from raftkafka.model.settings.values import ShareGroupSettings
-from raftkafka.share import snapshot
 from raftkafka.share.acknowledgements import runs
 from raftkafka.share.spans import Span, Spans, State
 
@@ -83,9 +82,6 @@ class Deliveries:
     @property
     def letters_due(self) -> int:
         return self.spans.count(State.REJECTED) + self.spans.count(State.EXHAUSTED)
-
-    def snapshot(self) -> bytes:
-        return snapshot.encode(self.next_offset, self.spans)
 
     # Delivering
 

@@ -49,8 +49,11 @@ class Queue:
         if self.deliveries.due_s <= self.now:
             self.deliveries.expire(self.settings, self.now)
 
+    def stored(self) -> bytes:
+        return snapshot.encode(self.deliveries.next_offset, self.deliveries.spans)
+
     def fail_over(self) -> None:
-        stored = self.deliveries.snapshot()
+        stored = self.stored()
         self.deliveries = Deliveries(snapshot.summary(stored).next_offset, snapshot.spans_of(stored))
 
     def states(self) -> dict[int, tuple[State, int]]:
@@ -130,8 +133,8 @@ def test_one_held_record_does_not_stop_the_partition():
     while taken := queue.fetch("fast", 500):
         assert queue.ack("fast", (*taken[0][:2], ACCEPT)) is ErrorCode.NONE
     assert (queue.deliveries.next_offset, queue.deliveries.start_offset, len(queue.deliveries.spans)) == (10_000, 0, 1)
-    assert snapshot.lag(queue.deliveries.snapshot(), 0, 10_005) == 6
-    assert snapshot.lag(queue.deliveries.snapshot(), 1, 10_005) == 5
+    assert snapshot.lag(queue.stored(), 0, 10_005) == 6
+    assert snapshot.lag(queue.stored(), 1, 10_005) == 5
 
 
 def test_the_back_off_doubles_up_to_its_limit():
@@ -227,5 +230,5 @@ def test_the_spans_agree_with_a_state_for_each_record(steps):
             owners |= {at: "done" for at, owner in owners.items() if owner == "failed"}
         unfinished = [at for at, owner in owners.items() if owner != "done"]
         assert [*queue.states(), *range(queue.deliveries.next_offset, 30)] == unfinished
-        assert snapshot.lag(queue.deliveries.snapshot(), 0, 30) == len(unfinished)
+        assert snapshot.lag(queue.stored(), 0, 30) == len(unfinished)
         assert queue.deliveries.letters_due == list(owners.values()).count("failed")
