@@ -15,6 +15,7 @@ from raftkafka.client import (
     AcknowledgeType,
     Admin,
     ApiError,
+    AuthenticationFailedError,
     Consumer,
     ErrorCode,
     NothingToReadError,
@@ -24,8 +25,9 @@ from raftkafka.client import (
     ShareConsumer,
 )
 from raftkafka.model.errors import ConfigurationError
-from raftkafka.testing import Cluster
+from raftkafka.testing import Cluster, KafkaContainer
 from tests.clusters import PATIENCE_S, eventually
+from tests.secure_cluster import stranger
 
 pytestmark = pytest.mark.integration
 
@@ -430,3 +432,33 @@ async def test_workers_outlive_the_crash_of_each_node(processes):
         assert set(handled) == {(partition, offset) for partition in range(6) for offset in range(200)}
         assert {place: count for place, count in handled.items() if count > 1 + failed[place]} == {}
         assert {state for state, _ in await queue.states()} == {"finished" if processes else "accepted"}
+
+
+@pytest.mark.long
+async def test_a_worker_logs_in_over_tls(tmp_path):
+    keystore = stranger(tmp_path, "node", hosts=("127.0.0.1",))
+    container = KafkaContainer(listener_name="OUTSIDE", security_protocol="SASL_SSL").with_envs(
+        KAFKA_SSL_KEYSTORE_LOCATION=f"/secrets/{keystore.name}",
+        KAFKA_SSL_TRUSTSTORE_LOCATION="/secrets/stranger-ca.pem",
+        KAFKA_SASL_ENABLED_MECHANISMS="PLAIN",
+        KAFKA_LISTENER_NAME_OUTSIDE_PLAIN_SASL_JAAS_CONFIG='PlainLoginModule required user_app="secret";',
+    )
+    with container.with_volume_mapping(tmp_path, "/secrets") as kafka:
+        options = {
+            "bootstrap_servers": kafka.get_bootstrap_server(),
+            "security_protocol": "SASL_SSL",
+            "ssl_cafile": str(tmp_path / "stranger-ca.pem"),
+            "sasl_mechanism": "PLAIN",
+            "sasl_plain_username": "app",
+        }
+        kafka.cluster.configure_group("g", {"share.auto.offset.reset": "earliest"})
+        async with Producer(**options, sasl_plain_password="secret") as producer:
+            await producer.send_and_wait("jobs", b"a")
+        async with ShareConsumer(**options, group_id="g", sasl_plain_password="wrong") as consumer:
+            consumer.subscribe(["jobs"])
+            with pytest.raises(AuthenticationFailedError):
+                await consumer.run(accept)
+        async with ShareConsumer(**options, group_id="g", sasl_plain_password="secret") as consumer:
+            consumer.subscribe(["jobs"])
+            consumer.acknowledge(*await polled(consumer, 1))
+        assert [each.state for each in kafka.cluster.share_records("jobs", "g")] == ["accepted"]
