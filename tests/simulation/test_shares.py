@@ -55,7 +55,7 @@ def state(at: float, number: int, next_offset: int, unfinished: dict[int, Unfini
 
 
 # Ann gets three records. She accepts the first, rejects the second, and releases the third, which Bob gets next.
-LOG = [Logged(at=0.5, decided_at=0.5, value=b"job") for _ in range(4)]
+LOG = [Logged(at=0.5, decided_at=0.5, base_offset=each, value=b"job") for each in range(4)]
 DELIVERED = [got(ANN, 1.0, 0), got(ANN, 1.0, 1), got(ANN, 1.0, 2), got(BOB, 4.0, 2, 2)]
 ACK = said(ANN, 2.0, {0: A.ACCEPT, 1: A.REJECT, 2: A.RELEASE})
 STATES = [
@@ -119,7 +119,7 @@ WRONG: dict[str, tuple[str, dict[str, Any]]] = {
     "an acknowledgement is not stored": ("S6", also(said(BOB, 6.0, {2: A.ACCEPT}))),
     "a reset is not stored": ("S6", {"resets": [Reset(6.0, 6.2, 0, 0)]}),
     "a reset without an operator": ("S6", then(Stored(6.0, next_offset=0))),
-    "too many unfinished records": ("S7", {"rules": RULES._replace(locks_max=1, batch_records_max=1)}),
+    "too many unfinished records": ("S7", {"rules": RULES._replace(locks_max=1)}),
     "a back-off is cut short": ("S7", {"rules": RULES._replace(backoff_s=2.5)}),
     "a session remains": ("S7", {"unbounded": ["1 session"]}),
     "no letter": ("S8", {"letters": []}),

@@ -162,7 +162,9 @@ def bounded(of: Evidence) -> Iterator[str]:
     """S7. The scenario checks that sessions end. A lock that never ends keeps its record from being finished (S1)."""
     rules = of.rules
     for state in of.states:
-        if len(state.unfinished) >= rules.locks_max + rules.batch_records_max:
+        last = max(state.unfinished, default=len(of.log))
+        # A fetch may exceed the limit to finish a batch.
+        if last < len(of.log) and sum(each < of.log[last].base_offset for each in state.unfinished) >= rules.locks_max:
             yield f"{len(state.unfinished)} records of {of.partition} are unfinished at {_time(state.at)}"
     for ack, offset in of.confirmed(A.RELEASE) if rules.backoff_s else ():
         for each in of.deliveries.get(offset, ()):

@@ -37,7 +37,6 @@ class Rules(NamedTuple):
     has_letters: bool = False
     copies_records: bool = False
     is_compacted: bool = False
-    batch_records_max: int = 6
 
 
 # Clients
@@ -115,10 +114,13 @@ class Lag(NamedTuple):
 
 @dataclass(kw_only=True, eq=False)
 class Logged:
-    """A record of the topic. `decided_at` is when its transaction's marker was committed, or else `at`."""
+    """A record of the topic. `decided_at` is when its transaction's marker was committed, or else `at`.
+    `base_offset` is that of its batch.
+    """
 
     at: float
     decided_at: float
+    base_offset: int = 0
     key: bytes | None = None
     value: bytes | None = None
     is_marker: bool = False

@@ -90,7 +90,9 @@ class Logs:
                 self._queue.actions["records aborted"] += each.is_aborted
             return
         for record in decode_records(batch, check_crc=False):
-            log.append(Logged(at=now, decided_at=now, key=record.key, value=record.value))
+            log.append(
+                Logged(at=now, decided_at=now, base_offset=header.base_offset, key=record.key, value=record.value)
+            )
             if header.is_transactional:
                 log[-1].decided_at = inf
                 self._undecided[partition, header.producer_id].append(log[-1])

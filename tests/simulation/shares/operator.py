@@ -67,8 +67,7 @@ class Operator:
                 await asyncio.sleep(0.2)
 
     async def move_leaders(self) -> None:
-        """Often the partition and the coordinator move in one step, so that one node is deposed twice."""
-        await self._repeat([self._move], self._random.choice([0.5, 0.8]))
+        await self._repeat([self._move, self._move, self._depose], self._random.choice([0.5, 0.8]))
 
     async def disturb(self) -> None:
         deeds = [self._reset, self._reset, self._delete_records, self._add_partition, self.create_letters_topic]
@@ -91,6 +90,24 @@ class Operator:
         world.tell(f"the operator makes node{replicas[0]} the leader of {', '.join(map(str, moved))}")
         await self.admin.alter_partition_reassignments(dict.fromkeys(moved, replicas))
         await self.admin.elect_leaders(ElectionType.PREFERRED, moved)
+
+    async def _depose(self) -> None:
+        """Take all replicas from a node that only clients can reach. It leads and coordinates until its lease ends."""
+        world, topic = self._queue.world, self._queue.topic
+        offsets = world.newest_image.topic_by_name(OFFSETS_TOPIC)
+        node_id = -1 if offsets is None else offsets.partitions[0].leader
+        led = [TopicPartition(TOPIC, at) for at, each in enumerate(topic.partitions) if each.leader == node_id >= 0]
+        if not led:
+            await self._move()
+            return
+        others = [each for each in world.nodes if each != node_id]
+        ways = [(f"node{one}", f"node{two}") for each in others for one, two in ((node_id, each), (each, node_id))]
+        world.tell(f"node{node_id} is cut off from the others, and the operator moves its partitions away")
+        self._queue.actions["nodes deposed unawares"] += 1
+        world.network.sever(ways)
+        world.loop.call_later(self._random.uniform(0.5, 1.5), world.network.heal, ways)
+        async with Admin(f"node{others[0]}:9092", random=self._random, default_api_timeout_ms=1_500) as admin:
+            await admin.alter_partition_reassignments(dict.fromkeys([*led, TopicPartition(OFFSETS_TOPIC, 0)], others))
 
     async def _delete_records(self) -> None:
         queue = self._queue

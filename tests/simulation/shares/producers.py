@@ -18,11 +18,13 @@ from tests.simulation.transactions.history import TxnHistory
 
 async def produce(queue: Queue, random: Random) -> None:
     """With `acks=1`, a leader has records that are not committed, and may never be."""
-    links, numbers, rules = queue.links(random, kafka=False), count(), queue.history.rules
+    links, numbers = queue.links(random, kafka=False), count()
     while not queue.is_calm:
         topic, now_ms = queue.topic, int(queue.world.client_clock.now_ms())
-        index = PartitionIndex(random.randrange(len(topic.partitions)))
-        values = [b"job %d" % next(numbers) for _ in range(random.randint(1, rules.batch_records_max))]
+        # A new partition gets records before the group has seen it.
+        empty = [each for each in range(len(topic.partitions)) if not queue.history.logs[each]]
+        index = PartitionIndex(random.choice(empty or range(len(topic.partitions))))
+        values = [b"job %d" % next(numbers) for _ in range(random.randint(1, 6))]
         batch = encode_records(
             [(b"%d" % random.randrange(8), each, now_ms, ((SOURCE_HEADER, each),)) for each in values]
         )

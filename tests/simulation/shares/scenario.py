@@ -30,7 +30,7 @@ from tests.simulation.shares.logs import Logs
 from tests.simulation.shares.operator import Operator
 from tests.simulation.shares.queue import GROUP, Queue
 from tests.simulation.shares.worker import Worker
-from tests.simulation.world import World
+from tests.simulation.world import CLIENTS, World
 
 FAULTS_S: Final = 2.0
 DRAIN_S: Final = run.HEAL_S
@@ -42,7 +42,7 @@ def some_rules(random: Random) -> Rules:
     return Rules(
         lock_s=random.choice([0.3, 0.6, 1.2]),
         limit=random.choice([2, 3, 5]),
-        locks_max=random.choice([4, 12, 2_000]),
+        locks_max=random.choice([3, 8, 2_000]),
         backoff_s=backoff_s,
         backoff_max_s=random.choice([0.3, 0.6]),
         is_read_committed=random.random() < 0.5,
@@ -158,6 +158,8 @@ class Scenario:
         except TimeoutError:
             history.undone.append(f"after {DRAIN_S:g} s without faults: {self._undone() or 'a client is stuck'}")
         else:
+            for node in world.nodes.values():
+                world.network.reset(node.host, CLIENTS)  # a cut may have hidden the end of a connection
             if not await world.until(lambda: not self._sessions(), timeout_s=DRAIN_S):
                 history.unbounded.append(f"{self._sessions()} sessions outlive their connections")
 

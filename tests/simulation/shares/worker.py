@@ -166,15 +166,16 @@ class Worker:
         if held and queue.misbehaves(random, 0.05):
             queue.actions["stalls"] += 1
             await asyncio.sleep(lock_s * random.uniform(0.8, 1.5))
-        elif held and queue.misbehaves(random, 0.05):
+        elif held and queue.misbehaves(random, 0.12):
             renewals: dict[int, dict[int, AcknowledgeType]] = defaultdict(dict)
-            for each in held:
+            for each in [each for each in held if each.call is held[-1].call]:
                 renewals[each.partition][each.offset] = A.RENEW
             await asyncio.sleep(lock_s * 0.6)
             await session.acknowledge(renewals)
             await asyncio.sleep(lock_s * 0.6)
-        elif queue.misbehaves(random, 0.1):
-            recent = [each for each in queue.history.delivered[-20:] if each.partition in wanted]
+        elif queue.misbehaves(random, 0.2):
+            others = [each for each in queue.history.delivered[-30:] if each.call.session.member != self.member_id]
+            recent = [each for each in others if each.partition in wanted][-random.choice([3, 30]) :]
             if recent:
                 queue.actions["foreign acknowledgements"] += 1
                 other, kind = random.choice(recent), random.choice([A.ACCEPT, A.ACCEPT, A.RELEASE, A.REJECT, A.RENEW])
