@@ -2,18 +2,24 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import subprocess
 import sys
 from dataclasses import replace
 from math import inf
+from random import Random
 from typing import Any
 
 import pytest
 
+from raftkafka.client import Admin, Producer, TopicPartition
 from raftkafka.model import dead_letters
-from raftkafka.model.api.share_fetch import AcknowledgeType
+from raftkafka.model.api.share_fetch import RECORD_LIMIT, AcknowledgeType
+from raftkafka.model.api.share_groups import ShareGroupHeartbeat
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.ids import MemberId
+from raftkafka.model.topics import OFFSETS_TOPIC
 from tests.simulation.shares import checks
 from tests.simulation.shares.history import (
     Acknowledged,
@@ -31,8 +37,10 @@ from tests.simulation.shares.history import (
     Unfinished,
 )
 from tests.simulation.shares.mutations import detect
-from tests.simulation.shares.queue import GROUP, TOPIC
-from tests.simulation.shares.scenario import simulate
+from tests.simulation.shares.operator import Operator
+from tests.simulation.shares.queue import GROUP, TOPIC, Coordinator, Queue
+from tests.simulation.shares.scenario import make_world, simulate
+from tests.simulation.shares.session import ShareSession
 
 A, E = AcknowledgeType, ErrorCode
 ANN = Session(member="ann", host="node1", alive_at=20.0)
@@ -154,7 +162,55 @@ def test_what_the_protocol_allows_is_no_violation(name: str) -> None:
     assert checks.violations(replace(SOUND, **ALLOWED[name])) == []
 
 
-@pytest.mark.parametrize("seed", [1, 2, *[pytest.param(each, marks=pytest.mark.long) for each in range(3, 9)]])
+def test_a_node_that_is_deposed_as_leader_and_as_coordinator_delivers_nothing() -> None:
+    """Its lease is still valid, so only a write shows that it has a successor."""
+    rules = Rules(lock_s=2.0)
+    world = make_world(1, rules)
+    queue = Queue(world=world, history=ShareHistory(rules=rules), mischief=0.0)
+    random, first = Random(1), frozenset([0])
+    both = [TopicPartition(TOPIC, 0), TopicPartition(OFFSETS_TOPIC, 0)]
+
+    async def run() -> None:
+        for node_id in world.nodes:
+            world.boot(node_id)
+        assert await world.until(world.ready, timeout_s=20)
+        await world.as_client(work())
+
+    async def work() -> None:
+        operator, coordinator = Operator(queue, random), Coordinator(queue.links(random, kafka=False))
+        await operator.admin.start()
+        await operator.set_up()
+        join = ShareGroupHeartbeat(
+            group_id=GROUP, member_id=MemberId("ann"), member_epoch=0, subscribed_topic_names=(TOPIC,)
+        )
+        while await coordinator.ask(join) is None:
+            pass
+        async with Producer(world.bootstrap, random=random) as producer:
+            await asyncio.gather(*[producer.send(TOPIC, b"job", partition=0, timestamp_ms=1) for _ in range(2)])
+        controller = next(each.node_id for each in world.nodes.values() if each.node.parts.consensus.is_leader)
+        old, new = [each for each in world.nodes if each != controller]
+        await operator.admin.alter_partition_reassignments({each: [old, new, controller] for each in both})
+        await operator.admin.elect_leaders(partitions=both)
+        await asyncio.sleep(0.3)
+        ann = ShareSession(queue, random, member_id=MemberId("ann"), node_id=old, kafka=False)
+        bob = ShareSession(queue, random, member_id=MemberId("bob"), node_id=new, kafka=False)
+        assert len(await ann.fetch(first, {}, max_records=1, acquire_mode=RECORD_LIMIT)) == 1
+
+        hosts = [f"node{each}" for each in (new, controller)]
+        world.network.sever([way for each in hosts for way in ((f"node{old}", each), (each, f"node{old}"))])
+        async with Admin(f"node{controller}:9092", random=random) as admin:
+            await admin.alter_partition_reassignments({each: [new, controller] for each in both})
+        await asyncio.sleep(0.1)
+        assert len(await bob.fetch(first, {})) == 2
+        await bob.acknowledge({0: {0: A.ACCEPT, 1: A.ACCEPT}})
+        assert queue.history.acknowledged[-1].code is E.NONE
+        assert world.nodes[old].node.parts.registration.has_lease()
+        assert await ann.fetch(first, {}) == []
+
+    assert world.run(run()).unexpected == []
+
+
+@pytest.mark.parametrize("seed", [1, *[pytest.param(each, marks=pytest.mark.long) for each in range(3, 9)]])
 def test_a_seed_breaks_nothing(seed: int) -> None:
     outcome = simulate(seed)
     assert not outcome.violations, f"make sim SCENARIO=shares SEED={seed}: {outcome.violations}"

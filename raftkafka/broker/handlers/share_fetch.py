@@ -136,6 +136,8 @@ class ShareFetchHandler:
         acknowledged = Acknowledging(
             self._table, self._store.image, context, session, request.partitions, may_renew=request.is_renew_ack
         )
+        for share in sliced_rows(acknowledged.unstored):
+            share.stored.demand_write()
         if request.session_epoch == CLOSE_EPOCH:
             self._sessions.close(session)
             session.release()

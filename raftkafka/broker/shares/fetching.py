@@ -1,8 +1,8 @@
 """One ShareFetch, from its acknowledgements to its response.
 
-Layer 3. Invariants: records leave only after an exchange with the coordinator that began after they were acquired, so a
-deposed leader delivers nothing (S3, S6). That exchange also stores the request's acknowledgements. Records that do not
-leave are taken back, and their delivery does not count.
+Layer 3. Invariants: records leave only after an exchange with the coordinator that began after they were acquired, and
+after a write that began after the request. So a deposed leader delivers nothing (S3, S6). The write of the request's
+acknowledgements counts. Records that do not leave are taken back, and their delivery does not count.
 """
 
 from __future__ import annotations
@@ -83,6 +83,7 @@ class ShareFetching:
         self._request = request
         self._session = session
         self._acknowledged = acknowledged
+        self._written = set(acknowledged.unstored)
         self._reader = ShareReader(request, reservation, table.around)
         self._loop = asyncio.get_running_loop()
         self._deadline = self._loop.time() + min(WAIT_MAX_S, request.max_wait_ms / 1000)
@@ -308,6 +309,9 @@ class ShareFetching:
     async def _confirm(self) -> None:
         reader = self._reader
         shares, half_lock_s = [each.share for each in reader.taken], self._lock_ms / 2000
+        for share in shares:
+            if share not in self._written:
+                share.stored.demand_write()
         # A lock must not end before the member has its records: that delivery would count.
         timer = self._loop.call_later(half_lock_s, self._take_back, reader.taken) if shares else None
         try:

@@ -116,6 +116,13 @@ class StoredDeliveries:
         finally:
             self.forget(on_synced)
 
+    def demand_write(self) -> None:
+        """Make the next `sync` store the state even if it is unchanged. A deposed coordinator passes the check of a claim
+        until its lease ends, but it cannot commit (S3).
+        """
+        if self.deliveries is not None:
+            self.deliveries.version += 1
+
     def store_changes(self) -> None:
         """As `sync`, if there is anything to store."""
         if self.deliveries is not None and self.deliveries.version > self._stored_version:
