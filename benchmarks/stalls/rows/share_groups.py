@@ -9,7 +9,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
-from benchmarks.stalls.contents import names
+from benchmarks.stalls.contents import names, once_loaded
 from benchmarks.stalls.links import Link, demand
 from benchmarks.stalls.row import ask, in_protocols, job
 from benchmarks.stalls.rows.records import values
@@ -57,16 +57,18 @@ async def _joins(
 
 
 async def _join(scene: Scene, protocol: str, count: int | None = None, **topics_of: Any) -> None:
-    """Each member joins twice, so that it gets its part of the final assignment."""
+    """Each member joins twice, so that it gets its part of the final assignment. Like a client, it repeats a join whose
+    commit times out.
+    """
     async with _joins(scene, protocol, count, **topics_of) as (_, work), scene.measured():
         for _ in range(2):
-            told = await asyncio.gather(*[link.ask(request) for link, [request] in work])
+            told = await asyncio.gather(*[once_loaded(scene, requests, link) for link, requests in work])
     demand(sum(map(len, values(told, "partitions"))) >= scene.size, "some partitions have no member")
 
 
 async def _describe(scene: Scene, protocol: str, count: int | None = None) -> None:
     async with _joins(scene, "kafka", count) as (group, work):
-        await scene.operator.ask_all([request for _, [request] in work])
+        await once_loaded(scene, [request for _, [request] in work])
         [link] = await scene.links(protocol, 1)
         described = await scene.measure([(link, [ShareGroupDescribe(group_ids=(group,))])])
     demand(len(values(described, "member_id")) == len(work), "the description lacks members")
