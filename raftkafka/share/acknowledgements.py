@@ -6,11 +6,9 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-from raftkafka.model.api.share_fetch import AcknowledgementBatch, AcknowledgeType
+from raftkafka.model.api.share_fetch import TYPES_MAX, AcknowledgementBatch, AcknowledgeType
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.slices import pause, sliced, sliced_rows
-
-STEP_TYPES: Final = 1 << 20
+from raftkafka.model.slices import pause, sliced_rows
 
 _TYPES: Final = tuple(AcknowledgeType)
 _RUN: Final = re.compile(b"\0+|\1+|\2+|\3+|\4+")
@@ -31,18 +29,15 @@ def check_form(batches: Sequence[AcknowledgementBatch], *, may_renew: bool) -> N
         # As in Kafka, an overlap of one offset fails later, as a record in the wrong state.
         if first > last or first < previous:
             raise ApiError(ErrorCode.INVALID_REQUEST, "The acknowledged ranges must ascend, and must not overlap.")
+        if len(types) > TYPES_MAX:
+            raise ApiError(ErrorCode.INVALID_REQUEST, f"A range has at most {TYPES_MAX} acknowledge types.")
         if len(types) not in (1, last - first + 1):
             raise ApiError(ErrorCode.INVALID_REQUEST, "A range needs one acknowledge type, or one for each offset.")
-        if unknown := types.translate(None, known) if len(types) <= STEP_TYPES else _unknown_among_many(types, known):
+        if unknown := types.translate(None, known):
             if unknown[0] == AcknowledgeType.RENEW:
                 raise ApiError(ErrorCode.INVALID_REQUEST, "A request that renews locks must say so.")
             raise ApiError(ErrorCode.INVALID_REQUEST, f"There is no acknowledge type {unknown[0]}.")
         previous = last
-
-
-def _unknown_among_many(types: bytes, known: bytes) -> bytes:
-    steps = (types[at : at + STEP_TYPES].translate(None, known) for at in sliced(range(0, len(types), STEP_TYPES)))
-    return next(filter(None, steps), b"")
 
 
 def runs(batch: AcknowledgementBatch, start: int) -> list[tuple[int, int, AcknowledgeType]]:

@@ -52,9 +52,8 @@ class Span:
 
     def split_off(self, last: int) -> Span:
         """The records up to `last`. This span keeps the others."""
-        head = self.copy()
-        head.last, self.first = last, last + 1
-        return head
+        first, self.first = self.first, last + 1
+        return Span(first, last, self.state, self.deliveries, self.together, self.holder, self.due_s)
 
 
 class Spans:

@@ -224,7 +224,7 @@ ROWS = [
     *in_protocols(
         ShareAcknowledge, partial(_acknowledge, queue_of=_deep, types=ACCEPT + RELEASE + RENEW), "many ranges"
     ),
-    *in_protocols(ShareAcknowledge, _oversized, "50 million types"),
+    *in_protocols(ShareAcknowledge, _oversized, "50 million types", only="kafka"),
     *in_protocols(DescribeSharePartitions, _describe),
     *in_protocols(DescribeSharePartitions, partial(_describe, queue_of=_deep), "many ranges"),
     job("locks end in all partitions", _locks_end, _STATES),

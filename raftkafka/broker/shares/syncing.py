@@ -9,7 +9,9 @@ from typing import Final
 
 from raftkafka.broker.shares.share_partition import SharePartition
 from raftkafka.broker.shares.stored import OnSynced
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.slices import FEW_ROWS, sliced_rows
 
 NOT_STORED: Final = ErrorCode.COORDINATOR_NOT_AVAILABLE
 
@@ -33,10 +35,17 @@ async def synced(shares: Iterable[SharePartition], timeout_s: float) -> dict[Sha
             finish()
 
     waiting: dict[SharePartition, OnSynced] = {share: partial(on_synced, share) for share in outcomes}
-    for share, callback in list(waiting.items()):
-        share.stored.sync(callback)
+
+    def begin() -> None:
+        for share in sliced_rows(list(waiting)):
+            share.stored.sync(waiting[share])
+
     timer = loop.call_later(timeout_s, finish)
     try:
+        if len(waiting) <= FEW_ROWS:
+            begin()
+        else:
+            await in_slices(begin)
         await done
     finally:
         timer.cancel()

@@ -21,6 +21,8 @@ from raftkafka.model.ids import NO_EPOCH, NO_NODE, GroupId, LeaderEpoch, MemberI
 OPEN_EPOCH: Final = 0
 CLOSE_EPOCH: Final = -1
 MEMBER_ID_MAX_CHARS: Final = 36
+TYPES_MAX: Final = 1 << 17
+"""Of one acknowledged range. It is ten times the records that a member can hold in a partition."""
 
 BATCH_OPTIMIZED: Final = 0
 RECORD_LIMIT: Final = 1

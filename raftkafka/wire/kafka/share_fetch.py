@@ -11,6 +11,7 @@ from typing import Final, TypeVar
 
 from raftkafka.model.api.share_fetch import (
     BATCH_OPTIMIZED,
+    TYPES_MAX,
     AcknowledgementBatch,
     ShareAcknowledge,
     ShareAcknowledgePartitionResponse,
@@ -21,7 +22,7 @@ from raftkafka.model.api.share_fetch import (
     SharePartitionRow,
 )
 from raftkafka.model.ids import GroupId, MemberId, PartitionIndex, TopicId
-from raftkafka.model.kafka_types import UUID_BYTES, FlexibleWriter, copied, unsigned_varint
+from raftkafka.model.kafka_types import UUID_BYTES, FlexibleWriter, unsigned_varint
 from raftkafka.model.slices import sliced_rows, sliced_sparsely
 from raftkafka.wire.kafka.api import TopicNames
 from raftkafka.wire.kafka.cursor import Cursor
@@ -94,7 +95,8 @@ def _partitions(given: Cursor, names: TopicNames) -> tuple[SharePartitionRow, ..
             index, batches = PartitionIndex(given.int32()), []
             for _ in sliced_sparsely(range(given.count())):
                 first, last = given.fields(_RANGE)
-                types = copied(given.records())  # an array of int8 has the form of a byte string
+                # An array of int8 has the form of a byte string. One type too many is enough to be refused.
+                types = bytes(given.records()[: TYPES_MAX + 1])
                 batches.append(AcknowledgementBatch(first_offset=first, last_offset=last, acknowledge_types=types))
                 given.tags()
             rows.append(SharePartitionRow(topic_id=topic_id, partition=index, acknowledgements=tuple(batches)))

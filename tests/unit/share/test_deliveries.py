@@ -8,11 +8,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from raftkafka.model.api.share_fetch import AcknowledgementBatch
+from raftkafka.model.api.share_fetch import TYPES_MAX, AcknowledgementBatch
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.settings.values import ShareGroupSettings
 from raftkafka.share import snapshot
-from raftkafka.share.acknowledgements import STEP_TYPES, check_form
+from raftkafka.share.acknowledgements import check_form
 from raftkafka.share.deliveries import DELIVERY_SPANS_MAX, OVERSHOOT_MAX, Deliveries, Delivery
 from raftkafka.share.spans import State
 from tests.example_counts import examples
@@ -102,9 +102,9 @@ def test_one_request_acknowledges_parts_of_several_deliveries():
     assert queue.ack("a", (0, 0, ACCEPT), (3, 3, ACCEPT)) is ErrorCode.INVALID_RECORD_STATE
 
 
-def test_an_unknown_type_is_found_at_the_end_of_a_long_list():
-    row = AcknowledgementBatch(first_offset=0, last_offset=STEP_TYPES, acknowledge_types=bytes(STEP_TYPES) + b"\5")
-    with pytest.raises(ApiError, match="type 5"):
+def test_a_range_with_too_many_types_is_refused():
+    row = AcknowledgementBatch(first_offset=0, last_offset=TYPES_MAX, acknowledge_types=bytes(TYPES_MAX + 1))
+    with pytest.raises(ApiError, match="at most"):
         check_form([row], may_renew=True)
 
 

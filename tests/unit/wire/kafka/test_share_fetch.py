@@ -161,7 +161,7 @@ def acknowledging(ranges, types=b"\1"):
 
 
 def test_ranges_count_against_the_limit_of_a_request_and_types_do_not(monkeypatch):
-    request = acknowledging(1, b"\1\2" * 5 * ROWS_MAX)
+    request = acknowledging(1, b"\1\2" * 3 * ROWS_MAX)
     assert decoded(79, 2, body_of(request)).request == request
     monkeypatch.setattr("raftkafka.wire.kafka.session.ELEMENTS_MAX", 10)
     assert decoded(79, 2, body_of(acknowledging(48))).parts == 49
