@@ -61,6 +61,9 @@ class Batches:
         if offsets:
             self.stretches.append((offsets, has_records))
 
+    def __len__(self) -> int:
+        return len(self._lasts)
+
     def end_of(self, offset: int) -> int:
         """The last offset of the batch that contains `offset`."""
         return self._lasts[bisect_left(self._lasts, offset)]

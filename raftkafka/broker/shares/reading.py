@@ -111,6 +111,7 @@ class ShareReader:
                 taken = Taken(share=share, delivery=delivery, pieces=[])
             self._acquire(taken, batches)
             share.record_bytes = len(read.records) / (read.next_offset - read.first_offset)
+            share.batch_bytes = len(read.records) // len(batches)
             first = read.next_offset
         return True
 
@@ -145,7 +146,8 @@ class ShareReader:
         reservation.take(self._max_bytes)
         room = min(reservation.size_bytes, self._max_bytes) - self.size_bytes
         expected = int(min(len(wanted), self._left_records) * share.record_bytes * 1.1)
-        size = max(0, min(room, expected + READ_MIN_BYTES))
+        # A read returns whole batches. Without room for the last one, the fetch would have to read twice more.
+        size = max(0, min(room, expected + max(READ_MIN_BYTES, share.batch_bytes)))
         planned = share.partition.log.plan_read(offset, end)
         read = None if planned is None else planned.read_cached(size)
         if read is None and cold is not None and cold.share is share and cold.offset == offset:

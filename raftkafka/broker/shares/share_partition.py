@@ -82,8 +82,8 @@ class SharePartition:
         self.sessions = 0
         self.used_at_s = around.now_s()
         self.obstacle: str | None = None
-        self.record_bytes = 1_000.0
-        """The recent size of a record, by which a read is sized."""
+        self.record_bytes, self.batch_bytes = 1_000.0, 0
+        """The recent sizes of a record and a batch, by which a read is sized."""
         self._around = around
         self._asleep: dict[Sleeper, None] = {}
         self._letters: asyncio.Task[None] | None = None
