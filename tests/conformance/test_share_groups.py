@@ -246,6 +246,16 @@ def _judge(group: Group, written: Mapping[Place, Message], letters: Sequence[Mes
     print(f"{group.name}: {len(written)} records, {len(accepted)} accepted, {len(letters)} letters of {len(dead)}")
 
 
+def test_the_ledger_tells_a_revived_record_from_one_that_was_fetched_ahead():
+    ledger = WorkLedger()
+    for line in ("a polling", "b polling", "a got t:0 7 2 accept", "a confirmed t:0 7 accept", "b polling"):
+        ledger.apply(f"0 {line}")
+    ledger.apply("0 b got t:0 7 1 accept")
+    ledger.apply("0 b polling")
+    with pytest.raises(AssertionError, match="delivered again"):
+        ledger.apply("0 b got t:0 7 3 accept")
+
+
 # Features
 
 
