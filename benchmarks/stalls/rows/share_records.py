@@ -70,8 +70,14 @@ def _in_turns(held: Held, types: bytes) -> tuple[SharePartitionRow, ...]:
 
 
 async def _unfinished(scene: Scene, queue: Queue) -> list[int]:
-    """The state of each unfinished range."""
-    return values(await scene.operator.ask(_description(queue), allowed=[ErrorCode.MESSAGE_TOO_LARGE]), "state")
+    """The state of each unfinished range. A busy leader may have to be asked again."""
+    busy = ErrorCode.COORDINATOR_NOT_AVAILABLE
+
+    async def described() -> Any:
+        told = await scene.operator.ask(_description(queue), allowed=[ErrorCode.MESSAGE_TOO_LARGE, busy])
+        return busy not in values(told, "error_code") and told
+
+    return values(await until(described), "state")
 
 
 def _description(queue: Queue) -> DescribeSharePartitions:
