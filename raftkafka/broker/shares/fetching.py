@@ -147,6 +147,7 @@ class ShareFetching:
         reader = self._reader
         while not self._is_over:
             self._has_news = self._must_poll = False
+            is_last = self._loop.time() >= self._deadline  # an earlier attempt may hold records back for `min_bytes`
             await in_slices(self._attempt)
             self._pass_on()
             if self._opened and self._loads_left:
@@ -160,7 +161,7 @@ class ShareFetching:
                 await self._read_cold()
             elif self._acknowledged.unstored:
                 await self._sync([], acknowledging.TIMEOUT_S)
-            elif self._loop.time() >= self._deadline:
+            elif is_last:
                 return
             else:
                 await self._wait()

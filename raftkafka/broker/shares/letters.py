@@ -9,8 +9,9 @@ from __future__ import annotations
 import asyncio
 import logging
 from asyncio.tasks import sleep
-from bisect import bisect_left
-from collections.abc import Callable, Sequence
+from bisect import bisect_left, bisect_right
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from typing import Final, cast
 
 from raftkafka.broker.membership.controller_channel import ControllerChannel
@@ -138,19 +139,10 @@ class DeadLetters:
         for span in failed:
             count = min(min(span.last, last) - span.first + 1, LETTERS_MAX - len(wanted))
             wanted |= dict.fromkeys(range(span.first, span.first + count), span)
-        offsets = list(wanted)
-        sources: dict[int, Record] = {}
-        for position, header in sliced(iter_headers(records)):
-            if (at := bisect_left(offsets, header.base_offset)) < len(offsets) and offsets[at] <= header.last_offset:
-                try:
-                    found = decode_records(records, position, check_crc=False)
-                except (ApiError, CorruptionError):
-                    continue  # a producer has written it this way, and no worker can read it either
-                sources |= {each.offset: each for each in found if each.offset in wanted}
         letters: list[_Letter] = []
         size, now_ms = 0, self._clock.now_ms()
-        for offset, span in sliced_sparsely(list(wanted.items())):
-            letter = _letter(share, offset, span, sources.get(offset), now_ms)
+        for offset, source in _sources(records, list(wanted)):
+            letter = _letter(share, offset, wanted[offset], source, now_ms)
             if (size := size + estimated_size(letter[0], letter[1], letter[3])) > STEP_BYTES and letters:
                 break
             letters.append((offset, letter))
@@ -215,6 +207,24 @@ class DeadLetters:
 
 def _obstacle(why: str) -> ApiError:
     return ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, why)
+
+
+def _sources(records: bytes | memoryview, offsets: list[int]) -> Iterator[tuple[int, Record | None]]:
+    """Each of the ascending offsets with its record, if there is one. May pause.
+
+    A few compressed bytes can unfold to gigabytes, so a batch is decoded only when the caller reaches it.
+    """
+    at = 0
+    for position, header in sliced(iter_headers(records)):
+        begin, end = bisect_left(offsets, header.base_offset, at), bisect_right(offsets, header.last_offset, at)
+        if begin < end:
+            found: dict[int, Record] = {}
+            # If it is malformed, a producer has written it this way, and no worker can read it either.
+            with suppress(ApiError, CorruptionError):
+                found = {each.offset: each for each in decode_records(records, position, check_crc=False)}
+            yield from ((each, found.get(each)) for each in sliced_sparsely(offsets[at:end]))
+            at = end
+    yield from ((each, None) for each in sliced_sparsely(offsets[at:]))
 
 
 def _letter(share: SharePartition, offset: int, span: Span, source: Record | None, now_ms: int) -> RecordFields:

@@ -74,7 +74,7 @@ class ShareReader:
         if deliveries is None or (wanted := deliveries.wanted(0, end, settings)) is None:
             return 0
         planned = share.partition.log.plan_read(Offset(wanted.start), end)
-        return self._max_bytes if planned is None or not planned.reaches_end else planned.available_bytes
+        return self._request.min_bytes if planned is None or not planned.reaches_end else planned.available_bytes
 
     def read(self, share: SharePartition) -> bool:
         """Take what the partition has. Returns False if it has nothing left. May pause.
