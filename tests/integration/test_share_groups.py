@@ -256,9 +256,8 @@ async def test_members_have_epochs_and_a_group_has_one_kind(queue):
         **a.ids, member_epoch=0, rebalance_timeout_ms=9, subscribed_topic_names=("jobs",), topic_partitions=()
     )
     assert (await a.ask(join)).error_code is E.GROUP_ID_NOT_FOUND
-    assert (await a.ask(OffsetFetch(groups=(OffsetFetchGroup(group_id="g"),)))).groups[
-        0
-    ].error_code is E.GROUP_ID_NOT_FOUND
+    (committed,) = (await a.ask(OffsetFetch(groups=(OffsetFetchGroup(group_id="g"),)))).groups
+    assert (committed.error_code, committed.topics) == (E.NONE, ())
     (listed,) = (await a.ask(ListGroups())).groups
     assert (listed.group_type, listed.protocol_type, listed.group_state) == ("share", "share", "Stable")
 

@@ -90,8 +90,8 @@ def check_heartbeat(access: Access, request: ShareGroupHeartbeat, proceed: Proce
 
 
 def check_session(access: Access, request: ShareFetch | ShareAcknowledge, proceed: Proceed) -> Outcome:
-    """The handler checks the topics, as for a Fetch."""
-    code = _why_not_group(access, _READ, request.group_id)
+    """The handler checks the topics, as for a Fetch. It refuses a request without a group, whatever the rights."""
+    code = _why_not_group(access, _READ, request.group_id) if request.group_id else _NONE
     return check_fetch(access, request, proceed) if code is _NONE else _refused(request, code)
 
 

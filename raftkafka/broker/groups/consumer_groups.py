@@ -127,7 +127,7 @@ class ConsumerGroups:
         """The member's regex and its topics."""
         request, member, known = beat.request, None, {}
         group = self._parts.groups.get(request.group_id)
-        if request.member_epoch != JOIN_EPOCH or (group and isinstance(group.membership, ConsumerMembership)):
+        if request.member_epoch != JOIN_EPOCH or (group and not isinstance(group.membership, ClassicMembership)):
             _, membership = self.existing(request.group_id)
             member, known = heartbeats.sender(membership, beat, self._topics, settings), membership.matches
         regex = _regex_after(request, member)

@@ -332,8 +332,6 @@ class GroupShard:
         group = self.parts.groups.get(wanted.group_id) or Group(wanted.group_id, self.parts.limits)
         if isinstance(group.membership, ConsumerMembership) and (code := why_not_fetch(group.membership, wanted)):
             return OffsetFetchGroupResponse(group_id=wanted.group_id, error_code=code)
-        if isinstance(group.membership, ShareMembership):
-            return OffsetFetchGroupResponse(group_id=wanted.group_id, error_code=ErrorCode.GROUP_ID_NOT_FOUND)
         return group.fetch(wanted, require_stable=require_stable)
 
     # Descriptions

@@ -12,7 +12,6 @@ from dataclasses import replace
 from typing import Final, TypeVar
 
 from raftkafka.broker.groups.parts import ShardParts
-from raftkafka.group.classic import ClassicMembership
 from raftkafka.group.effects import Client
 from raftkafka.group.group import Group
 from raftkafka.group.share import assignor
@@ -66,10 +65,8 @@ class ShareGroups:
         parts.check_open()
         if parts.journal.refusal is not _E.NONE:
             raise ApiError(parts.journal.refusal, "the coordinator cannot write at the moment")
-        if creates:
-            group = parts.group(group_id)
-            if isinstance(old := group.membership, ClassicMembership) and group.is_nothing and not old.generation:
-                group.membership = ShareMembership(group_id)
+        if creates and parts.groups.get(group_id) is None:
+            parts.group(group_id).membership = ShareMembership(group_id)
         group, membership = self.existing(group_id)
         if membership.is_dead:
             raise ApiError(_E.COORDINATOR_NOT_AVAILABLE, "the group is being deleted")

@@ -77,7 +77,9 @@ class Acknowledging:
                 share = session.holds.get(key)
                 if share is None or not share.stored.is_open():
                     share = table.find(session.group_id, table.led(key))
-                if share is None or (deliveries := share.stored.deliveries) is None:
+                if share is None:
+                    raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "The group does not read this partition here.")
+                if (deliveries := share.stored.deliveries) is None:
                     raise ApiError(ErrorCode.INVALID_RECORD_STATE, "The member holds no record of this partition.")
                 deliveries.acknowledge(session.member_id, batches, share.settings, table.around.now_s())
             except ApiError as error:

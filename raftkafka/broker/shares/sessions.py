@@ -77,8 +77,14 @@ class Session:
         """That of the connection which has opened it."""
 
     def add(self, key: TopicIdPartition) -> None:
-        if key not in self.rows and len(self.rows) < ROWS_MAX:
-            self.due[self.rows.setdefault(key, Row(self, key))] = None
+        """A partition that the request names is looked at even without news, so that a lost right is reported."""
+        row = self.rows.get(key)
+        if row is None and len(self.rows) < ROWS_MAX:
+            row = self.rows[key] = Row(self, key)
+        if row is not None:
+            if row.share is not None:
+                row.share.forget(row)
+            self.due[row] = None
 
     def remove(self, key: TopicIdPartition) -> None:
         if (row := self.rows.pop(key, None)) is not None:
