@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from kafka import codec
+from kafka.record import MemoryRecords
 from kafka.record.util import calc_crc32c, encode_varint
 
 from tests.histories.client import Client
@@ -114,6 +115,23 @@ def _whole_batches(records: bytes) -> Iterator[tuple[int, bool, bytes]]:
             return
         checked, records = records[_FRONT.size : 12 + length], records[12 + length :]
         yield offset, calc_crc32c(checked) == checksum, checked
+
+
+def record_offsets(records: bytes) -> set[int]:
+    """The offsets that the intact batches cover, except those of markers."""
+    offsets = set()
+    for offset, is_intact, checked in _whole_batches(records):
+        attributes, last_delta, *_ = _CHECKED.unpack_from(checked)
+        if is_intact and not attributes & _CONTROL:
+            offsets.update(range(offset, offset + last_delta + 1))
+    return offsets
+
+
+def records_of(records: bytes) -> Iterator[tuple[bytes | None, bytes | None, dict[str, bytes]]]:
+    """The key, the value and the headers of each record in well-formed batches."""
+    batches = MemoryRecords(records)
+    while (found := batches.next_batch()) is not None:
+        yield from ((each.key, each.value, dict(each.headers)) for each in found)
 
 
 def seen(client: Client, records: bytes, aborted: list[Any]) -> list[str]:

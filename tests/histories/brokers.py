@@ -33,6 +33,10 @@ _BOTH: Final = {
     "group.consumer.assignors": "range,uniform",
     "group.consumer.session.timeout.ms": "600000",
     "group.consumer.max.session.timeout.ms": "600000",
+    "group.share.session.timeout.ms": "600000",
+    "group.share.max.session.timeout.ms": "600000",
+    "group.share.record.lock.duration.ms": "600000",
+    "group.share.max.record.lock.duration.ms": "600000",
 }
 _OURS: Final = {"log.flush.policy": "os", "socket.busy.poll.us": "0"}
 _KAFKAS: Final = {
@@ -44,6 +48,13 @@ _KAFKAS: Final = {
     "group.consumer.assignment.interval.ms": "0",
     "group.consumer.assignor.offload.enable": "false",
     "group.coordinator.append.linger.ms": "0",
+    "group.share.assignment.interval.ms": "0",
+    "group.share.assignor.offload.enable": "false",
+    "share.coordinator.threads": "1",
+    "share.coordinator.append.linger.ms": "0",
+    "share.coordinator.state.topic.num.partitions": "1",
+    "share.coordinator.state.topic.replication.factor": "1",
+    "share.coordinator.state.topic.min.isr": "1",
     "controller.quorum.append.linger.ms": "0",
     "log.index.size.max.bytes": "65536",
     "log.segment.delete.delay.ms": "1000",
@@ -133,6 +144,11 @@ async def connected(address: str, *, is_kafka: bool, with_rights: bool = False) 
         with contextlib.suppress(NoResponseError):
             for key_type in (0, 1):
                 await broker.ask("FindCoordinator", 3, key="ready", key_type=key_type)
+            if is_kafka:  # this creates the topic of its share coordinator
+                key = "ready:AAAAAAAAAAAAAAAAAAAAAQ:0"
+                found = await broker.ask("FindCoordinator", 6, coordinator_keys=[key], key_type=2)
+                if found.coordinators[0].error_code:
+                    return False
             offsets = await broker.ask("OffsetFetch", 7, group_id="ready", topics=[])
             producer = await broker.ask("InitProducerId", 1, transactional_id="ready", transaction_timeout_ms=60_000)
             return not offsets.error_code and not producer.error_code

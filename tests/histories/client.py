@@ -16,6 +16,7 @@ from typing import Any, Final
 from raftkafka.model.errors import ErrorCode
 from tests.histories.link import Broker, Link
 from tests.histories.logins import with_scram
+from tests.histories.workers import Partition, ShareGroup
 
 Answer = dict[str, Any]
 """What a step has observed. A key is a field, or a subject and a field: `error`, `t/0 error`."""
@@ -111,6 +112,10 @@ class Client:
         self.start_ms = time.time_ns() // 1_000_000 - _HISTORY_AGE_MS
         """The time 0 of the records. It lies far enough back to tell their times from the broker's clock."""
         self.topic_ids: dict[str, list[uuid.UUID]] = {}
+        self.partition_counts: dict[uuid.UUID, int] = {}
+        """Of the topics that exist."""
+        self.shares: dict[str, ShareGroup] = defaultdict(ShareGroup)
+        """The groups that a request for share groups has named, whatever their kind."""
         self.producers: dict[str, Producer] = defaultdict(Producer)
         self.groups: dict[str, Group] = defaultdict(Group)
         self.sessions: dict[tuple[Broker, str], FetchSession] = defaultdict(FetchSession)
@@ -148,6 +153,13 @@ class Client:
             self.topic_ids[topic] = [uuid.uuid4()]
             self.learn(self.topic_ids[topic][0], f"no-{topic}")
         return latest(self.topic_ids[topic], age)
+
+    def partition(self, place: str, age: int = 0) -> Partition:
+        topic, index = place.split("/")
+        return self.topic_id(topic, age), int(index)
+
+    def place(self, partition: Partition) -> str:
+        return f"{self.label(partition[0])}/{partition[1]}"
 
     def topic_of(self, name: str | None, topic_id: uuid.UUID | None) -> str:
         """The symbol of a topic that a response identifies by name or by id."""

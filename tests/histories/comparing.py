@@ -41,6 +41,6 @@ def first_difference(
             return difference
         if tally is not None:
             tally[known.area] += 1
-        if known.diverges:
+        if known.diverges(difference) if callable(known.diverges) else known.diverges:
             break
     return None

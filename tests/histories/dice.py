@@ -13,6 +13,10 @@ GROUPS: Final = ("g", "h")
 MEMBERS: Final = ("m", "n", "o")
 CONSUMERS: Final = ("c", "d", "e")
 """The members with the consumer protocol."""
+WORKERS: Final = ("p", "q", "r")
+"""The members of share groups."""
+SHARE_GROUP: Final = GROUPS[-1]
+"""The group that they usually join. The other members prefer the first."""
 TIME_MAX_MS: Final = 100
 
 
@@ -29,6 +33,8 @@ class Dice(random.Random):
         """The ACLs that were drawn so far."""
         self._oddness = self.choice((0.3, 1, 1, 2))
         self.has_consumers = "ConsumerGroupDescribe" in versions and self.chance(0.6)  # an older release has none
+        self.has_shares = "ShareFetch" in versions and self.chance(0.3)
+        self.has_letters = self.has_shares and self.chance(0.3)
         self.assignor = self.choice(("range", "uniform"))
         """The only one that members name, because Kafka has no rule for a tie."""
         self._instances = {
@@ -68,6 +74,12 @@ class Dice(random.Random):
 
     def consumer(self) -> str:
         return self._mostly_first(CONSUMERS)
+
+    def share_group(self) -> str:
+        return SHARE_GROUP if self.chance(0.8) else self.group()
+
+    def worker(self) -> str:
+        return self._mostly_first(WORKERS)
 
     def any_member(self, share: float) -> str:
         """`share` is the chance of a member with the consumer protocol, if the history has such members."""

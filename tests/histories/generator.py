@@ -8,13 +8,15 @@ from typing import Final
 
 from tests.histories.acls import first_acls
 from tests.histories.consumer_routines import CONSUMER_ROUTINES
-from tests.histories.dice import GROUPS, TIME_MAX_MS, TOPICS, TRANSACTIONAL_IDS, Dice
+from tests.histories.dice import GROUPS, SHARE_GROUP, TIME_MAX_MS, TOPICS, TRANSACTIONAL_IDS, WORKERS, Dice
 from tests.histories.routines import OPERATORS_ROUTINES, ROUTINES
+from tests.histories.share_routines import SHARE_ROUTINES, join, share_configs, with_certain_letters
 from tests.histories.step import KINDS, RightsStep, Step
 from tests.histories.steps.acls import CreateAcls
 from tests.histories.steps.fetch import Fetch
 from tests.histories.steps.lookups import EARLIEST, LARGEST_TIME, LATEST, DescribeProducers, ListOffsets
 from tests.histories.steps.offsets import OffsetFetch
+from tests.histories.steps.share_fetch import ShareFetch
 from tests.histories.steps.topics import CreateTopics
 from tests.histories.steps.transactions import LONG_MS, InitProducerId
 
@@ -22,6 +24,7 @@ STEPS_MIN: Final = 20
 STEPS_MAX: Final = 200
 STEPS_FOR_RIGHTS: Final = 30
 """A history with rights is longer by this much."""
+STEPS_FOR_SHARES: Final = 20
 
 
 def history_of(seed: int, versions: Mapping[str, range], *, with_rights: bool = False) -> list[Step]:
@@ -29,6 +32,9 @@ def history_of(seed: int, versions: Mapping[str, range], *, with_rights: bool = 
     dice = Dice(seed, versions, with_rights=with_rights)
     length = round(STEPS_MIN * (STEPS_MAX / STEPS_MIN) ** dice.random())
     history, closing, middle = list(_opening(dice)), list(_closing(dice)), _middle(dice)
+    if dice.has_shares:
+        length = min(length + STEPS_FOR_SHARES, STEPS_MAX)
+        middle = with_certain_letters(middle) if dice.has_letters else middle
     if with_rights:
         dice.acls = sorted(set(first_acls(dice)))
         history = _by_operator([*history, CreateAcls.drawn(dice, acls=list(dice.acls))])
@@ -54,8 +60,12 @@ def _shared(dice: Dice, steps: Iterator[Step]) -> Iterator[Step]:
 
 
 def _opening(dice: Dice) -> Iterator[Step]:
+    if dice.has_shares:  # first, because Kafka has applied the configs once it has opened the logs of later topics
+        yield share_configs(dice)
     for topic in TOPICS:
         yield CreateTopics.drawn(dice, topic=topic)
+    if dice.has_shares and dice.chance(0.8):
+        yield join(dice, WORKERS[0])
     for producer in TRANSACTIONAL_IDS:
         yield InitProducerId.drawn(dice, producer=producer, resumes=False, timeout_ms=LONG_MS, age=0, epoch_shift=0)
 
@@ -66,7 +76,8 @@ def _middle(dice: Dice) -> Iterator[Step]:
     kinds = [kind for kind in offered if dice.with_rights or not issubclass(kind, RightsStep)]
     interest = {area: dice.choice((0.05, 1, 1, 3)) for area in sorted({kind.area for kind in kinds})}
     interest["consumers"] = dice.choice((1, 3)) if dice.has_consumers else 0
-    choices = [*ROUTINES, *CONSUMER_ROUTINES, *(OPERATORS_ROUTINES if dice.with_rights else ())] + [
+    interest["shares"] = dice.choice((2, 6, 15)) if dice.has_shares else 0
+    choices = [*ROUTINES, *CONSUMER_ROUTINES, *SHARE_ROUTINES, *(OPERATORS_ROUTINES if dice.with_rights else ())] + [
         (kind.area, kind.weight, lambda dice, kind=kind: iter([kind.drawn(dice)])) for kind in kinds
     ]
     weights = [interest[area] * weight for area, weight, _ in choices]
@@ -95,3 +106,5 @@ def _closing(dice: Dice) -> Iterator[Step]:
     for group in GROUPS:
         yield newest(OffsetFetch, group=group, places=dice.choice((None, places)), stable=dice.chance(0.5))
     yield newest(DescribeProducers, places=places)
+    if dice.has_shares:
+        yield newest(ShareFetch, group=SHARE_GROUP, member=WORKERS[-1], places=places)

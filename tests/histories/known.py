@@ -1,7 +1,7 @@
 """The differences from Apache Kafka that stay, each with its reason. `docs/kafka-differences.md` is made from this list.
 
-Prefer a change to the product over a new entry. An entry that histories can reach has a matcher in `matchers.py` or
-`consumer_matchers.py`, which accepts as little as possible.
+Prefer a change to the product over a new entry. An entry that histories can reach has a matcher in one of the
+`*matchers.py`, which accepts as little as possible.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
-from tests.histories import consumer_matchers, matchers
+from tests.histories import consumer_matchers, matchers, share_matchers
 from tests.histories.difference import Difference
 
 
@@ -20,7 +20,7 @@ class Known:
     behavior: str
     reason: str
     matches: Callable[[Difference], bool] | None = None
-    diverges: bool = False
+    diverges: bool | Callable[[Difference], bool] = False
     """The brokers have different states afterwards, so the rest of the history is not compared."""
     is_about_rights: bool = False
     """The verdicts differ. raftkafka must not do or show more than Kafka does."""
@@ -33,7 +33,7 @@ KNOWN: Final = (
         "Tokens are not implemented.",
     ),
     Known(
-        "share groups, Streams groups, telemetry, Kerberos",
+        "Streams groups, telemetry, Kerberos",
         "These are not supported.",
         "They are not implemented.",
     ),
@@ -189,6 +189,79 @@ KNOWN: Final = (
         consumer_matchers.regex_is_refused,
     ),
     Known(
+        "share groups: assignment",
+        "A member gets its partitions in the first response, and has the heartbeat intervals of a consumer group. Epochs "
+        "differ from Kafka's. The assignor is not sticky, and the members of each distinct subscription cover all its "
+        "partitions.",
+        "A new member starts sooner. Locks keep deliveries safe, so an assignment only spreads the fetches.",
+    ),
+    Known(
+        "share groups: partitions of a known topic",
+        "A group has all partitions of a topic from the moment at which it has one. Those that a reset did not name follow "
+        "`share.auto.offset.reset`. Kafka adds them at the next heartbeat, and starts them at 0.",
+        "The lag of a new partition shows while the group has no members, and a reset affects only what it names.",
+        share_matchers.group_knows_whole_topics,
+        diverges=True,
+    ),
+    Known(
+        "share groups: start offset and lag",
+        "The start offset is stored before the first fetch is answered, and with each later change. Kafka's is unknown until "
+        "the first acknowledgement, and stays behind afterwards. The lag is never negative, and omits deleted and skipped "
+        "offsets.",
+        "The figures show the work that is left.",
+        share_matchers.offsets_are_current,
+    ),
+    Known(
+        "share groups: a group that is away",
+        "`share.auto.offset.reset` is applied once. Kafka applies it again if all members disconnect before an "
+        "acknowledgement. A reset takes effect at once, even if a former member is still connected.",
+        "With `latest`, Kafka skips the records that arrive while the group is away.",
+        share_matchers.start_is_kept,
+        diverges=True,
+    ),
+    Known(
+        "share groups: size of a response",
+        "The broker skips transaction markers and compacted batches, which Kafka delivers for the client to acknowledge as "
+        "gaps. `batch_size` is ignored. A fetch exceeds `max_records` only to finish a batch of the log, and by at most 2,000 "
+        "records. Kafka finishes the range of an earlier delivery, and also halves repeated deliveries by those ranges.",
+        "The records, their order and their delivery counts are the same.",
+        share_matchers.response_has_other_size,
+        diverges=share_matchers.changes_holders,
+    ),
+    Known(
+        "share groups: locks and retries",
+        "`share.partition.max.record.locks` limits the unfinished records, not their distance. The end of a session also "
+        "releases the records of partitions that it has dropped. `share.retry.backoff.ms` can delay a repeated delivery.",
+        "One held record must not stop its partition, and a short outage must not use up the attempts.",
+    ),
+    Known(
+        "share groups: codes of refusals",
+        "An acknowledgement of a record that the member does not hold may get another of INVALID_RECORD_STATE, "
+        "INVALID_REQUEST and UNKNOWN_TOPIC_OR_PARTITION. A fetch fails with UNKNOWN_TOPIC_ID for a deleted topic, and with "
+        "UNKNOWN_TOPIC_OR_PARTITION for one that the group has not subscribed to. With `by_duration` and no such record, "
+        "it starts at the end, where Kafka fails with OFFSET_NOT_AVAILABLE.",
+        "Kafka's code depends on what it has in memory. For a refused fetch it may send UNKNOWN_SERVER_ERROR, or no error.",
+        share_matchers.refusal_has_other_code,
+    ),
+    Known(
+        "share groups: hidden topics",
+        "A refused AlterShareGroupOffsets has the topic's id only if the user may describe the topic.",
+        "Kafka tells every user which topics exist.",
+        share_matchers.hidden_topic_has_no_id,
+    ),
+    Known(
+        "share groups: dead letters",
+        "A letter keeps the record's headers, and has `__dlq.errors.topic.id`. If it lacks the key and value, it has "
+        "`__dlq.errors.omitted`. A failed record waits until its letter is committed, whatever is wrong with the topic.",
+        "Kafka drops the record if it cannot write the letter. `rk group redrive` needs the headers.",
+        share_matchers.letters_have_more_headers,
+    ),
+    Known(
+        "share groups: coordinator of the state",
+        "FindCoordinator with key type 2, the APIs 83 to 87 and the topic `__share_group_state` do not exist.",
+        "Only Kafka's brokers use them. The group's coordinator stores the state.",
+    ),
+    Known(
         "very long strings",
         "A request of a flexible version with a string of 32 KiB to 1 MiB gets a response. Kafka closes the connection.",
         "The client can show the error to its user.",
@@ -197,16 +270,16 @@ KNOWN: Final = (
     ),
     Known(
         "group configs",
-        "The configs of share and Streams groups are checked and stored, but have no effect. At most 10,000 groups have "
-        "configs, with ids of up to 512 characters and values of up to 255. An invalid `group.consumer.*` broker setting "
-        "causes a warning.",
+        "The configs of Streams groups and `share.assignment.interval.ms` are checked and stored, but have no effect. At most "
+        "10,000 groups have configs, with ids of up to 512 characters and values of up to 255. An invalid `group.consumer.*` "
+        "or `group.share.*` broker setting causes a warning, and the bounds of share groups may be lower than Kafka allows.",
         "Every node holds all configs in memory, and a settings file that earlier releases accepted must keep working.",
     ),
     Known(
         "feature levels",
         "`metadata.version` uses raftkafka's [own levels](compatibility.md#rolling-upgrades). When `metadata.version` is "
         "4 or higher, the cluster reports `transaction.version=2`. Clients can still use the older transaction protocol. "
-        "From level 6 on, it reports `group.version=1`.",
+        "From level 6 on, it reports `group.version=1`, and from level 7 on, `share.version=2`.",
         "The levels describe raftkafka's formats, which are not Kafka's.",
     ),
     Known(

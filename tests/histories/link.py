@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import struct
 import time
 from collections.abc import Awaitable, Callable
@@ -104,6 +105,8 @@ class Broker:
         self.address = address
         self.is_kafka = is_kafka
         self.has_rights = log_in is not None
+        self.lag_lookup = asyncio.Lock() if is_kafka else contextlib.nullcontext()
+        """Kafka delays a lookup of a share group's lag by seconds if another one is in flight."""
         self._log_in = log_in
         self._idle: list[Link] = []
 

@@ -11,6 +11,7 @@ from tests.histories.link import Broker, NoResponseError
 from tests.histories.logins import SCRAM_SHA_256, credential
 from tests.histories.step import Step
 from tests.histories.steps.acls import filter_of, metadata_at_rest
+from tests.histories.steps.share_configs import remove_share_configs
 from tests.histories.steps.topics import TIMEOUT_MS
 
 
@@ -49,6 +50,16 @@ async def _tidy(client: Client) -> None:
             await client.ask("LeaveGroup", 3, group_id=client.name(name), members=members)
         for _, link in group.waiting.values():
             link.close()
+    for name, group in client.shares.items():
+        for member, worker in group.workers.items():
+            worker.hang_up()
+            if worker.epoch:
+                await client.ask(
+                    "ShareGroupHeartbeat", 1, group_id=client.name(name), member_id=member, member_epoch=-1
+                )
+        await client.ask("DeleteGroups", 2, groups_names=[client.name(name)])
+        if group.configs:
+            await remove_share_configs(client, name)
     for (sender, _), session in client.sessions.items():
         await sender.ask("Fetch", 7, replica_id=-1, session_id=session.id, session_epoch=-1, topics=[])
     if names := [client.name(topic) for topic in client.topic_ids]:

@@ -26,7 +26,8 @@ def test_a_seed_determines_a_history_that_survives_json():
     assert histories[7] == history_of(7, VERSIONS) != histories[8]
     assert all(STEPS_MIN <= len(each) <= STEPS_MAX for each in histories)
     steps = [step for each in histories for step in each]
-    assert {step.api for step in steps} == {api for api, kind in KINDS.items() if not issubclass(kind, RightsStep)}
+    plain = {api for api, kind in KINDS.items() if not issubclass(kind, RightsStep)}
+    assert {step.api for step in steps} == plain | {"IncrementalAlterConfigs"}  # it prepares share groups
     assert {step.version for step in steps} == {3, 4, 5}
     assert [from_json(json.loads(json.dumps(step.to_json()))) for step in steps] == steps
 

@@ -12,6 +12,9 @@ from tests.histories.steps import (
     offsets,
     produce,
     refused,
+    share_acknowledge,
+    share_fetch,
+    share_groups,
     topics,
     transactions,
 )
@@ -28,6 +31,9 @@ __all__ = [
     "offsets",
     "produce",
     "refused",
+    "share_acknowledge",
+    "share_fetch",
+    "share_groups",
     "topics",
     "transactions",
 ]

@@ -10,6 +10,7 @@ from tests.histories.dice import GROUPS, TOPICS, Dice
 from tests.histories.logins import SCRAM_SHA_256, credential
 from tests.histories.step import RightsStep, step
 from tests.histories.steps.acls import metadata_at_rest
+from tests.histories.steps.share_configs import set_share_configs
 from tests.histories.verdicts import verdict
 
 _TOPIC: Final = 2
@@ -92,6 +93,8 @@ class AlterConfigs(ConfigsStep):
         return {"name": name, "value": value}
 
     async def _play_groups(self, client: Client) -> Answer:
+        if any(each in client.shares and client.shares[each].configs for each in self.resources):
+            return {"skipped": "the steps of the share group rely on its configs"}
         groups = list(self.rows(client).values())
         rows = [row | {"configs": [self.config(_SESSION, str(self.session_ms))]} for row in groups]
         found = await self.ask(client, resources=rows, validate_only=False)
@@ -131,6 +134,15 @@ class AlterConfigs(ConfigsStep):
 
 @step
 class IncrementalAlterConfigs(AlterConfigs):
+    """With `share_configs`, which histories without rights have too, the operator prepares a share group."""
+
+    share_configs: list[str] | None = None
+
+    async def play(self, client: Client) -> Answer:
+        if self.share_configs is None:
+            return await super().play(client)
+        return await set_share_configs(client, self.resources[0], self.share_configs)
+
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
         return AlterConfigs.draw(dice)

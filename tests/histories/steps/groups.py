@@ -11,6 +11,7 @@ from tests.histories.dice import Dice
 from tests.histories.step import ABSENT, PairStep, step
 from tests.histories.steps.consumer_views import assigned_places, encoded_places, shown_assignment
 from tests.histories.steps.membership import NEVER_MS, MemberStep, WaitingStep, described, group_at_rest
+from tests.histories.steps.share_rest import records_at_rest, stop_workers
 from tests.histories.verdicts import operations
 
 
@@ -191,6 +192,9 @@ class DeleteGroups(PairStep):
         return {"group": dice.group()} | cls.draw_pair(dice)
 
     async def play(self, client: Client) -> Answer:
+        await stop_workers(client, self.group)
         response = await self.ask(client, groups_names=self.paired(client.name(self.group), client.name(ABSENT)))
         found, answer = self.parted(client, response.results, "group_id")
+        if self.group in client.shares:
+            answer |= await records_at_rest(client, self.group)
         return answer | {"error": error(found.error_code)} | await group_at_rest(client, self.group)

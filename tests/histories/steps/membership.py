@@ -14,6 +14,8 @@ from tests.histories.dice import Dice
 from tests.histories.link import settled
 from tests.histories.step import Step, step
 from tests.histories.steps.consumer_views import described_consumers, shown_assignment
+from tests.histories.steps.share_rest import notice_topics
+from tests.histories.steps.share_views import described_workers
 
 NEVER_MS: Final = 300_000
 """No session and no rebalance times out during a history."""
@@ -119,6 +121,12 @@ async def group_at_rest(client: Client, name: str) -> Answer:
         answer |= about(f"{number}:{sent.member}:{sent.api}", sent.read(client, response))
     group.present = {each.member_id: each.group_instance_id for each in found.members}
     answer["waiting"] = len(group.waiting)
+    if name in client.shares and found.group_state == "Dead":
+        await notice_topics(client, name)
+        [workers] = (await client.ask("ShareGroupDescribe", 1, group_ids=[client.name(name)])).groups
+        if not workers.error_code:
+            told = {client.place(each) for member in client.shares[name].members.values() for each in member.assigned}
+            return answer | about("share", described_workers(client, workers) | {"told": sorted(told)})
     if group.has_consumers and found.group_state == "Dead":
         [consumers] = (await client.ask("ConsumerGroupDescribe", 1, group_ids=[client.name(name)])).groups
         if not consumers.error_code:

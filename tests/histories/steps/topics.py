@@ -37,6 +37,7 @@ async def _until_served(client: Client, topic: str, partitions: int) -> None:
     found = await settled(
         "metadata", lambda: _described(client, topic), lambda each: len(each.partitions) == partitions
     )
+    client.partition_counts[found.topic_id] = partitions
     if found.topic_id not in client.topic_ids.setdefault(topic, []):
         client.topic_ids[topic].append(found.topic_id)
         client.learn(found.topic_id, topic)
@@ -54,6 +55,7 @@ async def _until_gone(client: Client, topic: str) -> None:
         found = await client.ask("DescribeLogDirs", 4, topics=[{"topic": client.name(topic), "partitions": [0, 1, 2]}])
         return any(row.partitions for each in found.results for row in each.topics)
 
+    client.partition_counts.pop(client.topic_id(topic), None)
     await settled(
         "the deletion of logs",
         lambda: _lookup_errors(client, topic, 3),

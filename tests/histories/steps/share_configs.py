@@ -1,0 +1,40 @@
+"""Gives a share group its configs and its dead-letter topic, and removes them after the history."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from tests.histories.client import Answer, Client, error
+from tests.histories.link import settled
+from tests.histories.steps.share_views import LETTER_PARTITIONS
+from tests.histories.steps.topics import TIMEOUT_MS
+from tests.histories.workers import LETTERS_KEY
+
+_GROUP: Final = 32
+
+
+async def set_share_configs(client: Client, name: str, lines: list[str]) -> Answer:
+    """A line is `key=value`. The dead-letter topic gets a name of the history's own."""
+    configs = client.shares[name].configs = dict(line.split("=") for line in lines)
+    if LETTERS_KEY in configs:
+        configs[LETTERS_KEY] = f"dlq.{client.name(name)}"
+        topic = {"name": configs[LETTERS_KEY], "num_partitions": LETTER_PARTITIONS, "replication_factor": 1}
+        topic |= {"assignments": [], "configs": [{"name": "errors.deadletterqueue.group.enable", "value": "true"}]}
+        await client.ask("CreateTopics", 7, topics=[topic], timeout_ms=TIMEOUT_MS)
+    resource = {"resource_type": _GROUP, "resource_name": client.name(name)}
+    rows = [{"name": key, "config_operation": 0, "value": value} for key, value in configs.items()]
+    [found] = (await client.ask("IncrementalAlterConfigs", 1, resources=[resource | {"configs": rows}])).responses
+    if not found.error_code:
+        await settled(
+            "group configs",
+            lambda: client.ask("DescribeConfigs", 4, resources=[resource | {"configuration_keys": list(configs)}]),
+            lambda shown: {each.name: each.value for each in shown.results[0].configs} == configs,
+        )
+    return {"error": error(found.error_code)}
+
+
+async def remove_share_configs(client: Client, name: str) -> None:
+    resource = {"resource_type": _GROUP, "resource_name": client.name(name), "configs": []}
+    await client.ask("AlterConfigs", 2, resources=[resource])
+    if topic := client.shares[name].configs.get(LETTERS_KEY):
+        await client.ask("DeleteTopics", 5, topic_names=[topic], timeout_ms=TIMEOUT_MS)
