@@ -223,7 +223,8 @@ KNOWN: Final = (
         "share groups: size of a response",
         "The broker skips transaction markers and compacted batches, which Kafka delivers for the client to acknowledge as "
         "gaps. `batch_size` is ignored. A fetch exceeds `max_records` only to finish a batch of the log, and by at most 2,000 "
-        "records. Kafka finishes the range of an earlier delivery, and also halves repeated deliveries by those ranges.",
+        "records. Kafka finishes the range of an earlier delivery, and also halves repeated deliveries by those ranges. "
+        "A response has at most 500 ranges of one partition.",
         "The records, their order and their delivery counts are the same.",
         share_matchers.response_has_other_size,
         diverges=share_matchers.changes_holders,
@@ -270,7 +271,8 @@ KNOWN: Final = (
     ),
     Known(
         "group configs",
-        "The configs of Streams groups and `share.assignment.interval.ms` are checked and stored, but have no effect. At most "
+        "`streams.*`, `share.assignment.interval.ms` and `*.assignor.offload.enable` are checked and stored, but have no "
+        "effect. `share.retry.backoff.ms` and `share.retry.backoff.max.ms` exist only here. At most "
         "10,000 groups have configs, with ids of up to 512 characters and values of up to 255. An invalid `group.consumer.*` "
         "or `group.share.*` broker setting causes a warning, and the bounds of share groups may be lower than Kafka allows.",
         "Every node holds all configs in memory, and a settings file that earlier releases accepted must keep working.",
@@ -512,7 +514,8 @@ KNOWN: Final = (
     Known(
         "request size",
         "A request may name at most 20,000 items, such as topics, partitions and groups. Records do not count. "
-        "ConsumerGroupHeartbeat may name 200,000.",
+        "ConsumerGroupHeartbeat may name 200,000. ShareFetch and ShareAcknowledge may name 100,000, including acknowledged "
+        "ranges, and one range has at most 131,072 acknowledge types.",
         "One event loop serves a node, so a larger request would delay all others.",
     ),
     Known("CreateTopics with `validateOnly`", "The response has no topic id.", "No topic is created."),

@@ -19,6 +19,7 @@ from raftkafka.group.share.assignor import Subscribed
 from raftkafka.group.share.membership import UNKNOWN_EPOCH, ShareMembership
 from raftkafka.group.share.records import Profile
 from raftkafka.model.api.consumer_groups import JOIN_EPOCH, LEAVE_EPOCH, TopicPartitions
+from raftkafka.model.api.share_fetch import MEMBER_ID_MAX_CHARS
 from raftkafka.model.api.share_groups import (
     DescribedShareGroup,
     DescribedShareMember,
@@ -39,6 +40,8 @@ def check_fields(request: ShareGroupHeartbeat) -> None:
     for what, value in (("member id", request.member_id), ("group id", request.group_id), ("rack id", request.rack_id)):
         if value is not None and (not value.strip() or len(value.encode()) > STRING_MAX_BYTES):
             raise ApiError(_E.INVALID_REQUEST, f"The {what} is empty or too long.")
+    if len(request.member_id) > MEMBER_ID_MAX_CHARS:
+        raise ApiError(_E.INVALID_REQUEST, f"A member id has at most {MEMBER_ID_MAX_CHARS} characters.")
     if request.member_epoch == JOIN_EPOCH and not request.subscribed_topic_names:
         raise ApiError(_E.INVALID_REQUEST, "A member that joins must subscribe to a topic.")
     if request.member_epoch < LEAVE_EPOCH:

@@ -42,7 +42,7 @@ class ShareGroupHeartbeat(Step):
     def draw(cls, dice: Dice) -> dict[str, Any]:
         return {
             "group": dice.share_group(),
-            "member": dice.worker(),
+            "member": dice.odd(0.03, dice.worker(), "p" * 37),
             "move": dice.choices(("beat", "behind", *_EPOCHS), (3, 1, 3, 1.5, 0.2, 0.4, 0.4))[0],
             "topics": dice.odd(0.3, None, *_SUBSCRIPTIONS),
             "rack": dice.odd(0.1, None, "r1", "r1", "r2", ""),
