@@ -188,6 +188,10 @@ async def test_wrong_calls_are_refused(queue):
         consumer.subscribe(["jobs"])
         with pytest.raises(ValueError, match="concurrency"):
             await consumer.run(accept, concurrency=0)
+        with pytest.raises(TypeError, match="must not yield"):
+            await consumer.run(lambda record: (yield))
+        with pytest.raises(TypeError, match="one argument"):
+            await consumer.run(lambda: None)
         waiting = asyncio.create_task(consumer.poll(600_000))
         await asyncio.sleep(0)
         with pytest.raises(ValueError, match="another task"):
@@ -251,6 +255,46 @@ async def test_a_worker_that_becomes_slow_gives_its_prefetch_to_the_others(queue
         async with queue.worker(helps):
             await until(lambda: others == set(range(1001, 3000)), "all records but the stuck one")
         assert (await queue.states())[1000] == ("acquired", 1)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("flaw", ["cancelled", "stop_iteration", "generator", "not_awaited"])
+async def test_unfinished_work_is_released_and_the_worker_goes_on(queue, flaw):
+    await queue.put(1)
+
+    async def cancelled(record):
+        if record.delivery_count == 1:
+            asyncio.current_task().cancel()
+            await asyncio.Future()
+
+    def stop_iteration(record):
+        next(iter(range(1, record.delivery_count)))
+
+    def generator(record):
+        return (each for each in "ab") if record.delivery_count == 1 else None
+
+    async def not_awaited(record):
+        return asyncio.to_thread(lambda: 1 / (record.delivery_count - 1))
+
+    handlers = {each.__name__: each for each in (cancelled, stop_iteration, generator, not_awaited)}
+    async with queue.worker(handlers[flaw], client_rack=None):
+        await queue.consumed()
+    assert await queue.states() == [("accepted", 2)]
+
+
+@pytest.mark.long
+async def test_draining_before_the_run_ends_it(queue):
+    async with queue.member() as consumer, asyncio.timeout(PATIENCE_S):
+        consumer.drain()
+        await consumer.run(accept)
+        consumer.drain()  # too late for that run, and not meant for the next
+        await queue.put(1)
+
+        async def drains(record):
+            consumer.drain()
+
+        await consumer.run(drains)
+    assert await queue.states() == [("accepted", 1)]
 
 
 @pytest.mark.long

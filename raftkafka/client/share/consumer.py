@@ -10,7 +10,7 @@ import asyncio
 import logging
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from inspect import iscoroutinefunction
+from inspect import isasyncgenfunction, iscoroutinefunction, isgeneratorfunction, signature
 from operator import index
 from random import Random
 from types import TracebackType
@@ -109,7 +109,7 @@ class ShareConsumer:
         self._allow_auto_create_topics = allow_auto_create_topics
         self._settings = ShareSettings(
             group_id=GroupId(group_id),
-            client_rack=client_rack,
+            client_rack=client_rack or "",
             fetch_min_bytes=fetch_min_bytes,
             fetch_max_bytes=fetch_max_bytes,
             fetch_max_wait_ms=fetch_max_wait_ms,
@@ -122,7 +122,7 @@ class ShareConsumer:
         self._failures: list[AcknowledgementFailure] = []
         self._workers: Workers | None = None
         self._stopping: asyncio.Task[None] | None = None
-        self._running = False
+        self._running = self._has_run = self._is_drained_early = False
 
     async def start(self) -> None:
         if self._running:
@@ -227,12 +227,22 @@ class ShareConsumer:
         self._check_readable()
         if not callable(handler):
             raise TypeError(f"the handler must be a function, not {type(handler).__name__}")
+        if isgeneratorfunction(handler) or isasyncgenfunction(handler):
+            raise TypeError("the handler must not yield: calling a generator function does not run its body")
+        with suppress(ValueError):  # some built-in functions have no signature
+            try:
+                signature(handler, follow_wrapped=False).bind(None)
+            except TypeError as error:  # every record would fail, until its delivery limit
+                raise TypeError(f"the handler must take one argument, the record: {error}") from None
         if index(concurrency) < 1:
             raise ValueError(f"concurrency is {concurrency}, but it must be at least 1")
         fetcher, polls = self._fetcher, self._polls
         # Two fetches: one is on its way while the handlers work on the other.
         workers = Workers(fetcher, handler, concurrency=concurrency, prefetch_max=2 * self._settings.max_poll_records)
         self._workers = fetcher.demand = workers
+        if self._is_drained_early:
+            workers.drain()
+        self._has_run, self._is_drained_early = True, False
         try:
             await workers.run()
         finally:
@@ -245,9 +255,14 @@ class ShareConsumer:
             raise workers.error
 
     def drain(self) -> None:
-        """Make `run` take no more records, and return when its handlers have finished. Call it on the event loop."""
+        """Make `run` take no more records, and return when its handlers have finished. Call it on the event loop.
+
+        A call before the first `run` counts for that run, because a signal may arrive while the program starts.
+        """
         if self._workers is not None:
             self._workers.drain()
+        elif not self._has_run:
+            self._is_drained_early = True
 
     async def _retreat(self) -> None:
         with suppress(TimeoutError):

@@ -13,7 +13,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import copy_context
-from inspect import isawaitable, iscoroutinefunction
+from inspect import isasyncgen, isawaitable, iscoroutinefunction, isgenerator
 from time import perf_counter
 from typing import Final, cast
 
@@ -49,7 +49,7 @@ class Workers:
         self._loop = asyncio.get_running_loop()
         is_async = iscoroutinefunction(handler) or iscoroutinefunction(type(handler).__call__)
         self._threads = None if is_async else ThreadPoolExecutor(concurrency, "raftkafka-handler")
-        self._tasks: list[asyncio.Task[None]] = []
+        self._tasks: set[asyncio.Task[None]] = set()
         self._idle: deque[asyncio.Future[None]] = deque()
         self._busy = self._handled = 0
         self._mean_s = self._last_began_s = 0.0
@@ -82,23 +82,27 @@ class Workers:
             self._rouse(self._fetcher.buffered)
 
     def _rouse(self, count: int) -> None:
-        for _ in range(min(count, len(self._idle))):
+        while count > 0 and self._idle:
             if not (idle := self._idle.popleft()).done():
                 idle.set_result(None)
+                count -= 1
 
     # For the consumer
 
     async def run(self) -> None:
         """Returns when all handlers have ended, after `drain` or `cancel`, or after an error of the fetcher."""
-        self._tasks = [self._loop.create_task(self._work()) for _ in range(self._concurrency)]
+        self._tasks = {self._loop.create_task(self._work()) for _ in range(self._concurrency)}
         self.arrived()
         try:
-            done, _ = await asyncio.wait(self._tasks, return_when=asyncio.FIRST_EXCEPTION)
+            while self._tasks:
+                done, self._tasks = await asyncio.wait(self._tasks, return_when=asyncio.FIRST_COMPLETED)
+                for task in done:
+                    if not task.cancelled():
+                        task.result()
+                    elif not self._is_draining:  # the application has cancelled one handler, and not the run
+                        self._tasks.add(self._loop.create_task(self._work()))
         finally:
             await self.cancel()
-        for task in done:
-            if not task.cancelled():
-                task.result()
 
     def drain(self) -> None:
         self._is_draining = True
@@ -131,7 +135,8 @@ class Workers:
             verdict = _RELEASE
             began_s = self._last_began_s = perf_counter()
             try:
-                await handle(record)
+                if (result := await handle(record)) is not None:
+                    await _finish(result)
                 verdict = _ACCEPT
             except RejectRecord as reason:
                 verdict = _REJECT
@@ -155,10 +160,14 @@ class Workers:
             if ended_s > self._slice_ends_s:
                 await self._rest()
 
-    async def _in_thread(self, record: ShareRecord) -> None:
-        result = await self._loop.run_in_executor(self._threads, copy_context().run, self._handler, record)
-        if isawaitable(result):  # as from a lambda that calls a coroutine function
-            await result
+    async def _in_thread(self, record: ShareRecord) -> object:
+        return await self._loop.run_in_executor(self._threads, copy_context().run, self._call, record)
+
+    def _call(self, record: ShareRecord) -> object:
+        try:
+            return self._handler(record)
+        except StopIteration as error:  # a future of Python 3.11 refuses it, and would never end
+            raise RuntimeError("the handler raised StopIteration") from error
 
     async def _rest(self) -> None:
         """All tasks share one slice, so that the turn is short at any concurrency."""
@@ -169,3 +178,11 @@ class Workers:
 
     def _begin_slice(self) -> None:
         self._is_resting, self._slice_ends_s = False, perf_counter() + SLICE_S
+
+
+async def _finish(result: object) -> None:
+    """A handler may return work that has not run yet, as a lambda that calls a coroutine function does."""
+    while isawaitable(result):
+        result = await result
+    if isgenerator(result) or isasyncgen(result):
+        raise TypeError("the handler returned a generator, which nothing runs")
