@@ -169,7 +169,10 @@ class ShareFetching:
     def _attempt(self) -> None:
         """Nothing is acquired before the partitions that are new in the session have their start offsets stored."""
         due, reader = self._session.due, self._reader
-        for row in sliced_rows([each for each in due if each.share is None or each.share.stored.deliveries is None]):
+        for row in sliced_rows(list(due)):
+            share = row.share
+            if share is not None and share.stored.is_open() and share.stored.deliveries is not None:
+                continue
             try:
                 if row in due and not self._is_over:
                     self._open(row)
