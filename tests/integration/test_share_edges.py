@@ -10,8 +10,8 @@ from raftkafka.broker.shares import letters, reading
 from raftkafka.broker.shares.fetching import ShareFetching
 from raftkafka.client import Producer
 from tests.clusters import eventually
-from tests.integration.share_members import REJECT
-from tests.integration.test_share_groups import EARLIEST, LETTERS, TAKES_LETTERS, offsets, queue
+from tests.integration.share_members import REJECT, RELEASE
+from tests.integration.test_share_groups import EARLIEST, LETTERS, TAKES_LETTERS, numbered, offsets, queue
 
 pytestmark = pytest.mark.integration
 
@@ -67,3 +67,15 @@ async def test_dead_letters_unfold_few_more_batches_than_they_send(queue, monkey
     await eventually(is_done, "the letters are written")
     assert [each.value for each in await queue.cluster.records("dlq.jobs")] == values
     assert len(decoded) <= 2 * len(values)
+
+
+async def test_a_waiting_member_gets_the_room_that_retention_has_made(queue):
+    await queue.put(numbered(100), [b"next"])
+    limits = {"share.partition.max.record.locks": "100", "share.retry.backoff.ms": "600000"}
+    a = await queue.worker("a", EARLIEST | limits)
+    assert await a.fetch() == [(0, 99, 1)]
+    assert await a.fetch((0, 99, RELEASE)) == []
+    (share,) = queue.parts.shares.table
+    share.partition.log.advance_log_start(100)  # as retention does, which tells no fetch
+    await queue.parts.shares.tidy()
+    assert await a.fetch() == [(100, 100, 1)]

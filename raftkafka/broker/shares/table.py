@@ -92,6 +92,7 @@ class ShareTable:
     def tidy(self) -> None:
         """May pause."""
         for share in sliced(self):
+            share.offer()  # retention gives no notice when it makes room in a full share-partition
             if share.is_idle and share.used_at_s + IDLE_S < self.around.now_s():
                 share.stored.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
             if not share.stored.is_open() and self._by_name.get(share.name) is share:
