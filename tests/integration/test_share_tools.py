@@ -44,6 +44,7 @@ async def test_rk_shows_redrives_resets_and_deletes_a_share_group(cluster, tmp_p
         assert (done["sent"][0]["records"], [each["offset"] for each in done["skipped"]]) == (1, [0])
         assert (await rows("rk group redrive g S", cluster, code=1))[1:] == [["g", "jobs", "0", "1"]]
         assert await run("rk group redrive g S", cluster) == "No dead letters of group g wait in dlq.jobs.\n"
+        assert "progress of rk group redrive" in await run("rk why group g.redrive S", cluster)
         await run(f"rk capture S --topic jobs --group g {tmp_path / 'jobs.rkcap'}", cluster)
         await ann.beat(member_epoch=-1)
         assert (await rows("rk group reset-offsets g S --all-topics --to-latest --execute", cluster))[1][3] == "7"

@@ -14,6 +14,7 @@ from raftkafka.client.admin.group_descriptions import GroupDescription
 from raftkafka.client.admin.group_lag import GroupReport, report
 from raftkafka.client.admin.open_transactions import OpenTransaction, open_transactions, why_held
 from raftkafka.client.admin.unfinished import Unfinished, state_of, unfinished_of
+from raftkafka.client.admin.waiting_letters import progress_group
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.api.offsets import EARLIEST
@@ -38,6 +39,9 @@ class Findings(NamedTuple):
 
 async def findings_of(admin: Admin, group: GroupDescription, *, patience_s: float) -> Findings:
     """What needs a further right, or a broker that does not respond, is left out with a notice. Raises ApiError."""
+    if not group.members and group.group_id.endswith(progress_group("")):
+        text = "It only keeps the progress of rk group redrive. Leave it alone, or letters are sent twice or skipped."
+        return Findings([Cause("redrive", None, text)], {})
     (found,) = await report(admin, [group])
     causes = list(_of_group(found))
     configs: dict[str, str | None] = {}
