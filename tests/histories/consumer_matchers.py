@@ -38,6 +38,13 @@ def other_targets(found: Difference) -> bool:
     return has_choice and is_even and sorted(chain(*one)) == sorted(chain(*other))
 
 
+def empty_subscription_empties_targets(found: Difference) -> bool:
+    if found.key != "group targets" or not found.ours or not found.kafkas:
+        return False
+    topics = [names for _, names in found.kafkas_answers[-1]["group topics"]]
+    return any(topics) and not all(topics) and not any(places for _, places in found.kafkas)
+
+
 def assignment_is_repeated(found: Difference) -> bool:
     if not _is_beat(found) or (found.key, found.ours, found.kafkas) != ("is_told", True, False):
         return False
@@ -123,6 +130,8 @@ def upgrade_keeps_owned_partitions(found: Difference) -> bool:
 def upgrade_computes_a_target(found: Difference) -> bool:
     """Kafka has kept the classic group's generation and assignment, which was unfinished or has other partitions."""
     before, ours, kafkas = _group_before(found), found.our_answers[-1], found.kafkas_answers[-1]
+    if _is_beat(found) and _errors(found) == ("NONE", "UNKNOWN_SERVER_ERROR"):
+        return before.get("group state") == "PreparingRebalance"
     if not _is_beat(found) or _errors(found) != ("NONE", "NONE") or "group epoch" in before:
         return False
     if not before.get("group members") or ours["group epoch"] != kafkas["group epoch"] + 1:

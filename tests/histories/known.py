@@ -62,6 +62,13 @@ KNOWN: Final = (
         diverges=True,
     ),
     Known(
+        "consumer protocol: empty subscription",
+        "A member without topics does not affect the others. In Kafka, its join can leave all members without partitions.",
+        "Every subscribed partition needs an owner.",
+        consumer_matchers.empty_subscription_empties_targets,
+        diverges=True,
+    ),
+    Known(
         "consumer protocol: repeated assignment",
         "Every heartbeat response has the assignment until the member has reported it. Kafka sends it once.",
         "After a lost response, the rebalance would hang until its timeout.",
@@ -110,7 +117,8 @@ KNOWN: Final = (
         "consumer protocol: upgrade of an unfinished assignment",
         "If the classic group is rebalancing, or its assignment does not match its topics, the upgrade raises the epoch and "
         "computes a target. Kafka does so only if the joining member changes the subscriptions.",
-        "In Kafka, the group can become Stable with partitions that have no owner.",
+        "In Kafka, the group can become Stable with partitions that have no owner. The upgrade fails there with "
+        "UNKNOWN_SERVER_ERROR if a member lacks the group's last protocol.",
         consumer_matchers.upgrade_computes_a_target,
         diverges=True,
     ),
@@ -206,10 +214,13 @@ KNOWN: Final = (
     Known(
         "share groups: start offset and lag",
         "The start offset is stored before the first fetch is answered, and with each later change. Kafka's is unknown until "
-        "the first acknowledgement, and stays behind afterwards. The lag is never negative, and omits deleted and skipped "
+        "the first acknowledgement, and stays behind afterwards. It does not pass a deleted record that a member still holds, so other "
+        "members cannot acknowledge that record. "
+        "The lag is never negative, and omits deleted and skipped "
         "offsets.",
         "The figures show the work that is left.",
         share_matchers.offsets_are_current,
+        diverges=share_matchers.changes_holders,
     ),
     Known(
         "share groups: a group that is away",

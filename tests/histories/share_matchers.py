@@ -57,17 +57,21 @@ def _records(ranges: list[list[int]] | None) -> list[tuple[int, int]]:
 
 
 def changes_holders(found: Difference) -> bool:
-    return found.field == "acquired"
+    return found.field in ("acquired", "ack_error")
 
 
 def offsets_are_current(found: Difference) -> bool:
     """Kafka has stored nothing yet, or an older start offset. Its lag counts what the log lacks, and can be negative."""
+    if (found.field, found.ours, found.kafkas) == ("ack_error", "INVALID_RECORD_STATE", "NONE"):
+        ours, kafkas = _both(found, "start")
+        return _is_trimmed(found) and None not in (ours, kafkas) and ours < kafkas
     if not _is_offset(found):
         return False
     if _both(found, "start")[1] == -1:
         return True
     if found.field == "start":
-        return found.ours > found.kafkas
+        is_held = _is_trimmed(found) and found.ours >= 0 and len(set(_both(found, "lag"))) == 1
+        return found.ours > found.kafkas or is_held
     if found.ours == 0 > found.kafkas:
         return True
     return 0 <= found.ours < found.kafkas and (_is_trimmed(found) or _may_have_markers(found))
