@@ -118,6 +118,7 @@ def test_few_lines_run_between_two_marks(name, size, topics, partitions):
     subscriptions = [tuple(counts), tuple(counts)[::2]]
     members = [Candidate(f"m{at}", None, subscriptions[at % 2], {}) for at in range(size)]
     members[0] = members[0]._replace(target=dict.fromkeys(counts, frozenset(range(partitions))))
+    assign(name, members[:1], counts)  # the first call imports a codec
     lines = [0]
 
     def trace(frame, event, argument):
