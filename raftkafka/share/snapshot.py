@@ -50,9 +50,13 @@ def encode(next_offset: int, spans: Iterable[Span] = (), leader_epoch: int = -1)
     return b"".join([head, *[_RANGE.pack(*each) for each in ranges]])
 
 
+def is_readable(snapshot: bytes) -> bool:
+    return len(snapshot) >= _HEAD.size and not snapshot[0] and not (len(snapshot) - _HEAD.size) % _RANGE.size
+
+
 def summary(snapshot: bytes) -> Summary:
     """Raises CorruptionError."""
-    if len(snapshot) < _HEAD.size or snapshot[0] or (len(snapshot) - _HEAD.size) % _RANGE.size:
+    if not is_readable(snapshot):
         raise CorruptionError("the state of a share-partition has an unknown format")
     return Summary(*_HEAD.unpack_from(snapshot)[1:])
 

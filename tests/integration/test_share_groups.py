@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 from contextlib import AsyncExitStack
+from random import Random
 
 import pytest
 
@@ -158,17 +159,17 @@ async def test_a_latest_group_skips_nothing_while_it_is_away_and_nothing_of_a_ne
 
 async def test_a_failed_record_waits_until_its_dead_letter_is_written(queue):
     await queue.put([b"bad", b"good"], key=b"k", headers=[("trace", b"7")])
-    await queue.put([b"x" * 5_000])
+    await queue.put([Random(1).randbytes(5_000), b"x" * 5_000])
     a = await queue.worker("a", EARLIEST | LETTERS | {"share.delivery.count.limit": "2"})
     await a.fetch()
-    assert await a.fetch((0, 2, RELEASE, ACCEPT, REJECT)) == [(0, 0, 2)]
+    assert await a.fetch((0, 3, RELEASE, ACCEPT, REJECT, REJECT)) == [(0, 0, 2)]
     assert await a.fetch((0, 0, RELEASE)) == []
 
     async def obstacle():
         return (await state(a)).obstacle
 
     assert "dlq.jobs does not exist" in await eventually(obstacle, "the obstacle shows")
-    assert await offsets(a) == [(0, 2)]
+    assert await offsets(a) == [(0, 3)]
     await queue.cluster.kill(1)
     await queue.cluster.restart(1)
     await queue.cluster.create_topic("dlq.jobs", configs=TAKES_LETTERS | {"max.message.bytes": "1000"})
@@ -176,10 +177,11 @@ async def test_a_failed_record_waits_until_its_dead_letter_is_written(queue):
 
     async def is_done():
         await queue.parts.shares.tidy()
-        return await offsets(b) == [(3, 0)]
+        return await offsets(b) == [(4, 0)]
 
     await eventually(is_done, "the letters are written although no member fetches")
-    copy, pointer = await queue.cluster.records("dlq.jobs")
+    copy, pointer, compressed = await queue.cluster.records("dlq.jobs")
+    assert compressed.value == b"x" * 5_000
     assert (copy.key, copy.value, copy.headers[0], pointer.value) == (b"k", b"bad", ("trace", b"7"), None)
     told = [dict(each.headers) for each in (copy, pointer)]
     assert [(each[dead_letters.OFFSET], each[dead_letters.DELIVERY_COUNT]) for each in told] == [

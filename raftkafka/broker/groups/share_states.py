@@ -198,7 +198,7 @@ class ShareStateKeeper:
         for topic_id in sliced(list(states.first_counts)):
             if self._catalog.name_of(topic_id) is not None:
                 for index, state in sliced_rows(list(states.by_topic.get(topic_id, {}).items())):
-                    if state.snapshot and snapshot.summary(state.snapshot).letters_due:
+                    if snapshot.is_readable(state.snapshot) and snapshot.summary(state.snapshot).letters_due:
                         yield TopicIdPartition(topic_id, index)
             elif topic_id in states.first_counts and not membership.is_dead and group in self._parts.groups:
                 states.forget(topic_id)

@@ -201,7 +201,7 @@ def _described(
 
 def _offset(stored: StoredPartition, log: DescribedSharePartition | None) -> DescribedShareOffset:
     """The lag is unknown while the partition has no leader that responds."""
-    if not stored.snapshot:
+    if not snapshot.is_readable(stored.snapshot):
         return DescribedShareOffset(partition=stored.partition, leader_epoch=stored.leader_epoch)
     start, lag = snapshot.summary(stored.snapshot).start_offset, -1
     if log is not None and log.error_code is ErrorCode.NONE:

@@ -32,7 +32,7 @@ from raftkafka.model.slices import sliced, sliced_sparsely
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.peer import Peers, PeerUnavailableError
 from raftkafka.record.build import encode_records, estimated_size
-from raftkafka.record.header import iter_headers
+from raftkafka.record.header import NO_COMPRESSION, ZSTD, iter_headers
 from raftkafka.record.iterate import Record, decode_records
 from raftkafka.record.layout import RecordFields
 from raftkafka.share.spans import Span, State
@@ -166,12 +166,14 @@ class DeadLetters:
         return topic
 
     async def _send(self, topic: Topic, index: PartitionIndex, letters: Sequence[_Letter]) -> None:
-        """A letter that the topic cannot take even alone is sent without the contents of its record."""
+        """A letter that the topic cannot take even alone and compressed is sent without the contents of its record."""
         outcome = await self._produce(topic, index, [fields for _, fields in letters])
         if outcome.error_code in _TOO_LARGE and len(letters) > 1:
             await self._send(topic, index, letters[: len(letters) // 2])
             await self._send(topic, index, letters[len(letters) // 2 :])
             return
+        if outcome.error_code in _TOO_LARGE:
+            outcome = await self._produce(topic, index, [letters[0][1]], ZSTD)
         if outcome.error_code in _TOO_LARGE:
             _, _, now_ms, headers = letters[0][1]
             own = [each for each in headers if each[0] != dead_letters.OMITTED][-_OWN_HEADERS:]
@@ -180,8 +182,10 @@ class DeadLetters:
         if outcome.error_code is not ErrorCode.NONE:
             raise _obstacle(f"{topic.name}-{index} refuses them: {outcome.error_message or outcome.error_code.name}")
 
-    async def _produce(self, topic: Topic, index: PartitionIndex, rows: list[RecordFields]) -> ProducePartitionResponse:
-        batch, leader = memoryview(encode_records(rows)), topic.partitions[index].leader
+    async def _produce(
+        self, topic: Topic, index: PartitionIndex, rows: list[RecordFields], compression: int = NO_COMPRESSION
+    ) -> ProducePartitionResponse:
+        batch, leader = memoryview(encode_records(rows, compression=compression)), topic.partitions[index].leader
         if leader == NO_NODE:
             raise _obstacle(f"{topic.name}-{index} has no leader")
         if leader != self._node_id:
