@@ -24,7 +24,7 @@ from raftkafka.record.build import estimated_size
 from raftkafka.record.iterate import Record
 
 if TYPE_CHECKING:
-    from raftkafka.client.admin.admin import Admin
+    from raftkafka.client.admin.redrive_calls import RedriveCalls
 
 _log = logging.getLogger("raftkafka.client")
 
@@ -88,7 +88,7 @@ class Redrive:
     def __init__(
         self,
         *,
-        admin: Admin,
+        admin: RedriveCalls,
         waiting: WaitingLetters,
         reader: LogReader,
         producer: Producer | None,

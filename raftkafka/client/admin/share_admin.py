@@ -15,11 +15,11 @@ from raftkafka.client.connection.router import Router
 from raftkafka.client.types import TopicPartition
 
 if TYPE_CHECKING:
-    from raftkafka.client.admin.admin import Admin
     from raftkafka.client.admin.dead_letters import DeadLetter
     from raftkafka.client.admin.group_descriptions import GroupDescription
     from raftkafka.client.admin.offset_resets import OffsetReset
     from raftkafka.client.admin.redrive import Redriven, SkippedLetter
+    from raftkafka.client.admin.redrive_calls import RedriveCalls
     from raftkafka.client.admin.share_groups import ShareGroups, ShareOffset
     from raftkafka.client.admin.waiting_letters import WaitingLetters
     from raftkafka.model.api.share_state import DescribedSharePartition
@@ -155,7 +155,7 @@ class ShareAdministration:
             connect=self._connect,
         )
         redrive = Redrive(
-            admin=cast("Admin", self),
+            admin=cast("RedriveCalls", self),
             waiting=waiting,
             reader=LogReader(self._router, self._timeout_s),
             producer=None if dry_run else producer,
@@ -174,6 +174,6 @@ class ShareAdministration:
         from raftkafka.client.admin.dead_letters import LogReader
         from raftkafka.client.admin.waiting_letters import WaitingLetters
 
-        waiting = WaitingLetters(cast("Admin", self), LogReader(self._router, self._timeout_s), group_id)
+        waiting = WaitingLetters(cast("RedriveCalls", self), LogReader(self._router, self._timeout_s), group_id)
         await waiting.open(topic, until)
         return waiting

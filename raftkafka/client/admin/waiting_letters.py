@@ -17,7 +17,7 @@ from raftkafka.model.api.offsets import EARLIEST, LATEST
 from raftkafka.model.errors import ApiError, ErrorCode
 
 if TYPE_CHECKING:
-    from raftkafka.client.admin.admin import Admin
+    from raftkafka.client.admin.redrive_calls import RedriveCalls
 
 TOPIC_CONFIG: Final = "errors.deadletterqueue.topic.name"
 
@@ -37,7 +37,7 @@ class Page(NamedTuple):
 class WaitingLetters:
     """`starts` and `ends` are the offsets between which letters wait. `pages` moves the starts."""
 
-    def __init__(self, admin: Admin, reader: LogReader, group_id: str) -> None:
+    def __init__(self, admin: RedriveCalls, reader: LogReader, group_id: str) -> None:
         self.group_id = group_id
         self.topic = ""
         self.starts: dict[TopicPartition, int] = {}

@@ -1,0 +1,31 @@
+"""The calls of `Admin` that a redrive makes. Layer 3."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Protocol
+
+from raftkafka.client.admin.configs import ConfigResource
+from raftkafka.client.admin.share_groups import ShareOffset
+from raftkafka.client.types import TopicPartition
+from raftkafka.model.api.cluster import TopicMetadata
+from raftkafka.model.api.configs import DescribedConfig
+from raftkafka.model.api.offsets import ListOffsetsPartitionResponse
+
+
+class RedriveCalls(Protocol):
+    async def describe_topics(self, names: Iterable[str], /) -> Sequence[TopicMetadata]: ...
+
+    async def describe_configs(
+        self, resources: Iterable[ConfigResource], /
+    ) -> Mapping[ConfigResource, Sequence[DescribedConfig]]: ...
+
+    async def list_offsets(
+        self, targets: Mapping[TopicPartition, int], /
+    ) -> Mapping[TopicPartition, ListOffsetsPartitionResponse]: ...
+
+    async def list_share_group_offsets(
+        self, group_id: str, partitions: Iterable[TopicPartition], /
+    ) -> Mapping[TopicPartition, ShareOffset]: ...
+
+    async def alter_share_group_offsets(self, group_id: str, offsets: Mapping[TopicPartition, int], /) -> None: ...
