@@ -47,9 +47,13 @@ def _may_have_markers(found: Difference) -> bool:
     )
 
 
-def _is_trimmed(found: Difference) -> bool:
+def _log_start(found: Difference) -> int:
     steps = [answer for step, answer in found.before if step.api == "DeleteRecords" and step.place == found.place]
-    return any(answer["start"] > 0 for answer in steps)
+    return max((answer["start"] for answer in steps), default=0)
+
+
+def _is_trimmed(found: Difference) -> bool:
+    return _log_start(found) > 0
 
 
 def _records(ranges: list[list[int]] | None) -> list[tuple[int, int]]:
@@ -63,8 +67,8 @@ def changes_holders(found: Difference) -> bool:
 def offsets_are_current(found: Difference) -> bool:
     """Kafka has stored nothing yet, or an older start offset. Its lag counts what the log lacks, and can be negative."""
     if (found.field, found.ours, found.kafkas) == ("ack_error", "INVALID_RECORD_STATE", "NONE"):
-        ours, kafkas = _both(found, "start")
-        return _is_trimmed(found) and None not in (ours, kafkas) and ours < kafkas
+        ours, _ = _both(found, "start")
+        return ours is not None and 0 <= ours < _log_start(found)
     if not _is_offset(found):
         return False
     if _both(found, "start")[1] == -1:

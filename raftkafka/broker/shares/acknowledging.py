@@ -72,6 +72,8 @@ class Acknowledging:
             if not batches:
                 continue
             try:
+                if key.topic_id not in image.topics:
+                    raise ApiError(ErrorCode.UNKNOWN_TOPIC_ID, "The topic does not exist.")
                 check_form(batches, may_renew=may_renew)
                 check_right(context, image, key)
                 share = session.holds.get(key)
