@@ -206,6 +206,7 @@ async def test_a_reset_needs_an_empty_group_and_reaches_an_open_session(queue):
     assert await b.fetch() == [(0, 2, 1)]
     await b.beat(member_epoch=-1)
     assert (await b.ask(DeleteGroups(groups_names=("g",)))).results[0].error_code is E.NONE
+    assert (await b.ask(AlterShareGroupOffsets(group_id="g", topics=()))).error_code is E.NONE
     assert (await b.ask(ListGroups())).groups == ()
     assert await (await queue.worker("c")).fetch() == [(0, 2, 1)]
 

@@ -114,6 +114,11 @@ class ShareStateKeeper:
         self, request: AlterShareGroupOffsets
     ) -> AlterShareGroupOffsetsResponse | asyncio.Future[AlterShareGroupOffsetsResponse]:
         """May pause. If a member joins during a pause, the rest of the partitions is refused."""
+        names_a_topic = any(self._catalog.shape(each.topic_name) for each in sliced(request.topics))
+        if not names_a_topic and self._parts.groups.get(request.group_id) is None:
+            # As in Kafka, such a request creates no group.
+            refused = [self._reset_topic(request.group_id, each) for each in sliced(request.topics)]
+            return AlterShareGroupOffsetsResponse(topics=tuple(refused))
         group, membership = self._empty(request.group_id, creates=True)
         if membership.generation == FIRST_EPOCH:
             membership.raise_epoch("an operator sets its start offsets", self._parts.now())
