@@ -4,6 +4,7 @@ package main
 import (
 	"log"
 	"sync"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 )
@@ -52,6 +53,8 @@ func drainQuorum() {
 		}
 	}
 	received.measure(start)
+	// A channel that closes drops the acknowledgements that it has not passed on, and AMQP does not tell when it has.
+	time.Sleep(time.Second)
 	connection, channel := connect()
 	defer connection.Close()
 	for _, each := range connections {

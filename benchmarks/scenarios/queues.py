@@ -27,7 +27,7 @@ WORKERS: Final = (1, 4, 32)
 PARTITIONS: Final = 4
 """Against Apache Kafka, which serves partitions in parallel. A quorum queue is one log, and meets one partition."""
 RECORDS: Final = 600_000
-QUORUM_RECORDS: Final = 30_000
+QUORUM_RECORDS: Final = 100_000
 """A run then takes a few seconds on each broker."""
 TARGETS: Final = {"apache_kafka": 1.0, "rabbitmq": 2.0}
 BACKLOGS: Final = (1_000_000, 10_000_000)
