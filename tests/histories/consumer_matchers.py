@@ -179,6 +179,8 @@ def refused_join_keeps_empty_group(found: Difference) -> bool:
 def downgrade_rebalances(found: Difference) -> bool:
     ours, kafkas = found.our_answers[-1], found.kafkas_answers[-1]
     is_downgrade = found.step.api == "JoinGroup" and "group epoch" in _group_before(found)
+    if is_downgrade and "group epoch" in kafkas and "group epoch" not in ours:
+        return {member_type for _, (member_type, *_) in kafkas["group members"]} == {0}
     states = ours.get("group state"), kafkas.get("group state")
     differs = states == ("PreparingRebalance", "Stable") or (found.field, found.kafkas) == ("generation", 0)
     return is_downgrade and differs and "group epoch" not in kafkas

@@ -171,7 +171,8 @@ KNOWN: Final = (
     Known(
         "consumer protocol: downgrade",
         "A group that becomes classic always rebalances. Kafka skips the rebalance if a classic static member replaces the "
-        "last member with the consumer protocol, or else gives that member generation 0.",
+        "last member with the consumer protocol, or else gives that member generation 0. A group also becomes classic if that "
+        "last member joins again under its id with the classic protocol. In Kafka it stays a consumer group.",
         "Members may still be waiting for partitions, which only a rebalance gives them in a classic group.",
         consumer_matchers.downgrade_rebalances,
         diverges=True,

@@ -74,6 +74,9 @@ class WaitingStep(MemberStep):
         group.waiting[self.api, values["member_id"] or object()] = self, link
         # A broker that reads two connections at once may serve either first, but not a request that is sent later.
         await _round_trip(client, self.group)
+        if group.is_consumer_group and group.state != "Empty":
+            # The response waits only for its commit, even if the request has begun a downgrade and its rebalance.
+            await settled("the response", lambda: _round_trip(client, self.group), lambda _: not link.is_waiting)
         return await group_at_rest(client, self.group)
 
 
