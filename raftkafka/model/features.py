@@ -29,7 +29,7 @@ class FeatureRange:
         return f"{self.lowest} to {self.highest}"
 
 
-SUPPORTED: Final = FeatureRange(lowest=1, highest=7)
+SUPPORTED: Final = FeatureRange(lowest=1, highest=8)
 """The levels of this version. A new command raises `highest` and names the level in `since_level`."""
 
 TRANSACTION_VERSION: Final = "transaction.version"
@@ -51,6 +51,9 @@ such a group, and hand out partitions that are already owned.
 
 SHARE_GROUPS: Final = 7
 """The first level with share groups (KIP-932). An older coordinator would skip their records."""
+
+LINKS: Final = 8
+"""The first level with links. An older leader would let clients write to a mirrored topic."""
 
 
 class KafkaFeature(NamedTuple):
