@@ -16,6 +16,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Final, Self, TypeVar, Unpack, cast
 
 from raftkafka.client.admin.group_admin import GroupAdministration
+from raftkafka.client.admin.link_admin import LinkAdministration
 from raftkafka.client.admin.security_admin import SecurityAdministration
 from raftkafka.client.admin.share_admin import ShareAdministration
 from raftkafka.client.admin.transaction_admin import TransactionAdministration
@@ -75,7 +76,12 @@ _RETRY_S: Final = 0.05
 
 
 class Admin(
-    GroupAdministration, SecurityAdministration, ShareAdministration, TransactionAdministration, UpkeepAdministration
+    GroupAdministration,
+    LinkAdministration,
+    SecurityAdministration,
+    ShareAdministration,
+    TransactionAdministration,
+    UpkeepAdministration,
 ):
     """Use `async with Admin(...)`, or `start` and `stop`. Every call takes at most `default_api_timeout_ms`.
 
@@ -475,9 +481,11 @@ class Admin(
         request: Request,
         kind: type[_Response],
         error_of: Callable[[_Response], ErrorCode] = lambda _: ErrorCode.NONE,
+        *,
+        work_s: float = 0,
     ) -> _Response:
-        """Retry until a node responds. The request must be idempotent."""
-        return await self._until_answered(request, kind, error_of, may_repeat=True)
+        """Retry until a node responds. The request must be idempotent. Serving it may take `work_s` beyond the timeout."""
+        return await self._until_answered(request, kind, error_of, may_repeat=True, work_s=work_s)
 
     async def _change(
         self, request: Request, kind: type[_Response], error_of: Callable[[_Response], ErrorCode]
@@ -486,7 +494,13 @@ class Admin(
         return await self._until_answered(request, kind, error_of, may_repeat=False)
 
     async def _until_answered(
-        self, request: Request, kind: type[_Response], error_of: Callable[[_Response], ErrorCode], *, may_repeat: bool
+        self,
+        request: Request,
+        kind: type[_Response],
+        error_of: Callable[[_Response], ErrorCode],
+        *,
+        may_repeat: bool,
+        work_s: float = 0,
     ) -> _Response:
         loop = asyncio.get_running_loop()
         deadline = loop.time() + self._timeout_s
@@ -496,7 +510,7 @@ class Admin(
             if unreachable is not None and left_s <= 0:
                 raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, str(unreachable)) from unreachable
             try:
-                response = await self._router.ask_any(request, timeout_s=max(left_s, 0.001))
+                response = await self._router.ask_any(request, timeout_s=max(left_s, 0.001) + work_s)
             except ApiError:
                 raise
             except NotReachableError as error:

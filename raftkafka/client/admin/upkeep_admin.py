@@ -6,39 +6,27 @@ these requests is harmless, so they are sent again after a lost response or a ch
 
 from __future__ import annotations
 
-from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Final, TypeVar
+from abc import abstractmethod
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Final
 
-from raftkafka.model.api import Request
+from raftkafka.client.admin.controller_calls import ControllerCalls
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId
 
 if TYPE_CHECKING:
-    from raftkafka.client.connection.router import Router
     from raftkafka.model.api.cluster import DescribeClusterResponse
-    from raftkafka.model.api.upkeep import AlterUpkeepResponse, DescribeUpkeepResponse, UnregisterBrokerResponse
+    from raftkafka.model.api.upkeep import AlterUpkeepResponse, DescribeUpkeepResponse
 
-_Response = TypeVar("_Response")
-_Answer = TypeVar("_Answer", "AlterUpkeepResponse", "DescribeUpkeepResponse", "UnregisterBrokerResponse")
-
-_CONTROLLER_UNREACHED: Final = (ErrorCode.NOT_CONTROLLER, ErrorCode.REQUEST_TIMED_OUT)
-_TOO_OLD: Final = "This broker runs a release that cannot balance, drain or remove brokers. Upgrade it first."
+_ABILITY: Final = "balance, drain or remove brokers"
 
 
-class UpkeepAdministration(ABC):
+class UpkeepAdministration(ControllerCalls):
     """The `Admin` methods that give the controller a goal. They need feature level 5, except to remove an empty broker.
 
     `throttled_rate` is the number of bytes per second that each broker may receive for moves; 0 keeps the current or
     configured rate. With `validate_only`, a method returns the plan and changes nothing.
     """
-
-    _router: Router
-
-    @abstractmethod
-    async def _read(
-        self, request: Request, kind: type[_Response], error_of: Callable[[_Response], ErrorCode] = ...
-    ) -> _Response: ...
 
     @abstractmethod
     async def describe_cluster(self) -> DescribeClusterResponse: ...
@@ -97,7 +85,7 @@ class UpkeepAdministration(ABC):
         """Return the controller's goals and their progress. Raises ApiError (UNSUPPORTED_VERSION from release 0.2)."""
         from raftkafka.model.api.upkeep import DescribeUpkeep, DescribeUpkeepResponse
 
-        return await self._ask_controller(DescribeUpkeep(), DescribeUpkeepResponse)
+        return await self._ask_controller(DescribeUpkeep(), DescribeUpkeepResponse, ability=_ABILITY)
 
     async def unregister_broker(self, node_id: int) -> None:
         """Remove a broker that holds no replicas from the metadata. It registers again if it is started again.
@@ -109,7 +97,7 @@ class UpkeepAdministration(ABC):
         (broker,) = _brokers([node_id])
         known = await self._registered()
         try:
-            await self._ask_controller(UnregisterBroker(broker_id=broker), UnregisterBrokerResponse)
+            await self._ask_controller(UnregisterBroker(broker_id=broker), UnregisterBrokerResponse, ability=_ABILITY)
         except ApiError as error:
             # An attempt whose response was lost may have removed the broker.
             if error.code is not ErrorCode.BROKER_ID_NOT_REGISTERED or broker not in known:
@@ -128,25 +116,7 @@ class UpkeepAdministration(ABC):
         request = AlterUpkeep(
             action=UpkeepAction[action], node_ids=node_ids, throttled_rate=throttled_rate, validate_only=validate_only
         )
-        return await self._ask_controller(request, AlterUpkeepResponse)
-
-    async def _ask_controller(self, request: Request, kind: type[_Answer]) -> _Answer:
-        # The bootstrap server may be the broker that leaves, so keep the list of the other brokers current.
-        self._router.request_update()
-        try:
-            response = await self._read(request, kind, _retried)
-        except ApiError as error:
-            if error.code is not ErrorCode.UNSUPPORTED_VERSION:
-                raise
-            raise ApiError(error.code, _TOO_OLD) from error
-        if response.error_code is not ErrorCode.NONE:
-            raise ApiError(response.error_code, response.error_message or "")
-        return response
-
-
-def _retried(response: AlterUpkeepResponse | DescribeUpkeepResponse | UnregisterBrokerResponse) -> ErrorCode:
-    """The code that makes `_read` retry. BROKER_NOT_AVAILABLE is a final answer here: it refuses a balance."""
-    return ErrorCode.NOT_CONTROLLER if response.error_code in _CONTROLLER_UNREACHED else ErrorCode.NONE
+        return await self._ask_controller(request, AlterUpkeepResponse, ability=_ABILITY)
 
 
 def _brokers(node_ids: Iterable[int]) -> tuple[NodeId, ...]:

@@ -1,0 +1,67 @@
+"""Requests that the controller serves and that are harmless to repeat. Layer 3."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Final, Protocol, TypeVar
+
+from raftkafka.model.api import Request
+from raftkafka.model.errors import ApiError, ErrorCode
+
+if TYPE_CHECKING:
+    from raftkafka.client.connection.router import Router
+
+
+class _Outcome(Protocol):
+    @property
+    def error_code(self) -> ErrorCode: ...
+
+    @property
+    def error_message(self) -> str | None: ...
+
+
+_Response = TypeVar("_Response")
+_Answer = TypeVar("_Answer", bound=_Outcome)
+
+_CONTROLLER_UNREACHED: Final = (ErrorCode.NOT_CONTROLLER, ErrorCode.REQUEST_TIMED_OUT)
+
+
+class ControllerCalls(ABC):
+    """The base of the `Admin` methods that are sent again after a lost response or a change of the controller."""
+
+    _router: Router
+
+    @abstractmethod
+    async def _read(
+        self,
+        request: Request,
+        kind: type[_Response],
+        error_of: Callable[[_Response], ErrorCode] = ...,
+        *,
+        work_s: float = ...,
+    ) -> _Response: ...
+
+    async def _ask_controller(
+        self, request: Request, kind: type[_Answer], *, ability: str, work_s: float = 0
+    ) -> _Answer:
+        """`ability` names what earlier releases lack. `work_s` is the time that the controller may need. Raises ApiError."""
+        # The bootstrap server may be a broker that leaves, so keep the list of the other brokers current.
+        self._router.request_update()
+        try:
+            response = await self._read(request, kind, _retried, work_s=work_s)
+        except ApiError as error:
+            if error.code is not ErrorCode.UNSUPPORTED_VERSION:
+                raise
+            text = f"This broker runs a release that cannot {ability}. Upgrade it first."
+            raise ApiError(error.code, text) from error
+        if response.error_code is not ErrorCode.NONE:
+            raise ApiError(response.error_code, response.error_message or "")
+        return response
+
+
+def _retried(response: _Outcome) -> ErrorCode:
+    """The code that makes `_read` retry. Other retriable codes are final answers here: BROKER_NOT_AVAILABLE refuses a
+    balance, and NETWORK_EXCEPTION concerns the source of a link.
+    """
+    return ErrorCode.NOT_CONTROLLER if response.error_code in _CONTROLLER_UNREACHED else ErrorCode.NONE
