@@ -6,13 +6,17 @@ lines of a metric are contiguous, as the format requires, and metrics follow the
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Iterator
-from operator import attrgetter
+from heapq import nlargest
+from operator import attrgetter, itemgetter
 from typing import Final
 
 from raftkafka.adapters import metric_table as table
 from raftkafka.adapters.histogram import Histogram
 from raftkafka.adapters.metric_table import Metric
+from raftkafka.model.api.links import DescribedLink, LinkState, MirrorState
+from raftkafka.model.slices import sliced
 from raftkafka.ports.probe import (
     BrokerStatistics,
     GroupOffsetStatistics,
@@ -29,6 +33,8 @@ from raftkafka.ports.probe import (
 
 PARTITIONS_WITH_SERIES_MAX: Final = 2000
 """Each partition has twelve series. With more partitions, a scrape would take megabytes and keep the event loop busy."""
+MIRRORS_WITH_SERIES_MAX: Final = 2000
+"""The source decides how many topics a link has. Those with the largest lag get series, so that alerts see them."""
 
 Sample = tuple[tuple[str, ...], float]
 """The label values, in the order of the table, and the sample value."""
@@ -101,6 +107,8 @@ def states(statistics: BrokerStatistics) -> Iterator[str]:
     yield from _groups(statistics.groups)
     yield from _shares(statistics.shares)
     yield from _transactions(statistics.transactions)
+    yield from _links(statistics.links)
+    yield from _link_lags(statistics.links)
     yield from _zookeeper(statistics.zookeeper)
     yield from _traces(statistics.traces)
     yield from _partition_series(partitions[:PARTITIONS_WITH_SERIES_MAX])
@@ -193,6 +201,49 @@ def _transactions(transactions: TransactionStatistics) -> Iterator[str]:
     yield value(table.HANGING_TRANSACTIONS, transactions.hanging_partitions)
     outcomes = ("committed", "aborted", "timed_out")
     yield family(table.TRANSACTIONS_ENDED, [((each,), getattr(transactions, each)) for each in outcomes])
+
+
+def _links(links: tuple[DescribedLink, ...]) -> Iterator[str]:
+    yield family(
+        table.LINK_STATE, [((link.name, each.name.lower()), link.state is each) for link in links for each in LinkState]
+    )
+    counts = Counter([(link.name, topic.state) for link in links for topic in sliced(link.topics)])
+    yield family(
+        table.LINK_TOPICS,
+        [((link.name, each.name.lower()), counts[link.name, each]) for link in links for each in MirrorState],
+    )
+    yield family(
+        table.LINK_SILENCE, [((link.name,), link.silent_ms / 1000) for link in links if link.state is LinkState.ACTIVE]
+    )
+    yield family(
+        table.LINK_PROBLEMS,
+        [
+            ((link.name,), len(link.problems) + sum([each.problem is not None for each in sliced(link.topics)]))
+            for link in links
+            if link.state is not LinkState.PROMOTED
+        ],
+    )
+
+
+def _link_lags(links: tuple[DescribedLink, ...]) -> Iterator[str]:
+    """A topic whose lag is unknown does not hide the lag of the others."""
+    sums: list[Sample] = []
+    unknown: list[Sample] = []
+    lags: list[Sample] = []
+    for link in links:
+        if link.state is LinkState.PROMOTED:
+            continue
+        mirrored = [each for each in sliced(link.topics) if each.state is not MirrorState.PROMOTED]
+        known = [((link.name, each.name), each.lag) for each in sliced(mirrored) if each.lag >= 0]
+        if known or not mirrored:
+            sums.append(((link.name,), sum([lag for _, lag in known])))
+        unknown.append(((link.name,), len(mirrored) - len(known)))
+        lags += known
+    yield family(table.LINK_LAG, sums)
+    yield family(table.LINK_UNKNOWN_LAGS, unknown)
+    largest = nlargest(MIRRORS_WITH_SERIES_MAX, sliced(lags), key=itemgetter(1))
+    yield family(table.LINK_TOPIC_LAG, sliced(largest))
+    yield value(table.LINK_TOPICS_UNEXPORTED, len(lags) - len(largest))
 
 
 def _zookeeper(port: ZooKeeperStatistics | None) -> Iterator[str]:

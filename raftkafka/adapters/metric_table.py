@@ -47,6 +47,7 @@ _UNITS: Final = (
     ("_connected", "0 or 1"),
     ("_fenced", "0 or 1"),
     ("_online", "0 or 1"),
+    ("_link_state", "0 or 1"),
     ("_partition_under_replicated", "0 or 1"),
     ("_partition_under_min_isr", "0 or 1"),
 )
@@ -297,6 +298,46 @@ TRANSACTIONS_ENDED: Final = _row(
     "outcome",
 )
 
+LINK_STATE: Final = _row(
+    "link_state", "gauge", "1 for the state of a link: active, paused or promoted", "link", "state"
+)
+LINK_TOPICS: Final = _row(
+    "link_topics",
+    "gauge",
+    "topics of a link that are copying, stopped, promoting, forcing or promoted",
+    "link",
+    "state",
+)
+LINK_SILENCE: Final = _row(
+    "link_source_silence_seconds",
+    "gauge",
+    "time since the source of an active link last answered this controller, or since the controller began to ask",
+    "link",
+)
+LINK_PROBLEMS: Final = _row(
+    "link_problems", "gauge", "problems that `rk link status` reports for a link and its topics", "link"
+)
+LINK_LAG: Final = _row(
+    "link_lag_records", "gauge", "offsets that a link has yet to copy, in the topics whose lag is known", "link"
+)
+LINK_UNKNOWN_LAGS: Final = _row(
+    "link_topics_with_unknown_lag",
+    "gauge",
+    "mirrored topics with a partition whose end is unknown on either side",
+    "link",
+)
+LINK_TOPIC_LAG: Final = _row(
+    "link_topic_lag_records",
+    "gauge",
+    "offsets between the high watermarks of a mirrored topic and the last end offsets seen at its source",
+    *("link", "topic"),
+)
+LINK_TOPICS_UNEXPORTED: Final = _row(
+    "link_topics_without_series",
+    "gauge",
+    "mirrored topics whose lag is not exported because 2000 others lag as much or more",
+)
+
 # Only on nodes with a ZooKeeper port. Its connections are counted under the listener ZOOKEEPER.
 ZOOKEEPER_REQUEST_SECONDS: Final = _row(
     "zookeeper_request_duration_seconds",
@@ -454,6 +495,14 @@ METRICS: Final = (
     OLDEST_TRANSACTION,
     HANGING_TRANSACTIONS,
     TRANSACTIONS_ENDED,
+    LINK_STATE,
+    LINK_TOPICS,
+    LINK_SILENCE,
+    LINK_PROBLEMS,
+    LINK_LAG,
+    LINK_UNKNOWN_LAGS,
+    LINK_TOPIC_LAG,
+    LINK_TOPICS_UNEXPORTED,
     *OF_ZOOKEEPER,
     SPANS_EXPORTED,
     SPANS_DROPPED,
@@ -466,9 +515,11 @@ _PREAMBLE: Final = """\
 Every node serves these metrics in the Prometheus text format, by default at `http://127.0.0.1:9644/metrics` (`http.listener`).
 It also serves the standard `process_*` metrics. Counters reset when the node restarts. [ops](../ops/README.md) has alerts and dashboards.
 
-A node exports series for at most 2000 partitions, 2000 committed offsets and 2000 start offsets of share groups. The
+A node exports series for at most 2000 partitions, 2000 committed offsets, 2000 start offsets of share groups and 2000 mirrored topics. The
 `*_without_series` metrics count the rest. The series of a deleted topic or group disappear at the next scrape. Apart from
-topic and group names, no label contains client input, such as a client id or a principal.
+the names of topics, groups and links, no label contains client input, such as a client id or a principal.
+
+Only the controller exports the series of [links](links.md). A promoted link keeps only its state and its counts of topics.
 
 A node counts the records and dead letters of at most 250 share groups separately, and those of the others under `group=""`.
 These counters stay for an hour after the group last used the node.

@@ -14,6 +14,7 @@ from raftkafka.broker.membership.registration import Registration
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.metadata.image import Image
+from raftkafka.model.api.links import DescribedLink
 from raftkafka.model.ids import NO_NODE, NodeId, Offset, PartitionIndex, Term, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
@@ -44,6 +45,7 @@ class StatisticsReader:
         shares: Callable[[], ShareStatistics],
         transactions: Callable[[], TransactionStatistics],
         clock: Clock,
+        links: Callable[[], tuple[DescribedLink, ...]] = tuple,
         zookeeper: Callable[[], ZooKeeperStatistics] | None = None,
         traces: Callable[[], TraceStatistics] | None = None,
         certificates: Callable[[], tuple[tuple[str, float], ...]] = lambda: (),
@@ -57,6 +59,7 @@ class StatisticsReader:
         self._shares = shares
         self._transactions = transactions
         self._clock = clock
+        self._links = links
         self._zookeeper = zookeeper
         self._traces = traces
         self._certificates = certificates
@@ -78,6 +81,7 @@ class StatisticsReader:
             groups=self._groups.statistics(self._lag),
             shares=self._shares(),
             transactions=self._transactions(),
+            links=self._links(),
             zookeeper=None if self._zookeeper is None else self._zookeeper(),
             traces=None if self._traces is None else self._traces(),
             certificates=self._certificates(),

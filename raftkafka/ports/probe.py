@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Final, Protocol
 
+from raftkafka.model.api.links import DescribedLink
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.zookeeper.errors import ZkErrorCode
@@ -315,7 +316,7 @@ class BrokerStatistics:
     """The state of one node at one moment. `waiting_requests` counts the requests in purgatory; `time_ms` is the wall
     clock.
 
-    `cluster` is set only on the controller.
+    `cluster` and `links` are set only on the controller.
     """
 
     node_id: int
@@ -330,6 +331,7 @@ class BrokerStatistics:
     groups: GroupStatistics = GroupStatistics()
     shares: ShareStatistics = ShareStatistics()
     transactions: TransactionStatistics = TransactionStatistics()
+    links: tuple[DescribedLink, ...] = ()
     zookeeper: ZooKeeperStatistics | None = None
     traces: TraceStatistics | None = None
     certificates: tuple[tuple[str, float], ...] = ()
