@@ -25,16 +25,28 @@ LOGIN_KEYS: Final = (_JAAS, *_MECHANISM, *_CLASSES, "sasl.username", "sasl.passw
 
 def login_of(properties: ClientProperties) -> SecurityOptions:
     """Raises ConfigurationError."""
+    mechanism, options = login_module_of(properties)
+    if mechanism == OAUTHBEARER:
+        from raftkafka.cli.client_tokens import token_provider
+
+        return {"sasl_mechanism": mechanism, "sasl_oauth_token_provider": token_provider(properties, options)}
+    user, password = credentials_of(properties, options)
+    return {"sasl_mechanism": mechanism, "sasl_plain_username": user, "sasl_plain_password": password}
+
+
+def login_module_of(properties: ClientProperties) -> tuple[str, Mapping[str, str]]:
+    """The mechanism and the options of its login module. Raises ConfigurationError."""
     mechanism = _mechanism(properties)
     for key in _CLASSES:
         properties.refuse(key, "Java classes cannot be loaded, so remove it", unless=r"org\.apache\.kafka\..*")
     options = _jaas_options(properties, mechanism)
     if options.get("tokenauth", "").lower() == "true":
         raise properties.error(_JAAS, "delegation tokens (tokenauth) are not supported; log in with a password")
-    if mechanism == OAUTHBEARER:
-        from raftkafka.cli.client_tokens import token_provider
+    return mechanism, options
 
-        return {"sasl_mechanism": mechanism, "sasl_oauth_token_provider": token_provider(properties, options)}
+
+def credentials_of(properties: ClientProperties, options: Mapping[str, str]) -> tuple[str, str]:
+    """The user and the password. The `options` of the login module come first. Raises ConfigurationError."""
     user, password = (
         options[name] if name in options else properties.take(f"sasl.{name}") for name in ("username", "password")
     )
@@ -45,7 +57,7 @@ def login_of(properties: ClientProperties) -> SecurityOptions:
             f"has to name the user and the password, as in: {example} "
             "A line that is continued must end with a backslash",
         )
-    return {"sasl_mechanism": mechanism, "sasl_plain_username": user, "sasl_plain_password": password}
+    return user, password
 
 
 def _mechanism(properties: ClientProperties) -> str:

@@ -1,17 +1,23 @@
-"""Builds a TLS context from a client's properties, which may have Kafka's keys or librdkafka's. Layer 5."""
+"""Reads TLS from a client's properties, which may have Kafka's keys or librdkafka's. Layer 5.
+
+The result is a context for this process, or a value without files for the nodes that follow a link.
+"""
 
 from __future__ import annotations
 
 import dataclasses
 import ssl
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from raftkafka.cli.client_properties import ClientProperties
-from raftkafka.client.connection.stores import anchors_of
-from raftkafka.client.connection.tls import client_context, trust
+from raftkafka.client.connection.stores import anchors_of, keys_of
+from raftkafka.client.connection.tls import _issued_by, client_context, client_context_of, in_use, trust
 from raftkafka.model.settings.tls import KEYS, StoreSettings, TlsSettings, tls_of
 from raftkafka.model.text_files import text_of
+
+if TYPE_CHECKING:
+    from raftkafka.model.api.links import SourceTls
 
 _KAFKAS_KEYSTORE: Final = ("ssl.keystore.location", "ssl.keystore.key", "ssl.keystore.certificate.chain")
 _KAFKAS_TRUSTSTORE: Final = ("ssl.truststore.location", "ssl.truststore.certificates")
@@ -28,16 +34,8 @@ TLS_KEYS: Final = (*KEYS, *_CERTIFICATE, *_KEY, *_AUTHORITIES, *_OPENSSLS_OWN, _
 
 
 def context_of(properties: ClientProperties) -> ssl.SSLContext:
-    """If a store is given with the keys of both libraries, the later key decides. Raises ConfigurationError."""
-    for key in _OPENSSLS_OWN:
-        properties.refuse(key, "remove it, or set it in the file that OPENSSL_CONF names")
-    has_own_files = properties.last_of(*_KAFKAS_KEYSTORE, *_CERTIFICATE, *_KEY) in {*_CERTIFICATE, *_KEY}
-    has_own_authorities = properties.last_of(*_KAFKAS_TRUSTSTORE, *_AUTHORITIES) in _AUTHORITIES
-    unused = _OF_BROKERS + _KAFKAS_KEYSTORE * has_own_files + _KAFKAS_TRUSTSTORE * has_own_authorities
-    settings = tls_of(lambda key: None if key in unused else _parsed(properties, key))
-    if has_own_files:
-        settings = dataclasses.replace(settings, keystore=_keystore(properties, settings.keystore.password))
-    authorities = authorities_of(properties, "ssl.ca", settings.truststore.password) if has_own_authorities else []
+    """Raises ConfigurationError."""
+    settings, authorities = _stores_of(properties)
     context = context_trusting(settings, authorities)
     if path := properties.take(_REVOKED):
         _check_revocations(properties, context, path)
@@ -56,6 +54,39 @@ def context_trusting(settings: TlsSettings, authorities: list[StoreSettings]) ->
     return context
 
 
+def source_tls_of(properties: ClientProperties) -> SourceTls:
+    """Like `context_of`, for a link. Raises ConfigurationError."""
+    properties.refuse(_REVOKED, "a link cannot carry a revocation list, so remove it")
+    settings, authorities = _stores_of(properties)
+    tls = source_tls_trusting(properties, settings, authorities)
+    return dataclasses.replace(tls, verifies=properties.take_flag(_VERIFIES, default=True))
+
+
+def source_tls_trusting(
+    properties: ClientProperties, settings: TlsSettings, authorities: list[StoreSettings]
+) -> SourceTls:
+    """Like `context_trusting`, for a link. Of several keys it takes the one that a client would prefer."""
+    from raftkafka.model.api.links import SourceTls
+
+    if len(authorities) > 1 and not authorities[0].is_given:
+        remedy = f"remove it or {authorities[1].setting}"
+        raise properties.error(authorities[0].setting, f"a link trusts the system's authorities or its own; {remedy}")
+    trusting = [dataclasses.replace(settings, truststore=store) for store in authorities] or [settings]
+    anchors = list(dict.fromkeys([anchor for each in trusting for anchor in anchors_of(each)]))
+    keys = keys_of(settings) if settings.keystore.is_given else []
+    # What OpenSSL refuses is reported here, where the message can name the file.
+    client_context_of(trusting[0], keys, anchors)
+    chosen = in_use(_issued_by(anchors, keys) or keys)[:1]
+    return SourceTls(
+        anchors=tuple(anchors),
+        key=b"".join([(each.key or b"") + each.chain for each in chosen]),
+        checks_host=settings.checks_host,
+        protocol=settings.protocol,
+        protocols=settings.protocols,
+        ciphers=settings.ciphers,
+    )
+
+
 def authorities_of(properties: ClientProperties, prefix: str, password: str | None = None) -> list[StoreSettings]:
     """The stores in `PREFIX.location` and `PREFIX.pem`. As in librdkafka, the location `probe` means the system's."""
     location, pem = properties.take(f"{prefix}.location"), properties.take(f"{prefix}.pem")
@@ -68,6 +99,20 @@ def authorities_of(properties: ClientProperties, prefix: str, password: str | No
     if not stores and (key := properties.last_of(f"{prefix}.location", f"{prefix}.pem")):
         raise properties.error(key, "is empty; remove it to trust the authorities of the system")
     return stores
+
+
+def _stores_of(properties: ClientProperties) -> tuple[TlsSettings, list[StoreSettings]]:
+    """The settings and librdkafka's authorities. If a store is given with the keys of both libraries, the later decides."""
+    for key in _OPENSSLS_OWN:
+        properties.refuse(key, "remove it, or set it in the file that OPENSSL_CONF names")
+    has_own_files = properties.last_of(*_KAFKAS_KEYSTORE, *_CERTIFICATE, *_KEY) in {*_CERTIFICATE, *_KEY}
+    has_own_authorities = properties.last_of(*_KAFKAS_TRUSTSTORE, *_AUTHORITIES) in _AUTHORITIES
+    unused = _OF_BROKERS + _KAFKAS_KEYSTORE * has_own_files + _KAFKAS_TRUSTSTORE * has_own_authorities
+    settings = tls_of(lambda key: None if key in unused else _parsed(properties, key))
+    if has_own_files:
+        settings = dataclasses.replace(settings, keystore=_keystore(properties, settings.keystore.password))
+    authorities = authorities_of(properties, "ssl.ca", settings.truststore.password) if has_own_authorities else []
+    return settings, authorities
 
 
 def _parsed(properties: ClientProperties, key: str) -> Any:

@@ -6,17 +6,23 @@ A token is read from a file, or a client id and its secret are exchanged for one
 from __future__ import annotations
 
 import asyncio
-import json
-import ssl
+import dataclasses
 from base64 import b64encode
-from collections.abc import Awaitable, Callable, Mapping
-from http.client import HTTPException
-from typing import Final
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from contextlib import contextmanager
+from functools import partial
+from typing import Final, TypeVar
 from urllib.parse import quote_plus, urlencode
-from urllib.request import Request, urlopen
+from urllib.request import urlopen
 
 from raftkafka.cli.client_properties import ClientProperties
+from raftkafka.client.connection.tokens import ANSWER_BYTES_MAX, token_provider_of
+from raftkafka.model.api.links import SourceTokens
+from raftkafka.model.errors import ConfigurationError
+from raftkafka.model.settings.tls import StoreSettings, TlsSettings
 from raftkafka.model.text_files import text_of
+
+_Tls = TypeVar("_Tls")
 
 _PREFIX: Final = "sasl.oauthbearer"
 _URL: Final = f"{_PREFIX}.token.endpoint.url"
@@ -40,13 +46,47 @@ _ONLY: Final = {
 _REMEDY: Final = f"tokens come from {_URL}, as a file or for a client id and its secret"
 _TIMEOUT_MS: Final = 10_000
 _TIMEOUT_MS_MAX: Final = 2**31 - 1
-_ANSWER_BYTES_MAX: Final = 1 << 20
 
 TOKEN_KEYS: Final = (_URL, *_CLIENT_ID, *_SECRET, _SCOPE, _ENCODES, *_TIMEOUTS, *_ONLY)
 
 
 def token_provider(properties: ClientProperties, jaas: Mapping[str, str]) -> Callable[[], Awaitable[str]]:
     """`jaas` has the options of the login module. This function and its result raise ConfigurationError."""
+    from raftkafka.cli.client_tls import context_of, context_trusting
+
+    url = _url(properties, jaas)
+    if url.startswith("file:"):
+        _timeout_ms(properties)  # validates the keys, which do not apply to a file
+        return partial(asyncio.to_thread, _token_in_file, properties, url)
+    context = _tls(properties, jaas, context_of, context_trusting) if url.startswith("https:") else None
+    tokens = _exchange(properties, jaas, url)
+    with _named(properties):
+        exchange = token_provider_of(tokens, context)
+
+    async def token() -> str:
+        with _named(properties):
+            return await exchange()
+
+    return token
+
+
+def source_tokens_of(properties: ClientProperties, jaas: Mapping[str, str]) -> SourceTokens:
+    """Like `token_provider`, for a link. It asks for no token. Raises ConfigurationError."""
+    from raftkafka.cli.client_tls import source_tls_of, source_tls_trusting
+
+    url = _url(properties, jaas)
+    if url.startswith("file:"):
+        raise properties.error(_URL, "a link cannot read tokens from a file; name an https:// endpoint")
+    trusting = partial(source_tls_trusting, properties)
+    tls = _tls(properties, jaas, source_tls_of, trusting) if url.startswith("https:") else None
+    tokens = dataclasses.replace(_exchange(properties, jaas, url), tls=tls)
+    with _named(properties):
+        token_provider_of(tokens, None)
+    return tokens
+
+
+def _url(properties: ClientProperties, jaas: Mapping[str, str]) -> str:
+    """Where tokens come from. All other ways to get one are refused."""
     assertions = {key: "" for key in properties.untaken if key.startswith(f"{_PREFIX}.assertion.")}
     for key, unless in (_ONLY | assertions).items():
         properties.refuse(key, _REMEDY, unless=unless)
@@ -55,51 +95,55 @@ def token_provider(properties: ClientProperties, jaas: Mapping[str, str]) -> Cal
     url = properties.take(_URL) or ""
     if not url.startswith(("https://", "http://", "file:")):
         raise properties.error(_URL, "has to name where tokens come from, with https:// or file:")
-    headers, body = ({}, None) if url.startswith("file:") else _exchange(properties, jaas)
-    context = _context(properties, jaas) if url.startswith("https:") else None
-    timeout_s = _timeout_ms(properties) / 1000
-
-    def fetch() -> str:
-        try:
-            request = Request(url, body)  # noqa: S310 - the scheme was checked
-            for name, value in headers.items():
-                request.add_unredirected_header(name, value)
-            with urlopen(request, timeout=timeout_s, context=context) as answer:  # noqa: S310
-                content: bytes = answer.read(_ANSWER_BYTES_MAX)
-            return text_of(content).strip() if body is None else str(json.loads(content)["access_token"])
-        except (OSError, ValueError, KeyError, TypeError, HTTPException) as error:
-            raise properties.error(_URL, f"no token from {url}: {error}") from error
-
-    async def token() -> str:
-        return await asyncio.to_thread(fetch)
-
-    return token
+    return url
 
 
-def _exchange(properties: ClientProperties, jaas: Mapping[str, str]) -> tuple[dict[str, str], bytes]:
-    """The headers and the body of the request. As in Kafka, a property overrides the option of the login module."""
+@contextmanager
+def _named(properties: ClientProperties) -> Iterator[None]:
+    """Put the file, the line and the key of the URL in front of an error."""
+    try:
+        yield
+    except ConfigurationError as error:
+        raise properties.error(_URL, str(error)) from error
+
+
+def _token_in_file(properties: ClientProperties, url: str) -> str:
+    try:
+        with urlopen(url) as file:  # noqa: S310 - the scheme was checked
+            return text_of(file.read(ANSWER_BYTES_MAX)).strip()
+    except (OSError, ValueError) as error:
+        raise properties.error(_URL, f"no token from {url}: {error}") from error
+
+
+def _exchange(properties: ClientProperties, jaas: Mapping[str, str], url: str) -> SourceTokens:
+    """The request for a token. As in Kafka, a property overrides the option of the login module."""
     client = [properties.take(*_CLIENT_ID) or jaas.get("clientId", "")]
     client.append(properties.take(*_SECRET) or jaas.get("clientSecret", ""))
     if properties.take_flag(_ENCODES, default=False):
         client = [quote_plus(each) for each in client]
     scope = properties.take(_SCOPE) or jaas.get("scope")
     headers = {"Authorization": f"Basic {b64encode(':'.join(client).encode()).decode()}", "Accept": "application/json"}
-    return headers, urlencode({"grant_type": "client_credentials"} | ({"scope": scope} if scope else {})).encode()
+    body = urlencode({"grant_type": "client_credentials"} | ({"scope": scope} if scope else {})).encode()
+    return SourceTokens(url=url, headers=tuple(headers.items()), body=body, timeout_ms=_timeout_ms(properties))
 
 
-def _context(properties: ClientProperties, jaas: Mapping[str, str]) -> ssl.SSLContext | None:
+def _tls(
+    properties: ClientProperties,
+    jaas: Mapping[str, str],
+    of_properties: Callable[[ClientProperties], _Tls],
+    trusting: Callable[[TlsSettings, list[StoreSettings]], _Tls],
+) -> _Tls | None:
     """Kafka takes the `ssl.*` of the token endpoint from the login module, and librdkafka has `https.ca.*`."""
-    from raftkafka.cli.client_tls import authorities_of, context_of, context_trusting
-    from raftkafka.model.settings.tls import TlsSettings
+    from raftkafka.cli.client_tls import authorities_of
 
     if options := {name: value for name, value in jaas.items() if name.startswith("ssl.")}:
         inner = ClientProperties(options, properties.surroundings)
-        context = context_of(inner)
+        tls = of_properties(inner)
         if inner.untaken:
             raise properties.error("sasl.jaas.config", f"the option {inner.untaken[0]} is not supported; remove it")
-        return context
+        return tls
     authorities = authorities_of(properties, "https.ca")
-    return context_trusting(TlsSettings(), authorities) if authorities else None
+    return trusting(TlsSettings(), authorities) if authorities else None
 
 
 def _timeout_ms(properties: ClientProperties) -> int:

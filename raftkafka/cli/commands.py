@@ -27,6 +27,7 @@ COMMANDS: Final = (
     "why",
     "reassign",
     "cluster",
+    "link",
     "restore",
     "pod",
     "capture",

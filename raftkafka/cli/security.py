@@ -16,12 +16,13 @@ from raftkafka.model.errors import ConfigurationError
 if TYPE_CHECKING:
     from raftkafka.cli.client_properties import ClientProperties
     from raftkafka.client.connection.security import SecurityOptions
+    from raftkafka.model.settings.tls import SecurityProtocol
 
 COMMAND_CONFIG: Final = "raftkafka.command_config"
 """Where the context of a command keeps the properties of its --command-config file."""
 _OPTIONS: Final = "raftkafka.security_options"
 
-_PROTOCOL: Final = "security.protocol"
+PROTOCOL: Final = "security.protocol"
 _TLS: Final = ("ssl.", "enable.ssl.")
 _SASL: Final = ("sasl.", "enable.sasl.", "https.ca.")
 _OF_OTHER_SETUPS: Final = re.compile(
@@ -59,17 +60,8 @@ def options_of(properties: Mapping[str, str]) -> SecurityOptions:
 
 def take_options(properties: ClientProperties) -> SecurityOptions:
     """Like `options_of`, for a caller that reads the other keys."""
-    from raftkafka.model.settings.tls import SecurityProtocol
-
-    _check_known(properties, [key for key in properties.untaken if is_security_key(key) and key != _tidied(key)])
-    given = properties.take(_PROTOCOL)
-    name = "PLAINTEXT" if given is None else given.upper()
-    if name not in SecurityProtocol.__members__:
-        choices = ", ".join(SecurityProtocol.__members__)
-        raise ConfigurationError(f"{properties.label(_PROTOCOL)} must be one of {choices}, not {name or 'empty'}")
-    protocol = SecurityProtocol[name]
-    properties.refuse("security.providers", "Java classes cannot be loaded, so remove it")
-    options: SecurityOptions = {} if protocol is SecurityProtocol.PLAINTEXT else {"security_protocol": name}
+    protocol = take_protocol(properties)
+    options: SecurityOptions = {} if protocol.name == "PLAINTEXT" else {"security_protocol": protocol.name}
     if protocol.encrypts:
         from raftkafka.cli.client_tls import context_of
 
@@ -78,13 +70,32 @@ def take_options(properties: ClientProperties) -> SecurityOptions:
         from raftkafka.cli.client_login import login_of
 
         options.update(login_of(properties))
+    check_untaken(properties, protocol)
+    return options
+
+
+def take_protocol(properties: ClientProperties) -> SecurityProtocol:
+    """The first step in reading the security keys. Raises ConfigurationError."""
+    from raftkafka.model.settings.tls import SecurityProtocol
+
+    _check_known(properties, [key for key in properties.untaken if is_security_key(key) and key != _tidied(key)])
+    given = properties.take(PROTOCOL)
+    name = "PLAINTEXT" if given is None else given.upper()
+    if name not in SecurityProtocol.__members__:
+        choices = ", ".join(SecurityProtocol.__members__)
+        raise ConfigurationError(f"{properties.label(PROTOCOL)} must be one of {choices}, not {name or 'empty'}")
+    properties.refuse("security.providers", "Java classes cannot be loaded, so remove it")
+    return SecurityProtocol[name]
+
+
+def check_untaken(properties: ClientProperties, protocol: SecurityProtocol) -> None:
+    """The last step: refuse the unknown security keys, and warn of those without effect. Raises ConfigurationError."""
     switched_off = _TLS * (not protocol.encrypts) + _SASL * (not protocol.has_logins)
     left = [key for key in properties.untaken if is_security_key(key)]
     _check_known(properties, [key for key in left if not key.startswith(switched_off)])
     for key in left:
-        reason = f"{_PROTOCOL} is {name}" if key.startswith(switched_off) else "this client does not need it"
+        reason = f"{PROTOCOL} is {protocol.name}" if key.startswith(switched_off) else "this client does not need it"
         warn(f"{properties.label(key)} has no effect, because {reason}")
-    return options
 
 
 def _check_known(properties: ClientProperties, keys: list[str]) -> None:
@@ -98,7 +109,7 @@ def _check_known(properties: ClientProperties, keys: list[str]) -> None:
     from raftkafka.cli.client_tokens import TOKEN_KEYS
     from raftkafka.model.settings.security_keys import SECURITY_KEYS
 
-    known = (_PROTOCOL, *TLS_KEYS, *LOGIN_KEYS, *TOKEN_KEYS)
+    known = (PROTOCOL, *TLS_KEYS, *LOGIN_KEYS, *TOKEN_KEYS)
     for key in keys:
         if not (key in known or key in SECURITY_KEYS or _OF_OTHER_SETUPS.fullmatch(key)):
             close = difflib.get_close_matches(_tidied(key), known, n=1, cutoff=0.8)

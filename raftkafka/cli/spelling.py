@@ -22,6 +22,7 @@ COMMANDS: Final[Mapping[str, Sequence[str]]] = {
     "consumer-groups": ("group",),
     "groups": ("group",),
     "info": ("cluster", "status"),
+    "links": ("link",),
     "ls": ("topic", "list"),
     "producer": ("produce",),
     "ps": ("cluster", "status"),

@@ -8,7 +8,7 @@ import unicodedata
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-TROUBLE: Final = frozenset({"fenced", "none", "not connected", "offline", "Dead", "connected, no vote"})
+TROUBLE: Final = frozenset({"fenced", "none", "not connected", "offline", "Dead", "stopped", "connected, no vote"})
 """Cell values that indicate a problem."""
 _BOLD, _RED, _PLAIN = "\x1b[1m", "\x1b[31m", "\x1b[0m"
 _GAP: Final = 2
