@@ -7,14 +7,16 @@ so the new log has its own producer snapshots and abort indexes, and an open tra
 are skipped.
 
 Invariants: a log with records is never modified; the new log is installed completely or not at all, after its records
-have been read back and compared with Kafka's; damaged or incomplete sources are refused.
+have been read back and compared with Kafka's; damaged or incomplete sources are refused; if the cleanup settings of a
+topic would delete its records (`cleanup_losses`), no log is adopted.
 """
 
 from __future__ import annotations
 
 import os
+import time
 from collections.abc import AsyncGenerator, Iterable, Sequence
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from functools import cached_property
 from itertools import chain
 from typing import Final
@@ -29,6 +31,7 @@ from raftkafka.model.topics import TRANSACTIONS_TOPIC
 from raftkafka.node.raft_contents import read
 from raftkafka.node.raft_files import with_raft_files
 from raftkafka.offline.adopted_log import AdoptedLog, Tally
+from raftkafka.offline.cleanup_losses import config_here, refusal
 from raftkafka.offline.kafka_coordinators import CoordinatorRecords, UnfinishedTransactions, unfinished
 from raftkafka.offline.kafka_files import KafkaLog, is_in_use, read_log
 from raftkafka.offline.kafka_transactions import producer_here
@@ -69,21 +72,23 @@ class Adopted:
 
 @frozen
 class Refused:
-    """A directory that was not adopted. The partition is unchanged."""
+    """A directory that was not adopted, or the first one of a topic that was not. The partition is unchanged."""
 
     source: str
     error: RaftKafkaError
 
 
-async def adopt(settings: Settings, sources: Iterable[str]) -> list[Adopted]:
+async def adopt(settings: Settings, sources: Iterable[str], *, accepts_deletion: bool = False) -> list[Adopted]:
     """Adopt the partition directories `sources` (`.../topic-0`) of a stopped Kafka broker. Stop at the first refusal.
+
+    `accepts_deletion` adopts logs even if the cleanup settings of their topics here will delete records.
 
     Raises:
         ConfigurationError: a source is not a partition directory, or has no segments.
         StartupError: the node is running, a partition already has records, or a source cannot be adopted.
     """
     adopted = []
-    async with aclosing(adopt_each(settings, sources)) as results:
+    async with aclosing(adopt_each(settings, sources, accepts_deletion=accepts_deletion)) as results:
         async for each in results:
             if isinstance(each, Refused):
                 raise each.error
@@ -91,8 +96,13 @@ async def adopt(settings: Settings, sources: Iterable[str]) -> list[Adopted]:
     return adopted
 
 
-async def adopt_each(settings: Settings, sources: Iterable[str]) -> AsyncGenerator[Adopted | Refused, None]:
+async def adopt_each(
+    settings: Settings, sources: Iterable[str], *, accepts_deletion: bool = False
+) -> AsyncGenerator[Adopted | Refused, None]:
     """Like `adopt`, but continue after a refusal.
+
+    Topics that would lose records are refused first, and then nothing is adopted. Their settings can only be changed
+    while the node runs, and its coordinators would then end adopted transactions in logs that are still empty.
 
     Raises:
         StartupError: the node is running.
@@ -100,6 +110,10 @@ async def adopt_each(settings: Settings, sources: Iterable[str]) -> AsyncGenerat
     with stopped(settings) as disk:
         paths = list(map(os.path.abspath, sources))
         node = _Node(disk, settings, paths)
+        if refusals := [] if accepts_deletion else node.cleanup_refusals(now_ms=time.time_ns() // 1_000_000):
+            for each in refusals:
+                yield each
+            return
         for source in paths:
             try:
                 yield await _adopt(node, source)
@@ -134,6 +148,25 @@ class _Node:
         """The topic's partition count, or 0 if this node does not know the topic."""
         known = self.image.topic_by_name(topic)
         return 0 if known is None else len(known.partitions)
+
+    def cleanup_refusals(self, *, now_ms: int) -> list[Refused]:
+        """One refusal for each topic that would lose records.
+
+        Partitions on other nodes count too, so that the first node refuses before any node has adopted anything.
+        """
+        logs: dict[str, dict[str, KafkaLog]] = {}
+        for source in self._sources:
+            with suppress(RaftKafkaError):  # the adoption of this source reports the error
+                log = read_log(source)
+                if not any(_has_records(self.disk, f"{each}/{log.name}") for each in log_paths(self.settings)):
+                    logs.setdefault(log.topic, {})[source] = log
+        refused = []
+        for name, by_source in logs.items():
+            if (topic := self.image.topic_by_name(name)) is not None:
+                config = config_here(self.settings, self.image, topic)
+                if why := refusal(topic, list(by_source.values()), config, now_ms=now_ms):
+                    refused.append(Refused(source=next(iter(by_source)), error=StartupError(why)))
+        return refused
 
     def check_others(self, log: KafkaLog) -> None:
         """Refuse a log that would be truncated to match an empty replica, or whose transactions would end in empty
@@ -170,7 +203,7 @@ async def _adopt(node: _Node, source: str) -> Adopted:
     if directory is None:
         return Adopted(partition=log.name, path=None, left_out="no replica here")
     target, making = f"{directory}/{log.name}", f"{directory}/{log.name}.adopting"
-    if any(disk.file_size(f"{target}/{file_name(base)}") for base in base_offsets(disk.list_dir(target))):
+    if _has_records(disk, target):
         raise StartupError(f"{target} has records: only an empty partition can take over a log")
     node.check_others(log)
     _remove(disk, making)
@@ -230,6 +263,11 @@ def _has_replica(disk: OsDisk, path: str) -> bool:
     if not disk.exists(path) and disk.exists(path + _REPLACED):
         disk.rename(path + _REPLACED, path)
     return disk.exists(path)
+
+
+def _has_records(disk: OsDisk, path: str) -> bool:
+    bases = base_offsets(disk.list_dir(path)) if disk.exists(path) else ()
+    return any(disk.file_size(f"{path}/{file_name(base)}") for base in bases)
 
 
 async def _forget_checkpoints(disk: OsDisk, directory: str, log: KafkaLog) -> None:

@@ -8,12 +8,15 @@ from pathlib import Path
 
 import pytest
 
-from raftkafka.client import Producer
+from raftkafka.client import Admin, ConfigResource, Consumer, Producer, TopicPartition
+from raftkafka.model.api.configs import AlterableConfig, ResourceType
 from raftkafka.model.errors import StartupError
 from raftkafka.node.main import load_settings
 from raftkafka.offline.adopting import adopt
 from raftkafka.record.iterate import decode_records
 from tests.clusters import eventually
+from tests.unit.offline.test_adopting import batch
+from tests.unit.offline.test_adopting import segments as kafka_log
 
 pytestmark = pytest.mark.integration
 
@@ -30,7 +33,7 @@ def rk(*arguments: str, code: int = 0) -> str:
         cwd=ROOT,
     )
     assert done.returncode == code, done.stdout + done.stderr
-    return done.stdout
+    return done.stdout + done.stderr
 
 
 @pytest.mark.long
@@ -70,7 +73,7 @@ async def test_what_a_node_has_written_is_sound_and_a_flipped_bit_is_found(new_c
 
 @pytest.mark.long
 async def test_kafkas_logs_are_taken_over_whole_or_not_at_all(single, tmp_path):
-    await single.create_topic("t", replicas=1)
+    await single.create_topic("t", replicas=1, retention_ms="-1")
     await single.create_topic("full", replicas=1)
     async with Producer(single.bootstrap) as producer:
         await producer.send_and_wait("full", b"ours")
@@ -104,3 +107,40 @@ async def test_kafkas_logs_are_taken_over_whole_or_not_at_all(single, tmp_path):
     assert [value for _, value in (await single.read_all("full"))[0]] == [b"ours"]
     wanted = [(record.offset, record.value) for record in decode_records(golden)]
     assert (await single.read_all("t"))[0] == wanted
+
+
+@pytest.mark.long
+async def test_a_compacted_log_is_not_imported_into_a_topic_that_would_delete_it(single, tmp_path):
+    for topic in ("prices", "expired"):
+        await single.create_topic(topic, replicas=1)
+    await single.stop()
+    properties = str(single.place(1).properties)
+    prices = str(kafka_log(tmp_path, {0: [batch([3]), batch([7])]}, name="prices-0"))
+    expired = str(kafka_log(tmp_path, {0: [batch([0, 1])]}, name="expired-0"))
+    of_prices, of_expired = rk("adopt", properties, prices, expired, code=1).splitlines()
+    assert "`rk config set --topic prices cleanup.policy=compact`" in of_prices
+    assert "topic expired: retention.ms=604800000 (the default here) would delete records" in of_expired
+
+    single.start()
+    await single.ready()
+    async with Admin(single.bootstrap) as admin:
+        compact = AlterableConfig(name="cleanup.policy", value="compact")
+        await admin.alter_configs({ConfigResource(ResourceType.TOPIC, "prices"): [compact]})
+    await single.stop()
+    assert "topic prices" not in rk("adopt", properties, prices, expired, code=1)
+    single.configure(1, {"log.retention.check.interval.ms": "100"})
+    assert "4 records of 2 partitions" in rk("adopt", properties, prices, expired, "--accept-deletion")
+    single.start()
+    await single.ready()
+
+    places = [TopicPartition("expired", 0), TopicPartition("prices", 0)]
+    async with Consumer(single.bootstrap) as consumer:
+
+        async def has_expired():
+            return (await consumer.beginning_offsets(places))[places[0]] == 2
+
+        await eventually(has_expired, "retention deletes what the refusal said")
+        consumer.assign(places[1:])
+        consumer.seek_to_beginning()
+        first, *_ = await eventually(lambda: consumer.poll_values(1_000), "the compacted records are read")
+    assert (first.first_offset, first.values[0]) == (3, b"v3")

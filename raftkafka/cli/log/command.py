@@ -84,26 +84,29 @@ def verify(paths: Sequence[str], deep: bool, json: bool) -> int:
 @log.command()
 @click.argument("properties", metavar="SERVER.PROPERTIES")
 @click.argument("directories", metavar="DIRECTORY...", nargs=-1, required=True)
-def adopt(properties: str, directories: Sequence[str]) -> int:
+@click.option("--accept-deletion", is_flag=True, help="Import even if a topic's cleanup settings will delete records.")
+def adopt(properties: str, directories: Sequence[str], accept_deletion: bool) -> int:
     """Import a Kafka broker's partitions, with their offsets, into empty partitions of this node.
 
     DIRECTORY is a TOPIC-NUMBER directory under Kafka's log.dirs. Both Kafka and the node must be stopped. Partitions
     without a replica on this node are skipped. Deleted records stay deleted. Transactions keep their state; open ones
     need the directories of __transaction_state in the same call. The copy is read back to compare offsets, counts and
-    checksums. A damaged or incomplete log is refused, and the exit code is then 1.
+    checksums. A damaged or incomplete log is refused, and the exit code is then 1. If the cleanup.policy, retention.ms
+    or retention.bytes of a topic here would delete imported records, nothing is imported.
     """
     import asyncio
 
-    return asyncio.run(_adopt(properties, directories))
+    return asyncio.run(_adopt(properties, directories, accepts_deletion=accept_deletion))
 
 
-async def _adopt(properties: str, directories: Sequence[str]) -> int:
+async def _adopt(properties: str, directories: Sequence[str], *, accepts_deletion: bool) -> int:
     from raftkafka.cli.output import line, say, sentence
     from raftkafka.node.main import load_settings
     from raftkafka.offline.adopting import Refused, adopt_each
 
     refused = partitions = records = 0
-    async with aclosing(adopt_each(load_settings(properties), directories)) as results:
+    settings = load_settings(properties)
+    async with aclosing(adopt_each(settings, directories, accepts_deletion=accepts_deletion)) as results:
         async for each in results:
             if isinstance(each, Refused):
                 refused += 1
