@@ -30,6 +30,8 @@ from raftkafka.node.main import load_settings
 from raftkafka.node.raft_files import DIRECTORY_NAME
 from raftkafka.offline.restoring import follow
 from tests.alerts.cluster import WITH_SMALL_DISK, BreakableCluster
+from tests.alerts.links import LinkFaults
+from tests.clusters import Cluster
 from tests.failing_jobs import create_letters, create_queue, work
 from tests.open_transactions import leave_hanging
 from tests.prometheus_server import RULES, Prometheus, why_no_prometheus
@@ -67,9 +69,10 @@ class Row:
 
 
 class Trial:
-    def __init__(self, cluster: BreakableCluster, prometheus: Prometheus) -> None:
+    def __init__(self, cluster: BreakableCluster, prometheus: Prometheus, source: Cluster) -> None:
         self.cluster = cluster
         self.prometheus = prometheus
+        self._link = LinkFaults(cluster, source)
 
     def causes(self) -> list[list[Cause]]:
         """The causes in one list run concurrently: they trigger different alerts and do not interfere."""
@@ -139,6 +142,38 @@ class Trial:
                     text="a worker rejects a record",
                     strike=lambda: self._fail_job(has_topic=True),
                     mend=lambda: asyncio.sleep(0),
+                )
+            ],
+            [
+                Cause(
+                    alerts=("RaftKafkaLinkLagging",),
+                    text="a link is throttled far below the rate of its source",
+                    strike=self._link.throttle,
+                    mend=self._link.lift_throttle,
+                )
+            ],
+            [
+                Cause(
+                    alerts=("RaftKafkaLinkTopicStopped",),
+                    text="the source of a link deletes a topic",
+                    strike=self._link.delete_at_source,
+                    mend=self._link.delete_copy,
+                )
+            ],
+            [
+                Cause(
+                    alerts=("RaftKafkaLinkProblems",),
+                    text="the source of a link gets a topic that exists here with other records",
+                    strike=self._link.create_on_both_sides,
+                    mend=self._link.delete_own_topic,
+                )
+            ],
+            [
+                Cause(
+                    alerts=("RaftKafkaLinkSourceUnreachable",),
+                    text="the source of a link is killed",
+                    strike=self._link.kill_source,
+                    mend=self._link.start_source,
                 )
             ],
             [
@@ -365,6 +400,7 @@ async def run(directory: Path, only: set[str]) -> list[Row]:
         "transaction.abort.timed.out.transaction.cleanup.interval.ms": "500",
     }
     cluster = BreakableCluster(directory / "cluster", properties)
+    source = Cluster(directory / "source", 1, {})
     prometheus = Prometheus(
         directory / "prometheus",
         [f"{HOST}:{place.ports.http}" for place in cluster.places],
@@ -379,7 +415,7 @@ async def run(directory: Path, only: set[str]) -> list[Row]:
         await cluster.create_topic("strict", partitions=3, min_insync_replicas="3")
         await prometheus.start()
         load = asyncio.create_task(produce(cluster.bootstrap))
-        trial = Trial(cluster, prometheus)
+        trial = Trial(cluster, prometheus, source)
         # Commit first: logs created later would recreate a log directory that was removed.
         await trial.commit(at_end=True)
         for group in trial.causes():
@@ -395,6 +431,7 @@ async def run(directory: Path, only: set[str]) -> list[Row]:
             await asyncio.gather(load, return_exceptions=True)
         prometheus.close()
         cluster.close()
+        source.close()
     return rows
 
 

@@ -20,6 +20,7 @@ from raftkafka.model.errors import RaftKafkaError
 from tests.clusters import PATIENCE_S
 from tests.dashboards import PanelQuery, panel_queries
 from tests.failing_jobs import JOBS, QUEUE, create_letters, create_queue, work
+from tests.linked import LINK, link_to
 from tests.prometheus_server import Prometheus, shortened, why_no_prometheus
 
 if TYPE_CHECKING:
@@ -79,9 +80,10 @@ def targets(cluster: Cluster) -> list[str]:
     return [f"{HOST}:{place.ports.http}" for place in cluster.places]
 
 
-async def test_every_panel_shows_something(served: Served, prometheus: Prometheus) -> None:
+async def test_every_panel_shows_something(served: Served, prometheus: Prometheus, new_cluster: ClusterFactory) -> None:
     cluster, zookeeper_port, logins = served
     await cluster.create_topic("orders", partitions=PARTITIONS)
+    await link_to(new_cluster(1, {}), cluster, ["payments"])
     await prometheus.start()
     missing = list(panel_queries())
 
@@ -91,6 +93,8 @@ async def test_every_panel_shows_something(served: Served, prometheus: Prometheu
             chosen = {"cluster": "main", "node": node, "topic": "orders", "group": "billing", "__rate_interval": "5m"}
             if query.dashboard.uid == "raftkafka-share-groups":
                 chosen |= {"topic": JOBS, "group": QUEUE}
+            if query.dashboard.uid == "raftkafka-links":
+                chosen |= {"link": LINK}
             if await prometheus.query(shortened(query.filled(chosen))):
                 return True
         return False

@@ -14,6 +14,7 @@ from raftkafka.client import Admin, Consumer, TopicPartition
 from tests.cluster_fixtures import cluster, new_cluster, pytest_runtest_makereport
 from tests.clusters import Cluster
 from tests.failing_jobs import LETTERS, QUEUE, create_letters, create_queue, work
+from tests.linked import LINK, caught_up, link_to, stop_topic, throttle, write
 from tests.open_transactions import HOUR_MS, leave_hanging
 from tests.prometheus_server import RULES
 from tests.runbooks.pages import RUNBOOKS, Command, Runner, names, not_printed, steps
@@ -21,12 +22,16 @@ from tests.runbooks.pages import RUNBOOKS, Command, Runner, names, not_printed, 
 __all__ = ["cluster", "new_cluster", "pytest_runtest_makereport"]
 
 PAGES = sorted(
-    Path(rule["annotations"]["runbook_url"]).stem
-    for group in yaml.safe_load((RULES / "alerts.yml").read_text())["groups"]
-    for rule in group["rules"]
+    {
+        Path(rule["annotations"]["runbook_url"]).stem
+        for group in yaml.safe_load((RULES / "alerts.yml").read_text())["groups"]
+        for rule in group["rules"]
+    }
 )
 QUICK = "node-down"
 """`make test` runs only this page. Breaking and repairing a cluster for each of the others takes minutes."""
+LINKS = "link-lagging"
+"""This page needs a second cluster."""
 HEADINGS = ("## How to look", "## What to do", "## How to know it is over")
 
 
@@ -51,7 +56,7 @@ def test_every_alert_has_a_page_of_one_form(name: str) -> None:
     "pages",
     [
         pytest.param([QUICK], id=QUICK),
-        pytest.param([page for page in PAGES if page != QUICK], id="others"),
+        pytest.param([page for page in PAGES if page not in (QUICK, LINKS)], id="others"),
     ],
 )
 async def test_every_command_works(cluster: Cluster, tmp_path: Path, pages: list[str]) -> None:
@@ -85,6 +90,38 @@ async def test_every_command_works(cluster: Cluster, tmp_path: Path, pages: list
             raise AssertionError(f"{name}.md: {error}") from error
         await cluster.ready()
         await cluster.wait_isr_full("orders")
+
+
+@pytest.mark.long
+@pytest.mark.integration
+@pytest.mark.timeout(300)
+async def test_every_command_for_links_works(new_cluster, tmp_path: Path) -> None:
+    if shutil.which("jq") is None:
+        pytest.skip("jq is missing")
+    source, cluster = new_cluster(1, {}), new_cluster(1, {})
+    cluster.start()
+    await cluster.ready()
+    await link_to(source, cluster, ["orders", "payments"])
+
+    async def lagging() -> None:
+        await throttle(cluster, 1_000)
+        await write(source, "payments", 3_000, size=1_000)
+
+    async def recreated() -> None:
+        await stop_topic(source, cluster, "orders")
+        await source.create_topic("orders")
+        await write(source, "orders", 7)
+
+    own = {"LINK": LINK, "TOPIC": "orders", "SOURCE": source.bootstrap}
+    runner = Runner(
+        cluster,
+        tmp_path / LINKS,
+        lambda _: own,
+        steps={"lagging": lagging, "recreated": recreated},
+        node_id=1,
+    )
+    await runner.run(page(LINKS))
+    await caught_up(source, cluster, "orders")
 
 
 async def has_letters(cluster: Cluster) -> bool:

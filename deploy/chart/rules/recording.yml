@@ -67,3 +67,12 @@ groups:
         expr: sum by (cluster, topic) (rate(raftkafka_partition_records_in_total[5m]))
       - record: raftkafka:topic_bytes_out:rate5m
         expr: sum by (cluster, topic) (rate(raftkafka_partition_bytes_out_total[5m]))
+
+      # Two nodes report a link for a moment while the controller moves.
+      - record: raftkafka:link_topic_lag:records
+        expr: max by (cluster, link, topic) (raftkafka_link_topic_lag_records)
+      # Like the lag, this rate counts offsets, including the gaps of a compacted topic.
+      - record: raftkafka:link_topic_copied:rate5m
+        expr: |
+          sum by (cluster, topic) (max by (cluster, topic, partition) (deriv(raftkafka_partition_high_watermark[5m])))
+            * on (cluster, topic) group_right () group by (cluster, link, topic) (raftkafka_link_topic_lag_records)

@@ -10,7 +10,7 @@ import json
 from pathlib import Path
 from typing import Final
 
-from ops.grafana.generator import broker, cluster, consumer_lag, raft, share_groups, topic
+from ops.grafana.generator import broker, cluster, consumer_lag, links, raft, share_groups, topic
 from ops.grafana.generator.model import Dashboard
 from ops.grafana.generator.render import rendered
 
@@ -20,6 +20,7 @@ DASHBOARDS: Final[tuple[Dashboard, ...]] = (
     topic.DASHBOARD,
     consumer_lag.DASHBOARD,
     share_groups.DASHBOARD,
+    links.DASHBOARD,
     raft.DASHBOARD,
 )
 DIRECTORY: Final = Path(__file__).parents[1] / "dashboards"

@@ -132,6 +132,56 @@ groups:
           description: "{{ $value }} failed records of share group {{ $labels.group }} wait for their dead letters. A partition stops delivering when too many wait."
           runbook_url: ops/runbooks/dead-letters-blocked.md
 
+      # A busy topic always lags a little, so its lag is compared with what the link copies in a minute. A backlog that
+      # will be gone within a day does not count.
+      - alert: RaftKafkaLinkLagging
+        expr: |
+          sum by (cluster, link) (
+            raftkafka:link_topic_lag:records > 0
+              unless raftkafka:link_topic_lag:records <= 60 * raftkafka:link_topic_copied:rate5m
+              unless predict_linear(raftkafka:link_topic_lag:records[10m], 24 * 3600) < 0
+          )
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "link {{ $labels.link }} of cluster {{ $labels.cluster }} does not catch up"
+          description: "Topics of link {{ $labels.link }} are {{ $value }} records behind the source, and have not caught up for 15 minutes. These records are missing here if the source is lost."
+          runbook_url: ops/runbooks/link-lagging.md
+
+      - alert: RaftKafkaLinkSourceUnreachable
+        expr: max by (cluster, link) (raftkafka_link_source_silence_seconds) > 30
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "the source of link {{ $labels.link }} does not answer"
+          description: "The source of link {{ $labels.link }} has not answered cluster {{ $labels.cluster }} for {{ $value | humanizeDuration }}. It is down or unreachable, or refuses the login."
+          runbook_url: ops/runbooks/link-lagging.md
+
+      - alert: RaftKafkaLinkTopicStopped
+        expr: max by (cluster, link) (raftkafka_link_topics{state="stopped"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} topics of link {{ $labels.link }} are stopped"
+          description: "The source has truncated or deleted {{ $value }} topics of link {{ $labels.link }}. Their copies in cluster {{ $labels.cluster }} stay readable, and get no new records until you act."
+          runbook_url: ops/runbooks/link-lagging.md
+
+      - alert: RaftKafkaLinkProblems
+        expr: |
+          max by (cluster, link) (raftkafka_link_problems)
+            - max by (cluster, link) (raftkafka_link_topics{state="stopped"}) > 0
+          unless max by (cluster, link) (raftkafka_link_source_silence_seconds) > 30
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "link {{ $labels.link }} of cluster {{ $labels.cluster }} cannot copy everything"
+          description: "Link {{ $labels.link }} has had problems for 15 minutes, such as a topic or a group that it may not read. rk link status lists them."
+          runbook_url: ops/runbooks/link-lagging.md
+
       - alert: RaftKafkaHangingTransaction
         expr: sum by (cluster) (raftkafka_partitions_with_hanging_transaction) > 0
         for: 5m

@@ -24,7 +24,14 @@ RUNBOOKS = ROOT / "ops" / "runbooks"
 QUERIES = list(panel_queries())
 RULES = {name: rule["expr"] for name, rule in RECORDED.items()}
 MODELS: dict[str, Any] = {path.name: json.loads(path.read_text()) for path in sorted(GRAFANA.glob("dashboards/*.json"))}
-EXAMPLES = {"cluster": "main", "node": "n1:9644", "topic": "orders", "group": "billing", "__rate_interval": "1m"}
+EXAMPLES = {
+    "cluster": "main",
+    "node": "n1:9644",
+    "topic": "orders",
+    "group": "billing",
+    "link": "old",
+    "__rate_interval": "1m",
+}
 UNSEEN = {"raftkafka_node_info"}
 """Used only by the node selector at the top of the broker's dashboard."""
 
@@ -156,7 +163,7 @@ def test_panels_have_a_place_of_their_own(name: str) -> None:
 
 
 def test_dashboards_are_told_apart() -> None:
-    assert len(MODELS) == 6
+    assert len(MODELS) == 7
     for key in ("uid", "title"):
         assert len({model[key] for model in MODELS.values()}) == len(MODELS)
 
