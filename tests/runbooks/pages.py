@@ -239,7 +239,7 @@ def names(cluster: Cluster, node_id: int = 3) -> dict[str, str]:
         "RAFT": f"{HOST}:{place.ports.raft}",
         "DATA": str(place.directory),
         "PROPERTIES": str(place.properties),
-        "VOTER": f"3@{HOST}:{cluster.place(3).ports.raft}",
+        "VOTER": f"3@{HOST}:{cluster.places[:3][-1].ports.raft}",
         "OPT": str(cluster.directory / "opt"),
         "OLD": __version__,
         "NEW": NEXT_VERSION,

@@ -15,7 +15,8 @@ import pytest
 
 from raftkafka import __version__
 from raftkafka.cli.up.layout import HOST
-from raftkafka.client import Admin, ConfigResource, Consumer, ResourceType, TopicPartition
+from raftkafka.client import Admin, ConfigResource, Consumer, Producer, ResourceType, TopicPartition
+from raftkafka.model.api.configs import AlterableConfig
 from raftkafka.model.features import SUPPORTED
 from tests.cluster_fixtures import ClusterFactory, new_cluster, pytest_runtest_makereport
 from tests.clusters import ROOT, Cluster
@@ -39,7 +40,7 @@ def test_pages_have_one_form_and_a_test(name: str) -> None:
     assert positions == sorted(positions)
     assert sum(isinstance(step, Command) for step in steps(text)) >= 3
     assert f"]({name}.md)" in (RUNBOOKS / "README.md").read_text(encoding="utf-8")
-    assert f'"{name}"' in Path(__file__).read_text(encoding="utf-8")
+    assert any(f'"{name}"' in each.read_text(encoding="utf-8") for each in Path(__file__).parent.glob("test_*.py"))
 
 
 async def prepared(cluster: Cluster, *node_ids: int, **configs: str) -> None:
@@ -286,6 +287,9 @@ async def test_files_of_another_cluster_keep_their_records_and_offsets(
     old.start(1)
     await old.ready()
     assert await has_deleted()
+    async with Admin(old.bootstrap) as admin:
+        unlimited = AlterableConfig(name="retention.bytes", value="-1")
+        await admin.alter_configs({ConfigResource(ResourceType.TOPIC, "orders"): [unlimited]})
     before = await read_from(old, starts)
     standing = max(starts.values()) + 10
     await commit(old, standing)
@@ -299,19 +303,7 @@ async def test_files_of_another_cluster_keep_their_records_and_offsets(
     cluster = new_cluster(3, PROPERTIES)
     cluster.start()
     await cluster.ready()
-    place = old.place(1)
-    kafka = {
-        "KAFKA": str(place.directory),
-        "KAFKA_PROPERTIES": str(place.properties),
-        "KAFKA_SERVER": old.bootstrap,
-    }
-    await run(
-        cluster,
-        tmp_path,
-        "move-from-kafka-and-zookeeper",
-        more=kafka,
-        steps={"stop-kafka": stop_kafka},
-    )
+    await run(cluster, tmp_path, "move-offline", more=as_kafka(old), steps={"stop-kafka": stop_kafka})
     assert await read_from(cluster, starts) == before
     assert await committed(cluster) == {standing}
     # New records follow the adopted ones, even with a producer id that the old cluster had assigned.
@@ -323,6 +315,31 @@ async def test_files_of_another_cluster_keep_their_records_and_offsets(
         assert after[partition][: len(entries)] == entries
         assert after[partition][len(entries) :] == load.acked[partition]
     await are_equal_on_all_disks(cluster)
+
+
+@pytest.mark.long
+async def test_the_files_of_a_compacted_topic_keep_records_that_are_older_than_the_retention(
+    new_cluster: ClusterFactory, tmp_path: Path
+) -> None:
+    """The topic inherits its policy from the old brokers, so its own configs do not show it."""
+    old = new_cluster(1, {**PROPERTIES, "log.cleanup.policy": "compact"})
+    await prepared(old)
+    async with Producer(old.bootstrap) as producer:
+        for number in range(30):
+            key = b"%d" % number
+            await producer.send("orders", key, key=key, partition=number % PARTITIONS, timestamp_ms=number)
+    await commit(old, 5)
+    before = await old.read_all("orders", PARTITIONS)
+    cluster = new_cluster(3, {**PROPERTIES, "log.retention.check.interval.ms": "200"})
+    cluster.start()
+    await cluster.ready()
+    await run(cluster, tmp_path, "move-offline", more=as_kafka(old), steps={"stop-kafka": old.stop})
+    assert await read_from(cluster, dict.fromkeys(range(PARTITIONS), 0)) == before
+
+
+def as_kafka(old: Cluster) -> dict[str, str]:
+    place = old.place(1)
+    return {"KAFKA": str(place.directory), "KAFKA_PROPERTIES": str(place.properties), "KAFKA_SERVER": old.bootstrap}
 
 
 async def read_from(cluster: Cluster, starts: Mapping[int, int]) -> dict[int, list[tuple[int, bytes | None]]]:
