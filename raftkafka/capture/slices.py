@@ -9,11 +9,11 @@ from bisect import bisect_left
 from collections.abc import AsyncIterator, Sequence
 from typing import Final
 
-from raftkafka.capture.batches import Batch
 from raftkafka.capture.source import Source
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.offsets import EARLIEST, LATEST
 from raftkafka.model.frozen import frozen
+from raftkafka.record.assembling import Batch
 
 _WINDOW_OFFSETS_MAX: Final = 1 << 20
 """Bounds the memory that counting records takes."""

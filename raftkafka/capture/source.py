@@ -1,30 +1,28 @@
-"""The cluster that is captured: finds leaders and coordinators, and retries while they move.
-
-Layer 5. Invariant: no request changes the cluster. The client joins no group, commits nothing and creates no topic.
-"""
+"""The cluster that is captured: reads it with `client.source`, and retries while leaders and coordinators move. Layer 5."""
 
 from __future__ import annotations
 
 import time
 from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple, TypeVar
 
-from raftkafka.capture.batches import Batch
-from raftkafka.capture.connection import BrokerConnection
-from raftkafka.capture.contents import GroupOffset
-from raftkafka.capture.fetched import fetched_batches
-from raftkafka.client.connection.address import Address, parse_bootstrap
+from raftkafka.capture.contents import CaptureError, GroupOffset
+from raftkafka.client.connection.address import parse_bootstrap
 from raftkafka.client.connection.security import ClientSecurity
+from raftkafka.client.source.cluster import OtherCluster
+from raftkafka.client.source.connection import Options, UnusableServerError
 from raftkafka.client.types import TopicPartition
-from raftkafka.model.api.configs import ConfigSource, ResourceType
+from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.topics import OFFSETS_TOPIC
-from raftkafka.wire.kafka import client as wire
+from raftkafka.ports.source import SourceCluster, SourceGroup
+from raftkafka.record.assembling import Batch
+from raftkafka.record.fetched import fetched_batches
 
+CLIENT_ID: Final = "rk-capture"
 FETCH_BYTES: Final = 1 << 20
 """A broker returns the first batch even if it is larger."""
-_FETCH_WAIT_MS: Final = 500
 _RETRY_S: Final = 0.2
 _INHERITED_CONFIGS: Final = frozenset(
     {"cleanup.policy", "compression.type", "max.message.bytes", "message.timestamp.type"}
@@ -42,105 +40,89 @@ class Fetched(NamedTuple):
 
 
 class Source:
-    """Each method retries for `timeout_s` seconds, then raises ApiError. Raises CaptureError as `BrokerConnection` does."""
+    """Each method retries for `timeout_s` seconds, then raises ApiError. It raises CaptureError if TLS fails, or if the
+    server is not a Kafka broker of a supported version.
+    """
 
     def __init__(self, bootstrap: str, security: ClientSecurity, *, timeout_s: float) -> None:
-        self._addresses = list(parse_bootstrap(bootstrap))
-        self._security = security
+        options = Options(
+            security=security, client_id=CLIENT_ID, timeout_s=timeout_s, security_option="--command-config"
+        )
+        self._cluster = OtherCluster(parse_bootstrap(bootstrap), options)
         self._timeout_s = timeout_s
-        self._connections: dict[Address, BrokerConnection] = {}
-        self._leaders: dict[TopicPartition, Address] = {}
+        self._known: dict[str, SourceCluster] = {}
+        """The metadata of each topic, until a request fails."""
 
     async def connect(self) -> None:
         """Wait until a bootstrap server answers. Optional: the other methods connect on demand."""
-        await self._retried(lambda: self._ask_any(wire.METADATA, topics=[], allow_auto_topic_creation=False))
+        await self._retried(lambda: self._cluster.metadata([]))
 
     def close(self) -> None:
-        for connection in self._connections.values():
-            connection.close()
+        self._cluster.close()
 
     async def partitions(self, topic: str) -> int:
         """The number of partitions; 0 if the topic does not exist."""
 
         async def attempt() -> int:
-            found = await self._metadata(topic)
-            if found["error_code"] is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
-                return 0
-            return len(_checked(found, f"cannot describe topic {topic!r}")["partitions"])
+            found = (await self._metadata(topic)).topics[topic]
+            if found.error_code not in (ErrorCode.NONE, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION):
+                raise ApiError(found.error_code, f"cannot describe topic {topic!r}")
+            return len(found.leaders)
 
         return await self._retried(attempt)
 
     async def configs(self, topic: str) -> dict[str, str]:
         """The configs that are set on the topic, and the inherited ones that clients notice."""
 
-        async def attempt() -> wire.Message:
-            resource = {"resource_type": ResourceType.TOPIC, "resource_name": topic}
-            response = await self._ask_any(wire.DESCRIBE_CONFIGS, resources=[resource])
-            return _checked(response["resources"][0], f"cannot read the configs of topic {topic!r}")
+        async def attempt() -> dict[str, str]:
+            found = (await self._cluster.configs(ResourceType.TOPIC, [topic]))[topic]
+            if isinstance(found, ApiError):
+                raise ApiError(found.code, f"cannot read the configs of topic {topic!r}")
+            return {name: each.value for name, each in found.items() if each.is_own or name in _INHERITED_CONFIGS}
 
-        return {
-            each["name"]: each["value"]
-            for each in (await self._retried(attempt))["configs"]
-            if each["value"] is not None
-            and (each["source"] == ConfigSource.DYNAMIC_TOPIC_CONFIG or each["name"] in _INHERITED_CONFIGS)
-        }
+        return await self._retried(attempt)
 
     async def committed(self, group: str) -> list[GroupOffset] | None:
         """All offsets that the group has committed; None for a share group, which commits none."""
-        problem = f"cannot read the offsets of group {group!r}"
 
         async def attempt() -> list[GroupOffset] | None:
             # In a cluster that never had a group, FindCoordinator would create the offsets topic.
-            if (await self._metadata(OFFSETS_TOPIC))["error_code"] is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+            offsets_topic = (await self._cluster.metadata([OFFSETS_TOPIC])).topics[OFFSETS_TOPIC]
+            if offsets_topic.error_code is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
                 return []
-            found = _checked(await self._ask_any(wire.FIND_COORDINATOR, key=group), problem)
-            coordinator = self._connection(Address(found["host"], found["port"]))
-            response = await coordinator.request(wire.OFFSET_FETCH, group_id=group, topics=None)
-            if response.get("error_code") is ErrorCode.GROUP_ID_NOT_FOUND:
+            found = (await self._cluster.committed({group: SourceGroup(await self._cluster.coordinator(group))}))[group]
+            if isinstance(found, ApiError) and found.code is ErrorCode.GROUP_ID_NOT_FOUND:
                 return None
             return [
-                GroupOffset(
-                    group=group,
-                    topic=topic["name"],
-                    partition=each["partition"],
-                    offset=each["committed_offset"],
-                    metadata=each["metadata"] or "",
-                )
-                for topic in _checked(response, problem)["topics"]
-                for each in topic["partitions"]
-                if _checked(each, problem)["committed_offset"] >= 0
+                GroupOffset(group=group, topic=topic, partition=partition, offset=offset, metadata=metadata)
+                for (topic, partition), (offset, metadata) in sorted(_raised(found).items())
             ]
 
-        found = await self._retried(attempt)
-        return found and sorted(found, key=lambda each: (each.topic, each.partition))
+        return await self._retried(attempt)
 
     async def offset(self, partition: TopicPartition, timestamp: int, *, read_committed: bool = False) -> int:
         """The first offset with this timestamp or a later one, -1 if there is none; or the offset for EARLIEST or LATEST."""
-        found = await self._retried(
-            lambda: self._ask_leader(
-                wire.LIST_OFFSETS, partition, {"timestamp": timestamp}, isolation_level=int(read_committed)
-            )
-        )
-        return int(found["offset"])
+
+        async def attempt() -> int:
+            cluster, place = await self._metadata(partition.topic), (partition.topic, partition.partition)
+            found = await self._cluster.offsets(cluster, [place], timestamp, read_committed=read_committed)
+            return _raised(found[place])
+
+        return await self._retried(attempt)
 
     async def fetch(self, partition: TopicPartition, offset: int, *, read_committed: bool) -> Fetched:
         """The next batches from `offset`, which must be below the end of the log."""
 
         async def attempt() -> Fetched:
-            found = await self._ask_leader(
-                wire.FETCH,
-                partition,
-                {"fetch_offset": offset, "max_bytes": FETCH_BYTES},
-                isolation_level=int(read_committed),
-                max_wait_ms=_FETCH_WAIT_MS,
-                min_bytes=1,
-                max_bytes=FETCH_BYTES,
+            cluster, place = await self._metadata(partition.topic), (partition.topic, partition.partition)
+            found = _raised(
+                await self._cluster.fetch(cluster, place, offset, max_bytes=FETCH_BYTES, read_committed=read_committed)
             )
-            batches = [each for each in fetched_batches(found["records"] or b"") if each.header.last_offset >= offset]
+            batches = [each for each in fetched_batches(bytes(found.records)) if each.header.last_offset >= offset]
             if not batches:
                 # The high watermark of a new leader can lag, and tiered storage can be slow.
                 raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE, f"{partition} returns no records at offset {offset}")
-            return Fetched(batches, [(each["producer_id"], each["first_offset"]) for each in found["aborted"] or ()])
+            return Fetched(batches, list(found.aborted))
 
         return await self._retried(attempt)
 
@@ -150,66 +132,26 @@ class Source:
         while True:
             try:
                 return await attempt()
+            except UnusableServerError as error:
+                raise CaptureError(error.message) from error
             except ApiError as error:
                 # If a leader has timed out, its successor still gets one attempt.
-                is_late = time.monotonic() >= deadline and not (first and self._leaders)
+                is_late = time.monotonic() >= deadline and not (first and self._known)
                 if is_late or not error.code.retriable:
                     raise
             first = False
-            self._leaders.clear()
+            self._known.clear()
             await sleep(_RETRY_S)
 
-    async def _ask_leader(
-        self, api: wire.ClientApi, partition: TopicPartition, row: wire.Message, **fields: Any
-    ) -> wire.Message:
-        problem = f"cannot read {partition}"
-        if partition not in self._leaders:
-            _checked(await self._metadata(partition.topic), problem)
-        if partition not in self._leaders:
-            raise ApiError(ErrorCode.LEADER_NOT_AVAILABLE, f"{partition} has no leader")
-        topics = [{"name": partition.topic, "partitions": [{"partition": partition.partition, **row}]}]
-        leader = self._connection(self._leaders[partition])
-        response = _checked(await leader.request(api, replica_id=-1, topics=topics, **fields), problem)
-        await sleep(response["throttle_time_ms"] / 1000)
-        rows = [each for topic in response["topics"] for each in topic["partitions"]]
-        if not rows:
-            raise ApiError(ErrorCode.THROTTLING_QUOTA_EXCEEDED, problem)
-        return _checked(rows[0], problem)
+    async def _metadata(self, topic: str) -> SourceCluster:
+        if topic not in self._known:
+            self._known[topic] = await self._cluster.metadata([topic])
+        return self._known[topic]
 
-    async def _metadata(self, topic: str) -> wire.Message:
-        response = await self._ask_any(wire.METADATA, topics=[{"name": topic}], allow_auto_topic_creation=False)
-        if not response["topics"]:
-            raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, f"{self._addresses[0]} has no metadata yet")
-        brokers = {each["node_id"]: Address(each["host"], each["port"]) for each in response["brokers"]}
-        self._addresses = list(dict.fromkeys([*self._addresses, *brokers.values()]))
-        found: wire.Message = response["topics"][0]
-        for each in found["partitions"]:
-            if each["leader_id"] in brokers:
-                self._leaders[TopicPartition(topic, each["partition"])] = brokers[each["leader_id"]]
+
+def _raised(found: _Result | ApiError) -> _Result:
+    if not isinstance(found, ApiError):
         return found
-
-    async def _ask_any(self, api: wire.ClientApi, **fields: Any) -> wire.Message:
-        reasons = []
-        for address in tuple(self._addresses):
-            try:
-                return await self._connection(address).request(api, **fields)
-            except ApiError as error:
-                if error.code is not ErrorCode.NETWORK_EXCEPTION:
-                    raise
-                reasons.append(error.message)
-                self._addresses.append(self._addresses.pop(0))
-        raise ApiError(ErrorCode.NETWORK_EXCEPTION, reasons[0])
-
-    def _connection(self, address: Address) -> BrokerConnection:
-        if address not in self._connections:
-            self._connections[address] = BrokerConnection(address, self._security, timeout_s=self._timeout_s)
-        return self._connections[address]
-
-
-def _checked(message: wire.Message, problem: str) -> wire.Message:
-    code = message.get("error_code")
-    if code is ErrorCode.OFFSET_OUT_OF_RANGE:
-        raise ApiError(code, f"{problem}: records of the slice were deleted during the capture; try again")
-    if code:
-        raise ApiError(code, problem)
-    return message
+    if found.code is ErrorCode.OFFSET_OUT_OF_RANGE:
+        raise ApiError(found.code, f"{found.message}: records of the slice were deleted during the capture; try again")
+    raise found

@@ -11,9 +11,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from raftkafka.capture.batches import blank_header
 from raftkafka.capture.contents import CapturedPartition
 from raftkafka.offline.kafka_transactions import producer_here
+from raftkafka.record.assembling import blank_header
 from raftkafka.record.header import TRANSACTIONAL, BatchHeader, iter_headers, set_attributes, set_producer, stamp
 from raftkafka.record.markers import encode_marker, read_marker
 from raftkafka.record.rewrite import emptied

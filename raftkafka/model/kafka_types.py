@@ -216,7 +216,7 @@ class Reader:
         return self._number(_FLOAT64)
 
     def uuid(self) -> bytes:
-        return self._take(UUID_BYTES)
+        return bytes(self._take(UUID_BYTES))
 
     def int32(self) -> int:
         return self._number(_INT32)
@@ -243,7 +243,7 @@ class Reader:
         if size == -1:
             return None
         try:
-            return self._take(size).decode()
+            return str(self._take(size), "utf-8")
         except UnicodeDecodeError:
             _malformed("a string is not UTF-8")
 
@@ -256,6 +256,14 @@ class Reader:
     def nullable_byte_string(self) -> bytes | None:
         size = self.int32()
         return None if size == -1 else self._take_long(size)
+
+    def view(self) -> memoryview:
+        """A byte string without a copy. Null reads as empty."""
+        size = max(0, self._length())
+        if size > self.left:
+            _malformed("a length reaches beyond its end")
+        self._at += size
+        return memoryview(self._raw)[self._at - size : self._at]
 
     def byte_string(self) -> bytes:
         value = self.nullable_byte_string()
@@ -316,7 +324,7 @@ class FlexibleReader(Reader):
         if size > PIECE_MAX_BYTES:  # decoding cannot pause; Apache Kafka stops at STRING_MAX_BYTES
             _malformed(f"a string of more than {PIECE_MAX_BYTES} bytes")
         try:
-            return self._take(size).decode()
+            return str(self._take(size), "utf-8")
         except UnicodeDecodeError:
             _malformed("a string is not UTF-8")
 

@@ -1,7 +1,7 @@
 """The client's side of the APIs that read a cluster: encodes requests and decodes responses, both as dicts.
 
-Layer 2, sans-IO. It uses the broker's layouts, in non-flexible versions that Kafka 2.4 to 4.4 all serve. No API that changes a
-cluster is listed, and Metadata starts at version 4, the first that can turn off automatic topic creation.
+Layer 2, sans-IO. It uses the broker's layouts, in versions that reach from Kafka 2.4, or from the first release with the API,
+to 4.4. No API that changes a cluster is listed, and Metadata starts at version 4, the first that can turn off automatic topic creation.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from functools import cache
 from typing import Any, Final, NamedTuple
 
 from raftkafka.model.errors import ProtocolError
-from raftkafka.model.kafka_types import Reader, Writer
+from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer
 from raftkafka.wire.kafka import apis
 from raftkafka.wire.kafka.layout import (
     BYTES,
@@ -20,9 +20,12 @@ from raftkafka.wire.kafka.layout import (
     INT16,
     INT32,
     INT64,
+    NEVER,
     STRING,
+    UUID,
     Field,
     Form,
+    Kind,
     Read,
     Structure,
     Write,
@@ -41,12 +44,12 @@ class ClientApi(NamedTuple):
     high: int
     request: Structure
     response: Structure
+    flexible: int = NEVER
 
 
 def _served(name: str, key: int, low: int, high: int) -> ClientApi:
     api = apis.APIS[key]
-    assert not api.is_flexible(high)
-    return ClientApi(name, key, low, high, api.request, api.response)
+    return ClientApi(name, key, low, high, api.request, api.response, api.flexible)
 
 
 def _array(name: str, *fields: Field, **options: int) -> Field:
@@ -54,12 +57,21 @@ def _array(name: str, *fields: Field, **options: int) -> Field:
 
 
 LIST_OFFSETS: Final = _served("ListOffsets", 2, 2, 5)
-METADATA: Final = _served("Metadata", 3, 4, 8)
-OFFSET_FETCH: Final = _served("OffsetFetch", 9, 2, 5)
+METADATA: Final = _served("Metadata", 3, 4, 12)
+OFFSET_FETCH: Final = _served("OffsetFetch", 9, 2, 7)
+OFFSET_FETCH_OF_MANY: Final = _served("OffsetFetch", 9, 8, 8)
 FIND_COORDINATOR: Final = _served("FindCoordinator", 10, 0, 2)
+LIST_GROUPS: Final = _served("ListGroups", 16, 0, 5)
 SASL_HANDSHAKE: Final = _served("SaslHandshake", 17, 1, 1)
+DESCRIBE_ACLS: Final = _served("DescribeAcls", 29, 1, 3)
 DESCRIBE_CONFIGS: Final = _served("DescribeConfigs", 32, 1, 3)
 SASL_AUTHENTICATE: Final = _served("SaslAuthenticate", 36, 0, 1)
+DESCRIBE_CLIENT_QUOTAS: Final = _served("DescribeClientQuotas", 48, 0, 1)
+DESCRIBE_SCRAM_USERS: Final = _served("DescribeUserScramCredentials", 50, 0, 0)
+DESCRIBE_SHARE_GROUP_OFFSETS: Final = _served("DescribeShareGroupOffsets", 90, 0, 0)
+
+_RECORDS: Final = Kind(reader=lambda form: lambda given: given.view(), writer=BYTES.writer)
+_TOPIC: Final = (Field("name", STRING, until=12), Field("topic_id", UUID, since=13))
 
 # The broker has no layouts for these two: its codecs for them are written by hand.
 API_VERSIONS: Final = ClientApi(
@@ -76,7 +88,8 @@ FETCH: Final = ClientApi(
     "Fetch",
     apis.FETCH,
     low=4,
-    high=10,  # from version 11 on, a leader may redirect the client to a follower
+    high=10,
+    flexible=12,
     request=Structure(
         dict,
         Field("replica_id", INT32, default=-1),
@@ -88,17 +101,19 @@ FETCH: Final = ClientApi(
         Field("session_epoch", INT32, since=7, default=-1),
         _array(
             "topics",
-            Field("name", STRING),
+            *_TOPIC,
             _array(
                 "partitions",
                 Field("partition", INT32),
                 Field("current_leader_epoch", INT32, since=9, default=-1),
                 Field("fetch_offset", INT64),
+                Field("last_fetched_epoch", INT32, since=12, default=-1),
                 Field("log_start_offset", INT64, since=5, default=-1),
                 Field("max_bytes", INT32),
             ),
         ),
-        _array("forgotten", Field("name", STRING), Field("partitions", array(INT32)), since=7),
+        _array("forgotten", *_TOPIC, Field("partitions", array(INT32)), since=7),
+        Field("rack_id", STRING, since=11),
     ),
     response=Structure(
         dict,
@@ -107,25 +122,28 @@ FETCH: Final = ClientApi(
         Field("session_id", INT32, since=7),
         _array(
             "topics",
-            Field("name", STRING),
+            *_TOPIC,
             _array(
                 "partitions",
                 Field("partition", INT32),
                 Field("error_code", ERROR),
                 Field("high_watermark", INT64),
                 Field("last_stable_offset", INT64),
-                Field("log_start_offset", INT64, since=5),
+                Field("log_start_offset", INT64, since=5, default=-1),
                 _array("aborted", Field("producer_id", INT64), Field("first_offset", INT64), nullable=0),
-                Field("records", BYTES, nullable=0),
+                Field("preferred_read_replica", INT32, since=11),
+                Field("records", _RECORDS),
             ),
         ),
     ),
 )
+FETCH_BY_ID: Final = FETCH._replace(low=13, high=13)
+"""It names no rack, so a leader does not redirect it to a follower."""
 
 
 @cache
 def _codec(api: ClientApi, version: int) -> tuple[Write, Read]:
-    form = Form(version=version, flexible=False, as_dicts=True)
+    form = Form(version=version, flexible=version >= api.flexible, as_dicts=True)
     return api.request.writer(form), api.response.reader(form)
 
 
@@ -133,22 +151,27 @@ def encode_request(
     api: ClientApi, version: int, fields: Mapping[str, Any], *, correlation_id: int, client_id: str
 ) -> bytes:
     """The frame of a request, with its length. Missing fields get their defaults."""
-    out = Writer()
-    out.int16(api.key)
-    out.int16(version)
-    out.int32(correlation_id)
-    out.string(client_id)
+    header = Writer()
+    header.int16(api.key)
+    header.int16(version)
+    header.int32(correlation_id)
+    header.string(client_id)
+    out = FlexibleWriter() if version >= api.flexible else Writer()
+    out.raw(header.done())
+    out.tagged({})
     write, _ = _codec(api, version)
     write(out, dict(fields))
     body = out.done()
     return len(body).to_bytes(4, "big") + body
 
 
-def decode_response(api: ClientApi, version: int, frame: bytes, *, correlation_id: int) -> Message:
-    """Decode a frame without its length. Raises ProtocolError."""
-    given = Reader(frame, version)
+def decode_response(api: ClientApi, version: int, frame: memoryview, *, correlation_id: int) -> Message:
+    """Decode a frame without its length. The records of a Fetch response are views of it. Raises ProtocolError."""
+    raw: Any = frame if api.key == apis.FETCH else bytes(frame)
+    given = (FlexibleReader if version >= api.flexible else Reader)(raw, version)
     if given.int32() != correlation_id:
         raise ProtocolError(f"the response to {api.name} has the wrong correlation id")
+    given.end_of_structure()
     _, read = _codec(api, version)
     response: Message = read(given)
     return response

@@ -7,7 +7,7 @@ from itertools import combinations
 import pytest
 
 from raftkafka.capture.batches import sliced
-from raftkafka.capture.fetched import fetched_batches
+from raftkafka.record.fetched import fetched_batches
 from raftkafka.capture.masking import PARTS, Mask
 from raftkafka.model.errors import CorruptionError
 from raftkafka.record.build import encode_records

@@ -1,6 +1,6 @@
 """Splits the records of a Fetch response into verified batches.
 
-Layer 5, pure. A log may still hold messages in formats 0 and 1 (`message.format.version` below 0.11). Our nodes store format 2
+Layer 1, pure. A log may still hold messages in formats 0 and 1 (`message.format.version` below 0.11). Our nodes store format 2
 only, so these are converted, with the same offsets, timestamps and codec.
 """
 
@@ -10,11 +10,20 @@ import zlib
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from raftkafka.capture.batches import Batch, batch_of, blank_header, encode_field, encode_record
-from raftkafka.model.errors import CorruptionError
+from raftkafka.model.errors import ApiError, CorruptionError, ProtocolError
 from raftkafka.model.kafka_types import Reader
+from raftkafka.record.assembling import Batch, batch_of, blank_header, encode_field, encode_record
 from raftkafka.record.compression import decompress
-from raftkafka.record.header import COMPRESSION_MASK, LENGTH_OVERHEAD, LOG_APPEND_TIME, LZ4, MAGIC, crc_ok, read_header
+from raftkafka.record.header import (
+    COMPRESSION_MASK,
+    HEADER_BYTES,
+    LENGTH_OVERHEAD,
+    LOG_APPEND_TIME,
+    LZ4,
+    MAGIC,
+    crc_ok,
+    read_header,
+)
 
 _MAGIC_AT: Final = 16
 """The same position in all formats."""
@@ -31,10 +40,10 @@ class _Message(NamedTuple):
 
 
 def fetched_batches(records: bytes) -> Iterator[Batch]:
-    """The complete batches; a broker may cut off the last one. Raises CorruptionError, ProtocolError, ApiError."""
+    """The complete batches; a broker may cut off the last one. Raises CorruptionError."""
     for entry in _entries(records):
         if entry[_MAGIC_AT] < MAGIC:
-            yield _converted(entry)
+            yield converted(entry)
             continue
         header = read_header(entry)
         if not crc_ok(entry, 0, len(entry)):
@@ -49,6 +58,25 @@ def _entries(records: bytes) -> Iterator[bytes]:
             raise CorruptionError(f"a batch has only {end - at} bytes")
         yield records[at:end]
         at = end
+
+
+def first_header(records: memoryview) -> tuple[bytes, bool] | None:
+    """The header of the first complete batch, and whether that was converted. Raises CorruptionError."""
+    end = LENGTH_OVERHEAD + int.from_bytes(records[8:LENGTH_OVERHEAD])
+    if len(records) < max(end, _MAGIC_AT + 1):
+        return None
+    if records[_MAGIC_AT] < MAGIC:
+        return converted(bytes(records[:end])).content[:HEADER_BYTES], True
+    read_header(records)
+    return bytes(records[:HEADER_BYTES]), False
+
+
+def converted(entry: bytes) -> Batch:
+    """A message of format 0 or 1, which may wrap compressed ones, as a batch. Raises CorruptionError."""
+    try:
+        return _converted(entry)
+    except (ProtocolError, ApiError) as error:
+        raise CorruptionError(f"the message at offset {int.from_bytes(entry[:8])} is malformed: {error}") from error
 
 
 def _converted(entry: bytes) -> Batch:

@@ -1,0 +1,112 @@
+"""The brokers of another cluster: their addresses and connections, and the metadata that names them. Layer 3."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from functools import partial
+from typing import Any
+
+from raftkafka.client.connection.address import Address
+from raftkafka.client.source.connection import BrokerConnection, Options
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import NO_TOPIC_ID
+from raftkafka.model.slices import sliced, sliced_rows
+from raftkafka.ports.source import Leader, SourceCluster, SourceTopic
+from raftkafka.wire.kafka import client as wire
+
+
+class Brokers:
+    """See `ports.source.Source` for the methods."""
+
+    def __init__(self, bootstrap: Sequence[Address], options: Options) -> None:
+        self._options = options
+        self._bootstrap = list(bootstrap)
+        self._listed: dict[int, Address] = {}
+        self._order = list(bootstrap)
+        """Whom to ask when any broker will do. One that fails goes last."""
+        self._connections: dict[Address, BrokerConnection] = {}
+        self._is_closed = False
+
+    def close(self) -> None:
+        self._is_closed = True
+        for connection in self._connections.values():
+            connection.close()
+
+    async def metadata(self, topics: Collection[str] | None, *, node_id: int | None = None) -> SourceCluster:
+        ask = self._ask_any if node_id is None else self._of(node_id).request
+        wanted = None if topics is None else [{"name": each} for each in topics]
+        response = await ask(wire.METADATA, topics=wanted, allow_auto_topic_creation=False)
+        if not response["brokers"] or (topics and not response["topics"]):
+            broker = self._order[0] if node_id is None else f"broker {node_id}"
+            self._order.append(self._order.pop(0))
+            raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, f"{broker} has no metadata yet")
+        cluster = await self._options.run(partial(_cluster, response))
+        if node_id is None:
+            self._list({number: Address(*each) for number, each in cluster.brokers.items()})
+        return cluster
+
+    def prefer_another_broker(self) -> None:
+        first, *others = self._order
+        listed = [each for each in others if each in self._listed.values()]
+        self._order = list(dict.fromkeys([*listed, first, *others]))
+
+    def _list(self, brokers: dict[int, Address]) -> None:
+        # A broker that is no longer listed keeps its address, because other callers may have older metadata.
+        self._listed |= brokers
+        known = dict.fromkeys([*brokers.values(), *self._bootstrap])
+        self._order = list(dict.fromkeys([*[each for each in self._order if each in known], *known]))
+
+    def _address_of(self, node_id: int) -> Address:
+        if node_id not in self._listed:
+            raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, f"broker {node_id} is not in the metadata")
+        return self._listed[node_id]
+
+    def _of(self, node_id: int) -> BrokerConnection:
+        return self._connection(self._address_of(node_id))
+
+    async def _ask_any(self, api: wire.ClientApi, **fields: Any) -> wire.Message:
+        failures: list[ApiError] = []
+        for address in tuple(self._order):
+            try:
+                return await self._connection(address).request(api, **fields)
+            except ApiError as error:
+                if error.code is ErrorCode.UNSUPPORTED_VERSION:
+                    raise
+                self._order = [*[each for each in self._order if each != address], address]
+                if error.code is not ErrorCode.NETWORK_EXCEPTION:
+                    raise
+                failures.append(error)
+        raise failures[0]
+
+    def _connection(self, address: Address) -> BrokerConnection:
+        if address not in self._connections:
+            self._connections[address] = BrokerConnection(address, self._options)
+            if self._is_closed:
+                self._connections[address].close()
+        return self._connections[address]
+
+
+def _cluster(response: wire.Message) -> SourceCluster:
+    return SourceCluster(
+        cluster_id=response["cluster_id"] or "",
+        brokers={each["node_id"]: (each["host"], each["port"]) for each in response["brokers"]},
+        topics={each["name"]: _topic(each) for each in sliced(response["topics"])},
+    )
+
+
+def _topic(found: wire.Message) -> SourceTopic:
+    rows = {each["partition"]: each for each in found["partitions"]}
+    leaders = [
+        Leader(row["leader_id"], -1 if row["leader_epoch"] is None else row["leader_epoch"])
+        if (row := rows.get(index))
+        else Leader(-1, -1)
+        for index in sliced_rows(range(len(rows)))
+    ]
+    return SourceTopic(
+        name=found["name"],
+        topic_id=found["topic_id"] or NO_TOPIC_ID,
+        error_code=found["error_code"],
+        is_internal=found["is_internal"],
+        replication_factor=min([len(each["replica_nodes"]) for each in rows.values()], default=0),
+        leaders=tuple(leaders),
+    )

@@ -1,0 +1,179 @@
+"""Reads another cluster: its logs, and here its configs, groups, ACLs and quotas.
+
+Layer 3. Invariant: no request changes the cluster. The client joins no group, commits nothing and creates no topic.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection, Mapping
+from functools import partial
+from typing import Final
+
+from raftkafka.client.connection.address import Address
+from raftkafka.client.source.connection import BrokerConnection
+from raftkafka.client.source.logs import Logs
+from raftkafka.model.api.configs import ConfigSource
+from raftkafka.model.api.quotas import DescribedQuota, QuotaEntityPart, QuotaValue
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.rights import AclBinding, AclOperation, AclPermission, AclResourceType, PatternType
+from raftkafka.model.slices import sliced
+from raftkafka.ports.source import GroupOffsets, SourceConfig, SourceGroup
+from raftkafka.wire.kafka import client as wire
+
+NAMES_PER_REQUEST: Final = 100
+_OWN: Final = (ConfigSource.DYNAMIC_TOPIC_CONFIG, ConfigSource.DYNAMIC_GROUP_CONFIG)
+_IDLE: Final = (None, "", "Empty", "Dead")
+
+_Committed = dict[str, GroupOffsets | ApiError]
+
+
+class OtherCluster(Logs):
+    """Implements `ports.source.Source`."""
+
+    async def configs(
+        self, resource_type: int, names: Collection[str]
+    ) -> dict[str, dict[str, SourceConfig] | ApiError]:
+        found: dict[str, dict[str, SourceConfig] | ApiError] = {}
+        for some in _chunks(names):
+            resources = [{"resource_type": resource_type, "resource_name": each} for each in some]
+            response = await self._ask_any(wire.DESCRIBE_CONFIGS, resources=resources)
+            found |= dict.fromkeys(some, ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, "the broker omits its configs"))
+            found |= await self._options.run(partial(_configs, response))
+        return found
+
+    async def groups(self, node_id: int) -> dict[str, SourceGroup]:
+        response = _checked(await self._of(node_id).request(wire.LIST_GROUPS), f"broker {node_id} cannot list groups")
+        return await self._options.run(
+            lambda: {
+                each["group_id"]: SourceGroup(
+                    node_id, (each["group_type"] or "classic").lower(), each["group_state"] not in _IDLE
+                )
+                for each in sliced(response["groups"])
+            }
+        )
+
+    async def coordinator(self, group: str) -> int:
+        """In a cluster that never had a group, this would create the offsets topic. Callers rule that out."""
+        found = _checked(await self._ask_any(wire.FIND_COORDINATOR, key=group), _offsets_problem(group))
+        self._listed[found["node_id"]] = Address(found["host"], found["port"])
+        return int(found["node_id"])
+
+    async def committed(self, groups: Mapping[str, SourceGroup], *, require_stable: bool = False) -> _Committed:
+        found: _Committed = {}
+        by_coordinator: dict[tuple[int, bool], list[str]] = {}
+        for name, group in groups.items():
+            by_coordinator.setdefault((group.coordinator, group.kind == "share"), []).append(name)
+
+        async def ask(node_id: int, are_share_groups: bool, names: list[str]) -> None:
+            try:
+                for some in _chunks(names):
+                    if are_share_groups:
+                        found.update(await self._start_offsets(self._of(node_id), some))
+                    else:
+                        found.update(await self._offsets_of(self._of(node_id), some, require_stable=require_stable))
+                missing = ApiError(ErrorCode.NOT_COORDINATOR, f"broker {node_id} has not answered in full")
+            except ApiError as error:
+                missing = error
+            found.update({each: missing for each in names if each not in found})
+
+        await asyncio.gather(*[ask(*key, names) for key, names in by_coordinator.items()])
+        return found
+
+    async def _offsets_of(self, broker: BrokerConnection, names: list[str], *, require_stable: bool) -> _Committed:
+        if await broker.serves(wire.OFFSET_FETCH_OF_MANY):
+            wanted = [{"group_id": each, "topics": None} for each in names]
+            response = await broker.request(wire.OFFSET_FETCH_OF_MANY, groups=wanted, require_stable=require_stable)
+            groups = response["groups"]
+        else:
+            ask = partial(broker.request, wire.OFFSET_FETCH, topics=None, require_stable=require_stable)
+            groups = [{**await ask(group_id=each), "group_id": each} for each in names]
+        return await self._options.run(partial(_committed, groups, "name", "committed_offset"))
+
+    async def _start_offsets(self, broker: BrokerConnection, names: list[str]) -> _Committed:
+        wanted = [{"group_id": each, "topics": None} for each in names]
+        response = await broker.request(wire.DESCRIBE_SHARE_GROUP_OFFSETS, groups=wanted)
+        return await self._options.run(partial(_committed, response["groups"], "topic_name", "start_offset"))
+
+    async def acls(self) -> list[AclBinding]:
+        response = await self._ask_any(
+            wire.DESCRIBE_ACLS,
+            resource_type=AclResourceType.ANY,
+            pattern_type=PatternType.ANY,
+            operation=AclOperation.ANY,
+            permission_type=AclPermission.ANY,
+        )
+        return await self._options.run(partial(_acls, _checked(response, "cannot read the ACLs")))
+
+    async def quotas(self) -> list[DescribedQuota]:
+        response = _checked(await self._ask_any(wire.DESCRIBE_CLIENT_QUOTAS), "cannot read the quotas")
+        return await self._options.run(
+            lambda: [
+                DescribedQuota(
+                    entity=tuple([QuotaEntityPart(**part) for part in each["entity"]]),
+                    values=tuple([QuotaValue(**value) for value in each["values"]]),
+                )
+                for each in sliced(response["entries"] or ())
+            ]
+        )
+
+    async def scram_users(self) -> list[str]:
+        response = _checked(await self._ask_any(wire.DESCRIBE_SCRAM_USERS, users=None), "cannot list the SCRAM users")
+        return [each["user"] for each in response["results"] if not each["error_code"]]
+
+
+def _chunks(names: Collection[str]) -> list[list[str]]:
+    every = list(names)
+    return [every[at : at + NAMES_PER_REQUEST] for at in range(0, len(every), NAMES_PER_REQUEST)]
+
+
+def _checked(message: wire.Message, problem: str) -> wire.Message:
+    if message["error_code"]:
+        raise ApiError(message["error_code"], problem)
+    return message
+
+
+def _configs(response: wire.Message) -> dict[str, dict[str, SourceConfig] | ApiError]:
+    return {
+        each["resource_name"]: ApiError(each["error_code"], f"cannot read the configs of {each['resource_name']!r}")
+        if each["error_code"]
+        else {
+            one["name"]: SourceConfig(one["value"], one["source"] in _OWN)
+            for one in each["configs"]
+            if one["value"] is not None
+        }
+        for each in sliced(response["resources"])
+    }
+
+
+def _offsets_problem(group: str) -> str:
+    return f"cannot read the offsets of group {group!r}"
+
+
+def _committed(groups: list[wire.Message], topic_key: str, offset_key: str) -> _Committed:
+    found: _Committed = {}
+    for group in sliced(groups):
+        problem = _offsets_problem(group["group_id"])
+        try:
+            found[group["group_id"]] = {
+                (topic[topic_key], each["partition"]): (each[offset_key], each.get("metadata") or "")
+                for topic in _checked(group, problem)["topics"]
+                for each in sliced(topic["partitions"])
+                if _checked(each, problem)[offset_key] >= 0
+            }
+        except ApiError as error:
+            found[group["group_id"]] = error
+    return found
+
+
+def _acls(response: wire.Message) -> list[AclBinding]:
+    return [
+        AclBinding(
+            resource_type=resource["resource_type"],
+            resource_name=resource["resource_name"],
+            pattern_type=resource["pattern_type"],
+            **each,
+        )
+        for resource in sliced(response["resources"])
+        for each in sliced(resource["acls"])
+    ]

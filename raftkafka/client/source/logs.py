@@ -1,0 +1,147 @@
+"""Reads the offsets and batches of another cluster from their leaders. Layer 3."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
+from functools import partial
+from typing import Final, TypeVar
+
+from raftkafka.client.source.brokers import Brokers
+from raftkafka.client.source.connection import BrokerConnection
+from raftkafka.client.source.fetching import SessionStream, fetch_topics, received
+from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
+from raftkafka.model.ids import NO_TOPIC_ID
+from raftkafka.model.slices import sliced
+from raftkafka.ports.source import FirstBatch, Place, Received, SourceCluster, Wanted
+from raftkafka.record.fetched import first_header
+from raftkafka.wire.kafka import client as wire
+
+RESPONSE_BYTES: Final = 8 << 20
+
+_T = TypeVar("_T")
+_Epochs = dict[Place, int]
+
+
+class Logs(Brokers):
+    """See `ports.source.Source` for the methods."""
+
+    def stream(self, node_id: int) -> SessionStream:
+        connection = BrokerConnection(self._address_of(node_id), self._options, keeps_buffer=True)
+        return SessionStream(connection, self._options.run)
+
+    async def offsets(
+        self, cluster: SourceCluster, places: Collection[Place], timestamp: int, *, read_committed: bool = False
+    ) -> dict[Place, int | ApiError]:
+        async def ask(leader: BrokerConnection, epochs: _Epochs) -> dict[Place, int | ApiError]:
+            topics = await self._options.run(partial(_offset_topics, epochs, timestamp))
+            response = await leader.request(
+                wire.LIST_OFFSETS, replica_id=-1, isolation_level=int(read_committed), topics=topics
+            )
+            return await self._options.run(partial(_listed, response))
+
+        return await self._of_leaders(cluster, places, ask)
+
+    async def fetch(
+        self, cluster: SourceCluster, place: Place, offset: int, *, max_bytes: int, read_committed: bool
+    ) -> Received | ApiError:
+        """One fetch of one partition, which waits briefly for records."""
+
+        async def ask(leader: BrokerConnection, epochs: _Epochs) -> dict[Place, Received | ApiError]:
+            rows = {place: Wanted(NO_TOPIC_ID, epochs[place], offset, max_bytes)}
+            return await self._fetch(leader, rows, max_wait_ms=500, isolation_level=int(read_committed))
+
+        return (await self._of_leaders(cluster, [place], ask))[place]
+
+    async def first_batches(
+        self, cluster: SourceCluster, offsets: Mapping[Place, tuple[int, int]]
+    ) -> dict[Place, FirstBatch | ApiError | None]:
+        async def ask(leader: BrokerConnection, epochs: _Epochs) -> dict[Place, FirstBatch | ApiError | None]:
+            found: dict[Place, FirstBatch | ApiError | None] = {}
+            left = {place: Wanted(NO_TOPIC_ID, epoch, *offsets[place]) for place, epoch in epochs.items()}
+            while left:
+                # Only the first partition with records gets a batch that exceeds its limit.
+                answers = await self._fetch(leader, left, max_wait_ms=0)
+                if not answers:
+                    continue  # throttled
+                first = await self._options.run(partial(_first_batches, answers))
+                found |= first or dict.fromkeys(left)
+                left = {place: each for place, each in left.items() if place not in found}
+            return found
+
+        return await self._of_leaders(cluster, offsets, ask)
+
+    async def _fetch(
+        self, leader: BrokerConnection, rows: Mapping[Place, Wanted], **fields: int
+    ) -> dict[Place, Received | ApiError]:
+        topics = await self._options.run(partial(fetch_topics, rows))
+        response = await leader.request(wire.FETCH, topics=topics, min_bytes=1, max_bytes=RESPONSE_BYTES, **fields)
+        if response["error_code"] or not (response["topics"] or response["throttle_time_ms"]):
+            raise ApiError(response["error_code"] or ErrorCode.NETWORK_EXCEPTION, f"{leader.address} refuses a fetch")
+        found = await self._options.run(partial(received, response, {}))
+        return {place: _refusal(place, each.error_code) if each.error_code else each for place, each in found.items()}
+
+    async def _of_leaders(
+        self,
+        cluster: SourceCluster,
+        places: Iterable[Place],
+        ask: Callable[[BrokerConnection, _Epochs], Awaitable[Mapping[Place, _T | ApiError]]],
+    ) -> dict[Place, _T | ApiError]:
+        """Ask all leaders at once. The result has every place."""
+        found: dict[Place, _T | ApiError] = {}
+        by_leader: dict[int, _Epochs] = {}
+
+        def sort() -> None:
+            for place in sliced(places):
+                if (leader := cluster.leader_of(place)) is not None:
+                    by_leader.setdefault(leader.node_id, {})[place] = leader.epoch
+                elif (topic := cluster.topics.get(place[0])) is None or place[1] >= len(topic.leaders):
+                    found[place] = _refusal(place, (topic and topic.error_code) or ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+                else:
+                    found[place] = ApiError(ErrorCode.LEADER_NOT_AVAILABLE, f"{place[0]}-{place[1]} has no leader")
+
+        async def ask_one(node_id: int, epochs: _Epochs) -> None:
+            try:
+                answers = await ask(self._of(node_id), epochs)
+                missing = ApiError(ErrorCode.THROTTLING_QUOTA_EXCEEDED, f"broker {node_id} has not answered in full")
+            except ApiError as error:
+                answers, missing = {}, error
+            found.update(dict.fromkeys(epochs, missing))
+            found.update(answers)
+
+        await self._options.run(sort)
+        await asyncio.gather(*[ask_one(*each) for each in by_leader.items()])
+        return found
+
+
+def _refusal(place: Place, code: ErrorCode) -> ApiError:
+    return ApiError(code, f"cannot read {place[0]}-{place[1]}")
+
+
+def _offset_topics(epochs: _Epochs, timestamp: int) -> list[wire.Message]:
+    topics: dict[str, list[wire.Message]] = {}
+    for (name, index), epoch in sliced(epochs.items()):
+        topics.setdefault(name, []).append({"partition": index, "current_leader_epoch": epoch, "timestamp": timestamp})
+    return [{"name": name, "partitions": rows} for name, rows in topics.items()]
+
+
+def _listed(response: wire.Message) -> dict[Place, int | ApiError]:
+    found: dict[Place, int | ApiError] = {}
+    for topic in response["topics"]:
+        for each in sliced(topic["partitions"]):
+            place = topic["name"], each["partition"]
+            found[place] = _refusal(place, each["error_code"]) if each["error_code"] else each["offset"]
+    return found
+
+
+def _first_batches(answers: Mapping[Place, Received | ApiError]) -> dict[Place, FirstBatch | ApiError]:
+    found: dict[Place, FirstBatch | ApiError] = {}
+    for place, each in sliced(answers.items()):
+        try:
+            if isinstance(each, ApiError):
+                found[place] = each
+            elif (first := first_header(each.records)) is not None:
+                found[place] = FirstBatch(*first)
+        except CorruptionError as error:
+            found[place] = ApiError(ErrorCode.CORRUPT_MESSAGE, f"{place[0]}-{place[1]}: {error}")
+    return found

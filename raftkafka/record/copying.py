@@ -1,0 +1,89 @@
+"""Prepares batches from another cluster for a log here, and compares them with those that the log has.
+
+Layer 1, pure. Invariant (L1): only the leader epoch changes, which the checksum does not cover.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from struct import Struct
+from typing import Final
+
+from raftkafka.model.errors import CorruptionError
+from raftkafka.model.slices import pause
+from raftkafka.record.assembling import blank_header
+from raftkafka.record.fetched import converted
+from raftkafka.record.header import BATCH_LENGTH_MIN, DELETE_HORIZON, LENGTH_OVERHEAD, MAGIC, BatchHeader
+from raftkafka.record.rewrite import emptied
+
+PIECE_BYTES: Final = 1 << 20
+PIECE_BATCHES: Final = 1_000
+SPAN_MAX: Final = 1 << 30
+"""The most offsets between the end of a log and its next batch. A segment's index holds twice as many."""
+
+_START: Final = Struct(">qi4xb")  # base offset, length and magic, in all formats
+_EPOCH: Final = Struct(">i")
+_EPOCH_AT: Final = 12
+
+
+def pieces(records: memoryview, leader_epoch: int) -> Iterator[memoryview]:
+    """Runs of whole batches, each small enough for one append, stamped in place with `leader_epoch`.
+
+    Older formats are converted. A batch that the source has cut off is left out.
+
+    Raises:
+        CorruptionError: the bytes are no batches.
+    """
+    size, start, at, count, first = len(records), 0, 0, 0, 0
+    old = bytearray()
+    while at + _START.size <= size:
+        offset, length, magic = _START.unpack_from(records, at)
+        end = at + LENGTH_OVERHEAD + length
+        if end > size:
+            break
+        is_old = magic < MAGIC
+        if length < (_START.size - LENGTH_OVERHEAD if is_old else BATCH_LENGTH_MIN):
+            raise CorruptionError(f"the batch at offset {offset} has only {length} bytes")
+        if count and (
+            count >= PIECE_BATCHES
+            or at - start >= PIECE_BYTES
+            or offset - first >= SPAN_MAX // 2
+            or is_old != bool(old)
+        ):
+            yield memoryview(old) if old else records[start:at]
+            old, count = bytearray(), 0
+        if not count:
+            start, first = at, offset
+        if is_old:
+            position = len(old)
+            old += converted(bytes(records[at:end])).content
+            _EPOCH.pack_into(old, position + _EPOCH_AT, leader_epoch)
+            pause()
+        else:
+            _EPOCH.pack_into(records, at + _EPOCH_AT, leader_epoch)
+        at, count = end, count + 1
+    if count:
+        yield memoryview(old) if old else records[start:at]
+
+
+def filler(offset: int, leader_epoch: int) -> bytes:
+    """A batch without records that moves the end of a log past `offset`, as those that compaction leaves do."""
+    return bytes(emptied(blank_header(offset, offset)._replace(partition_leader_epoch=leader_epoch)))
+
+
+def is_filler(header: BatchHeader) -> bool:
+    return not header.records_count and header.producer_id < 0
+
+
+def is_same_batch(ours: BatchHeader, theirs: BatchHeader, *, compacts: bool) -> bool:
+    """Whether two batches are equal, or one of them is what compaction has left of the other."""
+    if ours.last_offset != theirs.last_offset:
+        return False
+    if ours.crc == theirs.crc:
+        return True
+    is_cleaned = ours.records_count != theirs.records_count or (ours.attributes ^ theirs.attributes) & DELETE_HORIZON
+    return compacts and bool(is_cleaned) and _producer(ours) == _producer(theirs)
+
+
+def _producer(header: BatchHeader) -> tuple[int, int, int]:
+    return header.producer_id, header.producer_epoch, header.base_sequence
