@@ -107,14 +107,14 @@ class CommittedOffsets:
         return (
             partition in self._offsets.get(topic, ())
             or partition in self._orphans.get(topic, ())
-            or self._is_changing(topic, partition)
+            or self.is_changing(topic, partition)
         )
 
     def is_undecided(self, topic: str, partition: PartitionIndex) -> bool:
         """Whether an open transaction has an offset for the partition."""
         return partition in self._undecided.get(topic, ())
 
-    def _is_changing(self, topic: str, partition: PartitionIndex) -> bool:
+    def is_changing(self, topic: str, partition: PartitionIndex) -> bool:
         return partition in self._on_their_way.get(topic, ()) or partition in self._undecided.get(topic, ())
 
     def hold(self, producer_id: int, records: Iterable[OffsetRecord]) -> None:
@@ -183,7 +183,7 @@ class CommittedOffsets:
         return [
             (topic, partition)
             for topic, partition in (_places(self._orphans) if among is None else among)
-            if partition in self._orphans.get(topic, ()) and not self._is_changing(topic, partition)
+            if partition in self._orphans.get(topic, ()) and not self.is_changing(topic, partition)
         ]
 
     def appended(self, records: Iterable[OffsetRecord]) -> None:
@@ -223,7 +223,7 @@ class CommittedOffsets:
             ends_ms: int = value.expire_timestamp_ms
             if ends_ms == NO_TIMESTAMP:
                 ends_ms = (value.commit_timestamp_ms if since_ms == NO_TIMESTAMP else since_ms) + retention_ms
-            if now_ms >= ends_ms and not self._is_changing(topic, partition):
+            if now_ms >= ends_ms and not self.is_changing(topic, partition):
                 over.append((topic, partition))
         return over
 

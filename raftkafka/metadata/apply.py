@@ -12,7 +12,7 @@ from dataclasses import replace
 from types import MappingProxyType
 from typing import Any, Final
 
-from raftkafka.metadata import assignments, configs, departures, election, ip_rates, quotas, rights
+from raftkafka.metadata import assignments, configs, departures, election, ip_rates, mirroring, quotas, rights
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.commands import (
     AddAcl,
@@ -26,6 +26,7 @@ from raftkafka.metadata.commands import (
     ChangeKafkaNodes,
     ChangePartition,
     Command,
+    CreateMirroredTopic,
     CreateTopic,
     DeleteTopic,
     ElectUncleanLeader,
@@ -35,16 +36,21 @@ from raftkafka.metadata.commands import (
     LeaveOffice,
     LoseReplica,
     NameMachine,
+    NoteCopiedRights,
     NoteTime,
     ReassignPartition,
     RecoverReplica,
     RegisterBroker,
     RemoveAcl,
+    RemoveLink,
     SetDefaults,
     SetFeatureLevel,
     SetIpRate,
+    SetLink,
+    SetMirror,
     SetScramCredential,
     SetUpkeep,
+    SkipProducerIds,
     TakeOffice,
     UnfenceBroker,
 )
@@ -272,6 +278,15 @@ def _create_topic(draft: Draft, _: RaftIndex, command: CreateTopic) -> ErrorCode
     return ErrorCode.NONE
 
 
+def _create_mirrored_topic(draft: Draft, index: RaftIndex, command: CreateMirroredTopic) -> ErrorCode:
+    if not mirroring.has_link(draft, command.mirror):
+        return ErrorCode.RESOURCE_NOT_FOUND
+    error = _applied(draft, index, command.topic)
+    if error is ErrorCode.NONE:
+        draft.set_mirror(command.topic.topic_id, command.mirror)
+    return error
+
+
 def _delete_topic(draft: Draft, _: RaftIndex, command: DeleteTopic) -> ErrorCode:
     if command.topic_id not in draft.topics:
         return ErrorCode.UNKNOWN_TOPIC_ID
@@ -454,6 +469,12 @@ _APPLIERS: Final[Mapping[type[Command], Callable[[Draft, RaftIndex, Any], ErrorC
     ReassignPartition: assignments.reassign,
     AddPartitions: assignments.add_partitions,
     ElectUncleanLeader: assignments.elect_unclean,
+    SetLink: mirroring.set_link,
+    RemoveLink: mirroring.remove_link,
+    CreateMirroredTopic: _create_mirrored_topic,
+    SetMirror: mirroring.set_mirror,
+    NoteCopiedRights: mirroring.note_rights,
+    SkipProducerIds: mirroring.skip_producer_ids,
     TakeOffice: kafka_znodes.take_office,
     LeaveOffice: kafka_znodes.leave_office,
     ChangeKafkaNodes: _change_kafka_nodes,

@@ -24,7 +24,7 @@ class Changes:
     """False when nothing differs.
 
     `partitions` and `brokers` list all that were added, removed or changed, including the partitions of created and
-    deleted topics. `configs` lists the topics with changed configs, excluding created and deleted ones. `cluster` is
+    deleted topics. `configs` lists the topics with changed configs or mirrors, excluding created and deleted ones. `cluster` is
     True if the cluster id, feature level or defaults changed, `controller` if the controller changed, and `znodes` if
     the tree or its sessions changed. `znode_events` has the watch events of one step, in order; merged steps have none.
     `zk_sessions` lists the sessions that opened, moved or ended, and `credentials` the users whose credentials changed.
@@ -42,6 +42,8 @@ class Changes:
     credentials: AbstractSet[str] = frozenset()
     ip_rates: bool = False
     upkeep: bool = False
+    links: bool = False
+    producer_ids: bool = False
     cluster: bool = False
     controller: bool = False
     znodes: bool = False
@@ -64,6 +66,8 @@ class Changes:
             or self.credentials
             or self.ip_rates
             or self.upkeep
+            or self.links
+            or self.producer_ids
             or self.znodes
         )
 
@@ -82,6 +86,8 @@ class Changes:
             credentials=self.credentials | later.credentials,
             ip_rates=self.ip_rates or later.ip_rates,
             upkeep=self.upkeep or later.upkeep,
+            links=self.links or later.links,
+            producer_ids=self.producer_ids or later.producer_ids,
             cluster=self.cluster or later.cluster,
             controller=self.controller or later.controller,
             znodes=self.znodes or later.znodes,
@@ -106,7 +112,7 @@ class Changes:
             configs={
                 topic_id
                 for topic_id, topic in sliced(new.topics.items())
-                if topic_id in old.topics and old.topics[topic_id].configs != topic.configs
+                if (was := old.topics.get(topic_id)) and (was.configs, was.mirror) != (topic.configs, topic.mirror)
             },
             broker_configs=old.broker_configs != new.broker_configs,
             group_configs=_differ(old.group_configs, new.group_configs),
@@ -115,6 +121,8 @@ class Changes:
             credentials=changed_users(old.credentials, new.credentials),
             ip_rates=old.ip_rates != new.ip_rates,
             upkeep=old.upkeep != new.upkeep,
+            links=old.links != new.links or old.copied_rights != new.copied_rights,
+            producer_ids=old.next_producer_id != new.next_producer_id,
             cluster=(old.cluster_id, old.feature_level, old.defaults, old.configured_defaults)
             != (new.cluster_id, new.feature_level, new.defaults, new.configured_defaults),
             controller=old.controller_epoch != new.controller_epoch,

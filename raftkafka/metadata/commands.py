@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import ClassVar
 
+from raftkafka.metadata.links import Link, Mirror, QuotaSubject
 from raftkafka.metadata.upkeep import Upkeep
 from raftkafka.metadata.znodes.commands import (
     ChangeZnodes,
@@ -27,6 +28,7 @@ from raftkafka.model.ids import (
     NO_BROKER_EPOCH,
     BrokerEpoch,
     DirectoryId,
+    LeaderEpoch,
     NodeId,
     PartitionEpoch,
     PartitionIndex,
@@ -309,6 +311,68 @@ class ElectUncleanLeader:
 
 
 @frozen
+class SetLink:
+    """Stores a link. Refused unless its epoch follows the current one, or is 0 for a new link."""
+
+    since_level: ClassVar[int] = 8
+
+    link: Link
+
+
+@frozen
+class RemoveLink:
+    """Refused while the link has a topic that is not promoted."""
+
+    since_level: ClassVar[int] = 8
+
+    name: str
+
+
+@frozen
+class CreateMirroredTopic:
+    """Creates a topic that is closed to clients' writes from the start."""
+
+    since_level: ClassVar[int] = 8
+
+    topic: CreateTopic
+    mirror: Mirror
+
+
+@frozen
+class SetMirror:
+    """Replaces the mark of a topic. Refused unless its epoch follows the current one, and unless the partitions have
+    these `leader_epochs`, if any are given.
+    """
+
+    since_level: ClassVar[int] = 8
+
+    topic_id: TopicId
+    mirror: Mirror
+    leader_epochs: tuple[LeaderEpoch, ...] = ()
+
+
+@frozen
+class NoteCopiedRights:
+    """Records that these ACLs and quotas belong to a link, or no longer do. It does not change them."""
+
+    since_level: ClassVar[int] = 8
+
+    link: str
+    are_copied: bool
+    acls: tuple[AclBinding, ...] = ()
+    quotas: tuple[QuotaSubject, ...] = ()
+
+
+@frozen
+class SkipProducerIds:
+    """No producer id below this one is allocated any more."""
+
+    since_level: ClassVar[int] = 8
+
+    below: ProducerId
+
+
+@frozen
 class SetFeatureLevel:
     """Raises the feature level. Refused unless `replaces` is the current level and all brokers support the new one."""
 
@@ -392,6 +456,12 @@ Command = (
     | ReassignPartition
     | AddPartitions
     | ElectUncleanLeader
+    | SetLink
+    | RemoveLink
+    | CreateMirroredTopic
+    | SetMirror
+    | NoteCopiedRights
+    | SkipProducerIds
     | TakeOffice
     | LeaveOffice
     | ChangeKafkaNodes

@@ -15,6 +15,7 @@ from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.commands import Command
 from raftkafka.metadata.history import room_for
 from raftkafka.metadata.image import Broker, Event, Growth, Image, PartitionState, QuotaEntity, Stamp, Topic
+from raftkafka.metadata.links import Mirror
 from raftkafka.metadata.znodes.draft import Noted, TreeDraft
 from raftkafka.metadata.znodes.tree import Znodes
 from raftkafka.model.acl_table import AclTable
@@ -48,6 +49,8 @@ class Draft:
         self.credentials = base.credentials
         self.ip_rates = base.ip_rates
         self.upkeep = base.upkeep
+        self.links = base.links
+        self.copied_rights = base.copied_rights
         self.time_ms = base.time_ms
         self.controller_epoch = base.controller_epoch
         self.command: Command | None = None
@@ -170,6 +173,12 @@ class Draft:
         self._configured.add(topic_id)
         return topic
 
+    def set_mirror(self, topic_id: TopicId, mirror: Mirror) -> None:
+        """Replace the mark of an existing topic. To its partitions, that is a change of configs."""
+        topics = self._own_topics()
+        topics[topic_id] = replace(topics[topic_id], mirror=mirror)
+        self._configured.add(topic_id)
+
     def configure_broker(self, node_id: NodeId, configs: Mapping[str, str]) -> None:
         """Replace the dynamic configs of a broker, or of all of them; an empty mapping removes the entry."""
         every = {each: known for each, known in self.broker_configs.items() if each != node_id}
@@ -240,6 +249,8 @@ class Draft:
             credentials=frozenset(self._touched_users),
             ip_rates=self.ip_rates is not self._base.ip_rates,
             upkeep=self.upkeep != self._base.upkeep,
+            links=self.links is not self._base.links or self.copied_rights is not self._base.copied_rights,
+            producer_ids=self.next_producer_id != self._base.next_producer_id,
             controller=self.controller_epoch != self._base.controller_epoch,
             cluster=(self.cluster_id, self.feature_level, self.defaults, self.configured_defaults)
             != (self._base.cluster_id, self._base.feature_level, self._base.defaults, self._base.configured_defaults),
@@ -283,6 +294,8 @@ class Draft:
             ip_rates=self.ip_rates,
             upkeep=self.upkeep,
             group_configs=self.group_configs,
+            links=self.links,
+            copied_rights=self.copied_rights,
         )
 
     def _count_children(self) -> None:

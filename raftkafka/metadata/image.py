@@ -19,6 +19,7 @@ from dataclasses import field
 from types import MappingProxyType
 from typing import Final, NamedTuple
 
+from raftkafka.metadata.links import CopiedRights, Link, Mirror
 from raftkafka.metadata.topic_index import NO_TOPICS, TopicIndex
 from raftkafka.metadata.upkeep import NO_UPKEEP, Upkeep
 from raftkafka.metadata.znodes.tree import INITIAL, Znodes
@@ -68,6 +69,8 @@ class QuotaEntity(NamedTuple):
 _NO_QUOTAS: Final[Mapping[QuotaEntity, Mapping[str, float]]] = MappingProxyType({})
 _NO_ACLS: Final = AclTable()
 _NO_GROUP_CONFIGS: Final[Mapping[str, Mapping[str, str]]] = MappingProxyType({})
+_NO_LINKS: Final[Mapping[str, Link]] = MappingProxyType({})
+_NOTHING_COPIED: Final[Mapping[str, CopiedRights]] = MappingProxyType({})
 _NO_RATES: Final[Mapping[str, float]] = MappingProxyType({})
 _NO_CREDENTIALS: Final[Mapping[CredentialKey, ScramCredential]] = MappingProxyType({})
 
@@ -215,6 +218,12 @@ class Topic:
     growth: tuple[Growth, ...] = (Growth(0, NEVER),)
     assigned: Stamp = NEVER
     configured: Stamp = NEVER
+    mirror: Mirror | None = None
+
+    @property
+    def is_mirrored(self) -> bool:
+        """True while only a link may write to the topic."""
+        return self.mirror is not None and not self.mirror.is_promoted
 
     def partition(self, index: int) -> PartitionState | None:
         return self.partitions[index] if 0 <= index < len(self.partitions) else None
@@ -260,6 +269,9 @@ class Image(_Derived):
     upkeep: Upkeep = NO_UPKEEP
     group_configs: Mapping[str, Mapping[str, str]] = field(default_factory=lambda: _NO_GROUP_CONFIGS)
     """The configs that were set, by group id."""
+    links: Mapping[str, Link] = field(default_factory=lambda: _NO_LINKS)
+    copied_rights: Mapping[str, CopiedRights] = field(default_factory=lambda: _NOTHING_COPIED)
+    """By the name of the link."""
 
     @staticmethod
     def empty() -> Image:

@@ -2,9 +2,10 @@
 
 Layer 1, pure. The round trip is exact. `[version, cluster id, feature level, defaults, configured defaults, broker
 configs, client quotas, time, [broker...], next producer id, controller epoch, znodes, [topic...]]` in CBOR; a version
-that is not known stops the node, as an unknown command does. `[[acl...], [credential...]]`, the upkeep and the group
-configs follow, up to the last of them that is not empty. A broker ends with its machine if it has named one. The feature
-levels that allow these keep older nodes out.
+that is not known stops the node, as an unknown command does. `[[acl...], [credential...]]`, the upkeep, the group
+configs and `[[link, [acl...], [quota entity...]]...]` follow, up to the last of them that is not empty. A broker ends with
+its machine if it has named one, and a topic with its mirror if it has one. The feature levels that allow these keep older
+nodes out.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from typing import Any, Final
 
 from raftkafka.metadata.command_codec import UnknownCommandError
 from raftkafka.metadata.image import Broker, Defaults, Event, Growth, Image, PartitionState, QuotaEntity, Stamp, Topic
+from raftkafka.metadata.links import NOTHING_COPIED, CopiedRights, Link, Mirror, QuotaSubject
 from raftkafka.metadata.upkeep import NO_UPKEEP, Upkeep
 from raftkafka.metadata.znodes import snapshot as znodes
 from raftkafka.model import cbor
@@ -27,13 +29,16 @@ from raftkafka.model.errors import CorruptionError, ProtocolError
 from raftkafka.model.features import FeatureRange
 from raftkafka.model.ids import PartitionIndex
 from raftkafka.model.rights import AclBinding, CredentialKey, ScramCredential
-from raftkafka.model.shape import Shape
+from raftkafka.model.shape import Shape, field_of
 
 VERSION: Final = 1
 SNAPSHOT_BYTES_MAX: Final = 256 << 20
 _FIELDS: Final = 13
-"""Without the rights, the upkeep and the group configs."""
+"""Without the rights, the upkeep, the group configs and the links."""
 _UPKEEP: Final = Shape(Upkeep, any_number=True)
+_LINK: Final = Shape(Link, any_number=True)
+_MIRROR: Final = Shape(Mirror, any_number=True)
+_SUBJECT: Final = field_of(QuotaSubject)
 _ACL_FIELDS: Final = (
     "resource_type",
     "resource_name",
@@ -55,10 +60,11 @@ def encode(image: Image) -> bytes:
 
 def pieces(image: Image) -> Iterator[bytes]:
     """The bytes of `encode` in pieces, so that the caller can yield to the event loop in between."""
-    with_groups = bool(image.group_configs)
+    with_links = bool(image.links)
+    with_groups = with_links or bool(image.group_configs)
     with_upkeep = with_groups or image.upkeep != NO_UPKEEP
     with_rights = with_upkeep or bool(image.acls or image.credentials or image.ip_rates)
-    yield _array_header(_FIELDS + with_rights + with_upkeep + with_groups) + b"".join(
+    yield _array_header(_FIELDS + with_rights + with_upkeep + with_groups + with_links) + b"".join(
         map(
             cbor.encode,
             (
@@ -81,7 +87,7 @@ def pieces(image: Image) -> Iterator[bytes]:
     count = 0
     for topic in image.topics.values():
         gathered += [
-            _array_header(5),
+            _array_header(5 + (topic.mirror is not None)),
             *map(cbor.encode, (topic.name, topic.topic_id, dict(topic.configs), _packed_stamps(topic))),
         ]
         gathered.append(_array_header(len(topic.partitions)))
@@ -92,10 +98,12 @@ def pieces(image: Image) -> Iterator[bytes]:
             if count >= ROWS_PER_PIECE:
                 yield b"".join(gathered)
                 gathered, count = [], 0
+        if topic.mirror is not None:
+            gathered.append(cbor.encode(_MIRROR.encode(topic.mirror)))
     yield b"".join(gathered)
     if with_rights:
         yield array_head(3)
-        yield from _rows(len(image.acls), ([getattr(acl, name) for name in _ACL_FIELDS] for acl in image.acls))
+        yield from _rows(len(image.acls), map(_packed_acl, image.acls))
         yield from _rows(len(image.credentials), (_packed_credential(*each) for each in image.credentials.items()))
         yield cbor.encode(dict(image.ip_rates))
     if with_upkeep:
@@ -103,6 +111,21 @@ def pieces(image: Image) -> Iterator[bytes]:
     if with_groups:
         groups = image.group_configs
         yield from _rows(len(groups), ((group_id, dict(own)) for group_id, own in groups.items()))
+    if with_links:
+        yield array_head(len(image.links))
+        for name, link in image.links.items():
+            copied = image.copied_rights.get(name, NOTHING_COPIED)
+            yield array_head(3) + cbor.encode(_LINK.encode(link))
+            yield from _rows(len(copied.acls), map(_packed_acl, copied.acls))
+            yield from _rows(len(copied.quotas), map(_SUBJECT.encode, copied.quotas))
+
+
+def _packed_acl(acl: AclBinding) -> list[object]:
+    return [getattr(acl, name) for name in _ACL_FIELDS]
+
+
+def _acl(fields: Any) -> AclBinding:
+    return AclBinding(**dict(zip(_ACL_FIELDS, fields, strict=True)))
 
 
 def _rows(count: int, rows: Iterable[object]) -> Iterator[bytes]:
@@ -136,7 +159,7 @@ def decode(data: bytes | memoryview) -> Image:
         fields = stream.length()
         if fields and (version := stream.item()) != VERSION:
             raise UnknownCommandError(f"metadata snapshot version {version} is unknown here: upgrade this node")
-        if not _FIELDS <= fields <= _FIELDS + 3:
+        if not _FIELDS <= fields <= _FIELDS + 4:
             raise ValueError(f"it has {fields} fields")
         image = _image(stream)
         if fields > _FIELDS:
@@ -146,6 +169,8 @@ def decode(data: bytes | memoryview) -> Image:
         if fields > _FIELDS + 2:
             groups = {group_id: MappingProxyType(dict(own)) for group_id, own in stream.items()}
             image = replace(image, group_configs=MappingProxyType(groups))
+        if fields > _FIELDS + 3:
+            image = _with_links(image, stream)
         image.topic_index()
     except (ProtocolError, ValueError, TypeError, LookupError, AttributeError) as error:
         raise CorruptionError(f"a metadata snapshot of {len(data)} bytes is malformed: {error}") from error
@@ -185,10 +210,23 @@ def _with_rights(image: Image, stream: Stream) -> Image:
     stream.enter(3)
     return replace(
         image,
-        acls=AclTable(AclBinding(**dict(zip(_ACL_FIELDS, each, strict=True))) for each in stream.items()),
+        acls=AclTable(map(_acl, stream.items())),
         credentials=MappingProxyType({CredentialKey(*each[:2]): _credential(*each[2:]) for each in stream.items()}),
         ip_rates=MappingProxyType({str(address): float(rate) for address, rate in stream.item().items()}),
     )
+
+
+def _with_links(image: Image, stream: Stream) -> Image:
+    links, copied = {}, {}
+    for _ in stream.places():
+        stream.enter(3)
+        link = _LINK.decode(stream.item())
+        links[link.name] = link
+        acls = dict.fromkeys(map(_acl, stream.items()))
+        quotas = dict.fromkeys(map(_SUBJECT.decode, stream.items()))
+        if acls or quotas:
+            copied[link.name] = CopiedRights(acls=MappingProxyType(acls), quotas=MappingProxyType(quotas))
+    return replace(image, links=MappingProxyType(links), copied_rights=MappingProxyType(copied))
 
 
 def _credential(salt: Any, stored_key: Any, server_key: Any, iterations: Any) -> ScramCredential:
@@ -286,7 +324,9 @@ def _packed_stamps(topic: Topic) -> tuple[object, ...]:
 
 
 def _topic(stream: Stream) -> Topic:
-    stream.enter(5)
+    fields = stream.length()
+    if fields not in (5, 6):
+        raise ValueError(f"a topic has {fields} fields")
     name, topic_id, configs, (growth, assigned, configured) = [stream.item() for _ in range(4)]
     return Topic(
         name=name,
@@ -295,5 +335,6 @@ def _topic(stream: Stream) -> Topic:
         growth=tuple([Growth(first, Stamp(zxid, time_ms)) for first, zxid, time_ms in growth]),
         assigned=Stamp(*assigned),
         configured=Stamp(*configured),
-        partitions=tuple([_partition(index, *fields) for index, fields in enumerate(stream.items())]),
+        partitions=tuple([_partition(index, *each) for index, each in enumerate(stream.items())]),
+        mirror=_MIRROR.decode(stream.item()) if fields == 6 else None,
     )

@@ -15,11 +15,13 @@ from raftkafka._cgroups import memory_limit_bytes
 from raftkafka.adapters.peers import NodePeers
 from raftkafka.adapters.prometheus import PrometheusProbe
 from raftkafka.adapters.raft.consensus import RaftConsensus
+from raftkafka.adapters.sources import KafkaSources
 from raftkafka.adapters.tracing import Tracing
 from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.fetch.memory import FetchMemory
 from raftkafka.broker.groups.coordinator import GroupCoordinator
+from raftkafka.broker.links.copiers import Copiers
 from raftkafka.broker.logs.housekeeping import Housekeeping
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.membership.catch_up import CatchUp
@@ -93,6 +95,7 @@ class Parts:
     events: PartitionEvents
     groups: GroupCoordinator
     shares: Shares
+    copiers: Copiers
     transactions: TransactionCoordinator
     servers: tuple[BrokerServer, ...]
     http: HttpServer | None
@@ -165,7 +168,17 @@ def assemble(
         on_all_failed=on_fatal,
         tails_max_bytes=tails_max_bytes(memory_limit_bytes()),
     )
-    raft = build_raft(given, directory=raft_directory, cluster_id=cluster_id, tracing=tracing, security=security)
+    sources = KafkaSources(settings.cluster_secret)
+    raft = build_raft(
+        given,
+        directory=raft_directory,
+        cluster_id=cluster_id,
+        tracing=tracing,
+        security=security,
+        live=live,
+        sources=sources,
+        create_offsets_topic=lambda: groups.topic.create(),  # noqa: PLW0108
+    )
     registration = Registration(
         node_id=settings.node_id,
         cluster_id=log_dirs.cluster_id,
@@ -190,6 +203,7 @@ def assemble(
         broker_epoch=lambda: registration.broker_epoch,
         channel=raft.channel,
         timeout_s=given.timeout_s,
+        next_free=lambda: store.image.next_producer_id,
     )
     transactions, transaction_statistics = build_transactions(
         given,
@@ -200,9 +214,14 @@ def assemble(
         take_id=producer_ids.take,
     )
 
+    copiers = Copiers(
+        store=store, replicas=replicas, sources=sources, save_starts=log_dirs.save_log_starts, clock=clock
+    )
+
     def role_changed(partition: Partition) -> None:
         groups.role_changed(partition)
         transactions.role_changed(partition)
+        copiers.role_changed(partition)
 
     replication = build_replication(
         given,
@@ -233,6 +252,7 @@ def assemble(
         controller=raft.controller,
         groups=groups,
         shares=shares,
+        copiers=copiers,
         fetch_memory=FetchMemory(settings.fetch_memory_max_bytes),
         transactions=transactions,
         verifier=Verifier(
@@ -273,6 +293,7 @@ def assemble(
             groups=groups,
             shares=lambda: share_statistics(shares, replicas),
             transactions=transaction_statistics,
+            links=raft.links.described,
             clock=clock,
             zookeeper=None if zookeeper is None else zookeeper[1].statistics,
             traces=None if tracing is None else tracing.statistics,
@@ -305,6 +326,7 @@ def assemble(
         events=PartitionEvents(node_id=settings.node_id, store=store, is_current=services.is_current),
         groups=groups,
         shares=shares,
+        copiers=copiers,
         transactions=transactions,
         servers=servers,
         http=http_port(

@@ -214,6 +214,7 @@ class Node:
             await service.stop()
         await parts.readiness.stop()
         await parts.registration.stop()
+        parts.copiers.stop()
         parts.groups.stop()
         parts.transactions.stop()
         parts.fetchers.stop()

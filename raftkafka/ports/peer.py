@@ -13,7 +13,10 @@ from raftkafka.model.ids import NodeId
 
 SIZES: Final = "sizes"
 PLANS: Final = "plans"
-LISTS_PARTITIONS: Final = frozenset({SIZES, PLANS})
+MIRRORS: Final = "mirrors"
+LINK_STATES: Final = "link states"
+LINK_CHANGES: Final = "link changes"
+LISTS_PARTITIONS: Final = frozenset({SIZES, PLANS, MIRRORS, LINK_STATES, LINK_CHANGES})
 """The purposes whose responses may list every partition. They are decoded in slices (ADR 37)."""
 
 

@@ -129,6 +129,13 @@ class LeaderState:
         """The leader's own counted offset."""
         return self._counted
 
+    def is_settled(self) -> bool:
+        """Whether all records are committed, and every replica that could be elected has exactly these records."""
+        end = self.log_end_offset
+        return (
+            self.can_commit and self.high_watermark == end and all(each.fetch_offset == end for each in self._in_sync)
+        )
+
     def hw_serves_consumers(self) -> bool:
         """False (OFFSET_NOT_AVAILABLE) until the high watermark reaches the start of this epoch.
 

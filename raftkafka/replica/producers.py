@@ -29,6 +29,7 @@ from raftkafka.replica.producer_entry import (
     batches_of,
     newest_of,
     open_from_of,
+    pack,
     unpack,
     with_batch,
 )
@@ -411,6 +412,23 @@ class ProducerTable:
             earlier = [each for each in self._checkpoints if each[0] < other._checkpoints[0][0]]
             self._checkpoints = (*earlier, *other._checkpoints)
         self._heard_from = min(self._heard_from, other.end)
+
+    def forget_batches(self, *, below: int, ids_below: int) -> None:
+        """Forget what the producers with an id below `ids_below` have written below the offset `below`.
+
+        An entry has no offset for its marker, so all markers of these producers are forgotten, as if they had expired.
+        """
+        for producer_id in [each for each in self.packed if each < ids_below]:
+            entry = unpack(self.packed[producer_id])
+            kept = tuple([each for each in entry.batches if each.base_offset >= below])
+            if kept or entry.open_from >= 0:
+                self.packed[producer_id] = pack(entry._replace(batches=kept, coordinator_epoch=-1))
+            else:
+                del self.packed[producer_id]
+
+    def open_producers(self) -> list[int]:
+        """The producers whose records wait for a marker."""
+        return list(self._open)
 
     def expire(self, *, now_ms: int, expiration_ms: int) -> int:
         """Remove the producers whose newest batch is older than `producer.id.expiration.ms`. Return their number.

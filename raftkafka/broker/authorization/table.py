@@ -7,7 +7,7 @@ If an API has no row here, a node with an authorizer does not start (see `Author
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import Any, Final, get_args
 
 from raftkafka.broker.authorization import (
     configs,
@@ -52,8 +52,18 @@ from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.group_members import Heartbeat, JoinGroup, LeaveGroup, SyncGroup
 from raftkafka.model.api.groups import DeletedGroup, DeleteGroups, DescribeGroups, FindCoordinator, ListGroups
 from raftkafka.model.api.history import DescribePartitionHistory
+from raftkafka.model.api.links import (
+    AlterLink,
+    CheckLink,
+    CreateLink,
+    DeleteLink,
+    DescribeLinks,
+    LinkRequest,
+    PromoteLink,
+)
 from raftkafka.model.api.log_dirs import DescribeLogDirs
 from raftkafka.model.api.member_software import DescribeMemberSoftware
+from raftkafka.model.api.mirrors import CopyOffsets, DescribeMirrors
 from raftkafka.model.api.offsets import (
     ListOffsets,
     ListOffsetsPartitionResponse,
@@ -188,6 +198,7 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     UnregisterBroker: at_controller,
     AlterUpkeep: at_controller,
     DescribeUpkeep: at_controller,
+    **dict.fromkeys(get_args(LinkRequest), at_controller),
     DescribeAcls: on_cluster(_O.DESCRIBE),
     CreateAcls: at_controller,
     DeleteAcls: at_controller,
@@ -205,6 +216,8 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     AlterPartition: unrestricted,
     AllocateProducerIds: unrestricted,
     ExchangeShareState: unrestricted,
+    DescribeMirrors: unrestricted,
+    CopyOffsets: unrestricted,
     SetMachine: unrestricted,
     AlterZkSession: unrestricted,
     ChangeZnodes: unrestricted,
@@ -226,6 +239,9 @@ CONTROLLER_RULES: Final[Mapping[type[Request], Rule]] = {
     UnregisterBroker: on_cluster(_O.ALTER),
     AlterUpkeep: on_cluster(_O.ALTER),
     DescribeUpkeep: on_cluster(_O.DESCRIBE),
+    # A link can bring ACLs, and a check makes the nodes connect to a server of the caller's choice.
+    **dict.fromkeys((CheckLink, CreateLink, AlterLink, DeleteLink, PromoteLink), on_cluster(_O.ALTER)),
+    DescribeLinks: on_cluster(_O.DESCRIBE),
     CreateAcls: on_cluster(_O.ALTER),
     DeleteAcls: on_cluster(_O.ALTER),
     AlterUserScramCredentials: on_cluster(_O.ALTER),

@@ -25,6 +25,7 @@ from raftkafka.broker.controller.queue import ControllerQueue, Decide
 from raftkafka.broker.controller.returning_voters import ReturningVoters
 from raftkafka.broker.controller.upkeep import Mover
 from raftkafka.broker.controller.upkeep_requests import UpkeepRequests
+from raftkafka.broker.links.service import Links
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
 from raftkafka.broker.zookeeper.upkeep import ZooKeeperUpkeep
@@ -60,6 +61,7 @@ from raftkafka.model.api.broker_lifecycle import (
 from raftkafka.model.api.configs import IncrementalAlterConfigs
 from raftkafka.model.api.elections import ElectLeaders
 from raftkafka.model.api.features import UpdateFeatures
+from raftkafka.model.api.links import LinkRequest
 from raftkafka.model.api.partitions import CreatePartitions
 from raftkafka.model.api.producers import AllocateProducerIds
 from raftkafka.model.api.quorum import (
@@ -127,8 +129,10 @@ class Controller:
         new_topic_id: Callable[[], TopicId],
         now_ms: Callable[[], TimestampMs],
         guard: Guard | None = None,
+        links: Links | None = None,
     ) -> None:
         self.guard = guard
+        self.links = links
         self._settings = settings
         self._consensus = consensus
         self._queue = queue
@@ -194,6 +198,10 @@ class Controller:
             case DescribeUpkeep():
                 progress: Response = await self.check_here(caller, request, lambda _: self._upkeep.describe())
                 return progress
+            case _ if isinstance(request, LinkRequest) and self.links is not None:
+                serve = partial(self.links.handle, submit=partial(self._submit_for, caller, request))
+                served: Response = await self.check_here(caller, request, serve)
+                return served
             case CreateTopics():
                 default = self._settings.default_replication_factor
                 factors = [
@@ -322,6 +330,8 @@ class Controller:
         self._upkeep = self._new_upkeep()
         self._moving.start(self._upkeep.mover.run())
         self._returning.begin()
+        if self.links is not None:
+            self.links.begin()
         # A broker that died earlier is already disconnected and will cause no further event.
         for broker in image.brokers.values():
             if not broker.fenced and broker.node_id != self._consensus.node_id and not self._linked(broker.node_id):
@@ -347,6 +357,8 @@ class Controller:
         self._balance.end()
         self._moving.cancel()
         self._returning.end()
+        if self.links is not None:
+            self.links.end()
         self._zookeeper.end()
         if self._timer is not None:
             self._timer.cancel()

@@ -30,6 +30,7 @@ _GROUP_COST: Final = 8
 _ALTERNATIVE_COST: Final = 12
 _OPTION_COST: Final = 20
 _RANGE_COST: Final = 3
+_PLAIN_MEMORY_BYTES: Final = 1 << 20
 
 _CHARACTER: Final = r"(?:\\x\{\w*+\}|\\x\w\w|\\[0-7]{1,3}|\\.|.)"
 _NAMED_CLASS: Final = r"\\[pP](?:\{[^}]{0,64}\}|.)|\\[dDsSwW]"
@@ -72,6 +73,16 @@ def compile_regex(regex: str) -> TopicRegex:
     pattern = _compiled("".join(rewriter.parts), memory_bytes, regex)
     pause()
     return TopicRegex(pattern.fullmatch, memory_bytes)
+
+
+def compile_plain_regex(regex: str) -> Callable[[bytes], object]:
+    """For names in any UTF-8. RE2's memory limit alone bounds its cost, so it is only for administrators' regexes.
+
+    Raises:
+        ApiError: INVALID_REGULAR_EXPRESSION.
+    """
+    fullmatch: Callable[[bytes], object] = _compiled(regex, _PLAIN_MEMORY_BYTES, regex).fullmatch
+    return fullmatch
 
 
 @dataclass(slots=True)

@@ -47,7 +47,7 @@ class RowChecks(NamedTuple):
         for row in sliced_rows(rows):
             records, partition = row.records, find((row.topic_id, row.partition))
             # These codecs halve typical records, so a larger batch is unlikely to fit.
-            if partition is None or partition.is_internal or not HEADER_BYTES < len(records) < left >> 1:
+            if partition is None or partition.is_read_only or not HEADER_BYTES < len(records) < left >> 1:
                 break
             codec, rules = records[_FLAGS_AT] & mask, partition.log.config
             if codec not in OWN_CODECS or (rules.repacks_by is not None and rules.repacks_by != codec):

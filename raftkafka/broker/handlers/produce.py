@@ -93,7 +93,7 @@ class ProduceHandler:
         """Append a row of any kind and add its response. Return its partition, unless the row is refused."""
         partition = self._find((wanted.topic_id, wanted.partition))
         try:
-            if partition is None or not has_lease or partition.is_internal:
+            if partition is None or not has_lease or partition.is_read_only:
                 raise _not_writable(partition, has_lease=has_lease)
             is_checked = False
             if type(wanted) is CheckedPartition:
@@ -177,6 +177,8 @@ def _not_writable(partition: Partition | None, *, has_lease: bool) -> ApiError:
         return ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     if not has_lease:
         return ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker has lost touch with the controller")
+    if partition.mirror is not None:
+        return partition.mirror_refusal()
     # Only the coordinator may write here, because its state must match the log.
     return ApiError(ErrorCode.INVALID_TOPIC_EXCEPTION, f"Cannot append to internal topic {partition.topic}")
 

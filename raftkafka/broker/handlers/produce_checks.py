@@ -91,7 +91,7 @@ class CheckingProduce:
     def _rules(self, row: ProducePartition) -> Rules | None:
         """None if the row will be refused whatever it holds."""
         partition = self._find((row.topic_id, row.partition))
-        return None if partition is None or partition.is_internal else partition.log.config
+        return None if partition is None or partition.is_read_only else partition.log.config
 
     def _checked(self, context: RequestContext, request: Produce) -> Outcome:
         has_id = request.transactional_id is not None

@@ -277,8 +277,12 @@ class LogDirs:
     def _config_of(self, topic: Topic) -> LogConfig:
         """The partitions of a topic come in a row, and share one value."""
         last, settings = self._last_config, self._live.log
-        if last is None or last[0] is not settings or last[1] != topic.configs:
-            last = self._last_config = (settings, topic.configs, log_config(settings, topic.configs))
+        # The log start of a mirrored topic follows the source's, whose segments differ from these.
+        configs = (
+            {**topic.configs, "retention.ms": "-1", "retention.bytes": "-1"} if topic.is_mirrored else topic.configs
+        )
+        if last is None or last[0] is not settings or last[1] != configs:
+            last = self._last_config = (settings, configs, log_config(settings, configs))
         return last[2]
 
     def _forget_displaced(self, opened: OpenLogDir, key: TopicIdPartition, name: str) -> None:

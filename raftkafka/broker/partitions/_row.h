@@ -28,7 +28,7 @@ static int prepare_rows(void)
 /* Whether the partition takes writes of clients with any `acks`, in the epoch that the row asks for. Sets `epoch`. */
 static int is_led(PyObject *const *parts, int64_t asked, int64_t *epoch)
 {
-    return parts[LEADER] != Py_None && parts[OFFLINE] == Py_None && parts[IS_INTERNAL] == Py_False &&
+    return parts[LEADER] != Py_None && parts[OFFLINE] == Py_None && parts[IS_READ_ONLY] == Py_False &&
            parts[CAN_COMMIT] == Py_True && as_number(parts[LED_EPOCH], epoch) && (asked == ANY_EPOCH || asked == *epoch);
 }
 

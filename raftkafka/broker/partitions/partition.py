@@ -16,7 +16,9 @@ from typing import Protocol
 from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.broker.partitions.purgatory import CommitQueue, FetchWaiters
 from raftkafka.metadata.image import PartitionState
+from raftkafka.metadata.links import Mirror, read_only
 from raftkafka.metadata.reassignment import replication_factor
+from raftkafka.model.api.links import MirrorState
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, ErrorCode, StorageError
 from raftkafka.model.ids import (
     NO_EPOCH,
@@ -62,8 +64,8 @@ class Partition:
 
     # `rows` reads these for each batch. Slots lie together, and need no search.
     __slots__ = (
-        "__dict__", "_counts_flushed", "counters", "is_internal", "leader", "leader_epoch", "log", "offline",
-        "waiting_commits", "waiting_fetches",
+        "__dict__", "_counts_flushed", "counters", "is_read_only", "leader", "leader_epoch", "log", "mirror",
+        "offline", "waiting_commits", "waiting_fetches",
     )  # fmt: skip
 
     def __init__(
@@ -87,7 +89,11 @@ class Partition:
         self.topic = topic
         self.name = (topic, int(log.topic_partition.partition))
         """Its key in the checkpoints."""
-        self.is_internal = topic in INTERNAL_TOPICS
+        self.is_read_only = topic in INTERNAL_TOPICS
+        """True if clients may not write here."""
+        self.mirror: Mirror | None = None
+        """Set while only a link may write here."""
+        self._promoted: Mirror | None = None
         self.topic_partition: TopicIdPartition = log.topic_partition
         self.counters = PartitionCounters()
         self.waiting_fetches = FetchWaiters()
@@ -176,6 +182,7 @@ class Partition:
         self.leader_id = self._node_id
         self.leader_epoch = state.leader_epoch
         self.log.begin_epoch(state.leader_epoch)
+        self._forget_foreign_producers()
         self._renew_tail(len(state.replicas) > 1)
         self.leader = LeaderState(
             node_id=self._node_id,
@@ -205,6 +212,25 @@ class Partition:
             return
         if self.leader.set_min_insync_replicas(min(count, replication_factor(self.state))):
             self._watermark_moved()
+
+    def set_mirror(self, mirror: Mirror | None) -> None:
+        """Adopt the topic's mark from the image."""
+        if mirror is (self.mirror or self._promoted):
+            return
+        was_mirrored = self.mirror is not None
+        self.mirror, self._promoted = (None, mirror) if mirror is None or mirror.is_promoted else (mirror, None)
+        self.is_read_only = self.mirror is not None or self.topic in INTERNAL_TOPICS
+        if self.leader is not None and was_mirrored != (self.mirror is not None):
+            self._renew_tail(len(self.leader.replicas) > 1)
+            self._forget_foreign_producers()
+
+    def _forget_foreign_producers(self) -> None:
+        """A producer of this cluster may have the id of one that wrote at the source (L5). Every new leader repeats
+        this, because its table derives from the log.
+        """
+        promoted, index = self._promoted, self.topic_partition.partition
+        if promoted is not None and index < len(promoted.end_offsets):
+            self.log.producers.forget_batches(below=promoted.end_offsets[index], ids_below=promoted.foreign_ids_below)
 
     def follow(self, state: PartitionState) -> None:
         """Follow the leader that the image names, if any."""
@@ -266,7 +292,7 @@ class Partition:
     def _renew_tail(self, has_followers: bool) -> None:
         if self.log.tail is not None:
             self.log.tail.clear()
-        self.log.tail = LogTail(self._tail_memory) if has_followers else None
+        self.log.tail = LogTail(self._tail_memory) if has_followers and self.mirror is None else None
 
     def _leave_role(self, *, keep_commits: bool = False) -> None:
         self._renew_tail(False)
@@ -323,7 +349,7 @@ class Partition:
             ApiError: refused, nothing was appended.
         """
         leader = self.leader
-        if leader is None or not leader.can_commit or epoch != NO_EPOCH or self.offline is not None:
+        if leader is None or not leader.can_commit or epoch != NO_EPOCH or self.offline is not None or self.mirror:
             self._check_append(epoch, needs_isr=needs_isr)
         try:
             appended = self.log.append_as_leader(records, self.leader_epoch, now_ms, is_checked)
@@ -372,8 +398,44 @@ class Partition:
             )
         )
 
-    def _check_append(self, epoch: LeaderEpoch, *, needs_isr: bool) -> None:
+    def append_copied(self, records: memoryview | bytes, *, mirror: Mirror, now_ms: TimestampMs) -> Appended:
+        """Append batches that have their offsets and this leader's epoch, for the link that acts on `mirror`.
+
+        Raises:
+            ApiError: as `append`; CORRUPT_MESSAGE if they are damaged or do not continue the log.
+        """
+        self._check_append(NO_EPOCH, needs_isr=True, mirror=mirror)
+        return self._append(lambda: self.log.append_as_follower(records, now_ms=now_ms))
+
+    def abort_copied(self, producer_id: int, now_ms: TimestampMs) -> bool:
+        """Abort the open transaction of one of the source's producers. False if it has none. Raises as `append`."""
+        entry = self.log.producers.entries.get(producer_id)
+        if self.mirror is None or entry is None or entry.open_from < 0:
+            return False
+        self._check_append(NO_EPOCH, needs_isr=True, mirror=self.mirror)
+        marker = Marker(False, max(entry.coordinator_epoch, 0))
+        self._append(
+            lambda: self.log.append_marker(
+                marker,
+                producer_id=producer_id,
+                producer_epoch=entry.epoch,
+                leader_epoch=self.leader_epoch,
+                now_ms=now_ms,
+            )
+        )
+        return True
+
+    def mirror_refusal(self) -> ApiError:
+        """The error for a client that writes to a mirrored topic. During a promotion, it is one that clients retry."""
+        assert self.mirror is not None
+        if self.mirror.state in (MirrorState.PROMOTING, MirrorState.FORCING):
+            return ApiError(ErrorCode.NOT_ENOUGH_REPLICAS, f"Topic '{self.topic}' is being promoted.")
+        return read_only(self.topic, self.mirror)
+
+    def _check_append(self, epoch: LeaderEpoch, *, needs_isr: bool, mirror: Mirror | None = None) -> None:
         leader = self.check_leader(epoch)
+        if self.mirror is not mirror:
+            raise self.mirror_refusal() if mirror is None else ApiError(ErrorCode.FENCED_LEADER_EPOCH)
         if needs_isr and not leader.can_commit:
             raise ApiError(
                 ErrorCode.NOT_ENOUGH_REPLICAS,
@@ -466,16 +528,24 @@ class Partition:
             ApiError: as `check_leader`, POLICY_VIOLATION, OFFSET_OUT_OF_RANGE.
         """
         self.check_leader(NO_EPOCH)
+        if self.mirror is not None:
+            raise read_only(self.topic, self.mirror)
         if self.log.config.compacts and not self.log.config.deletes:
             raise ApiError(ErrorCode.POLICY_VIOLATION, f"cleanup.policy of {self} does not include delete")
         wanted = self.high_watermark if offset is None else offset
         if not 0 <= wanted <= self.high_watermark:
             raise ApiError(ErrorCode.OFFSET_OUT_OF_RANGE, f"{wanted} is not in [0, {self.high_watermark}] of {self}")
-        if self.log.advance_log_start(wanted):
-            # Followers need the new start now, and a consumer's fetch offset may be out of range.
-            self.waiting_fetches.log_end_moved()
-            self.waiting_fetches.watermark_moved()
+        self.raise_log_start(wanted)
         return wanted
+
+    def raise_log_start(self, offset: Offset) -> bool:
+        """Raise the leader's log start to `offset`, which is at most the high watermark. True if it has moved."""
+        if not self.log.advance_log_start(offset):
+            return False
+        # Followers need the new start now, and a consumer's fetch offset may be out of range.
+        self.waiting_fetches.log_end_moved()
+        self.waiting_fetches.watermark_moved()
+        return True
 
     def low_watermark(self, is_active: Callable[[NodeId], bool]) -> Offset:
         """The lowest log start reported by the replicas on live brokers; -1 until all have reported."""

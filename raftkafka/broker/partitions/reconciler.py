@@ -253,6 +253,7 @@ class Reconciler:
         topic = image.topics[key.topic_id]
         # Apply configs before roles: a leader needs the new minimum before it adopts a smaller ISR.
         self._logs.configure(partition, topic)
+        partition.set_mirror(topic.mirror)
         if partition.min_insync_replicas != (min_insync := self._min_insync(topic)):
             partition.set_min_insync_replicas(min_insync)
         self._take_role(partition, state)

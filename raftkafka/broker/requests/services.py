@@ -10,6 +10,7 @@ from typing import Any
 from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.fetch.memory import FetchMemory
 from raftkafka.broker.groups.coordinator import GroupCoordinator
+from raftkafka.broker.links.copiers import Copiers
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.metadata_store import MetadataStore
@@ -47,6 +48,7 @@ class Services:
     controller: Controller
     groups: GroupCoordinator
     shares: Shares
+    copiers: Copiers
     fetch_memory: FetchMemory
     transactions: TransactionCoordinator
     verifier: Verifier

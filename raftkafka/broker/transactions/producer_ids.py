@@ -10,6 +10,7 @@ from collections.abc import Callable
 
 from raftkafka.broker import background
 from raftkafka.broker.membership.controller_channel import ControllerChannel
+from raftkafka.metadata.links import PRODUCER_ID_RANGE
 from raftkafka.model.api.producers import AllocateProducerIds, AllocateProducerIdsResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import BrokerEpoch, NodeId, ProducerId
@@ -25,7 +26,10 @@ class ProducerIds:
         broker_epoch: Callable[[], BrokerEpoch],
         channel: ControllerChannel,
         timeout_s: float,
+        next_free: Callable[[], int] = int,
     ) -> None:
+        """`next_free` returns the first id that the controller has not allocated."""
+        self._next_free = next_free
         self._node_id = node_id
         self._broker_epoch = broker_epoch
         self._channel = channel
@@ -41,6 +45,8 @@ class ProducerIds:
         Raises:
             ApiError: COORDINATOR_LOAD_IN_PROGRESS, the controller cannot allocate ids now.
         """
+        if self._next // PRODUCER_ID_RANGE < self._next_free() // PRODUCER_ID_RANGE:
+            self._next = self._end  # a link has left this range to its source
         while self._next >= self._end:
             if self._asking is None:
                 self._asking = background.start(self._ask(), name="producer ids")

@@ -55,7 +55,7 @@ def client_context_of(settings: TlsSettings, keys: Sequence[Store], anchors: Seq
     else:
         context.load_default_certs()
     if keys:
-        present(context, settings, _issued_by(anchors, keys) or keys)
+        present(context, settings, issued_by(anchors, keys) or keys)
     return context
 
 
@@ -127,7 +127,7 @@ def _load_anchor(context: ssl.SSLContext, certificate: bytes) -> None:
         context.load_verify_locations(cadata=certificate)
 
 
-def _issued_by(anchors: Sequence[bytes], keys: Sequence[Store]) -> list[Store]:
+def issued_by(anchors: Sequence[bytes], keys: Sequence[Store]) -> list[Store]:
     """Java's clients choose a key by the authorities that the server names. Python cannot wait for those, so the
     client's own truststore stands in for them.
     """

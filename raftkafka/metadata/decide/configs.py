@@ -15,7 +15,8 @@ from raftkafka.metadata.commands import AlterBrokerConfigs, AlterGroupConfigs, A
 from raftkafka.metadata.configs import altered, why_not_for_broker, why_not_for_topic
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.group_configs import GROUP_CONFIGS, GROUPS_MAX, why_not_for_group, why_too_large
-from raftkafka.metadata.image import ALL_BROKERS, Image
+from raftkafka.metadata.image import ALL_BROKERS, Image, Topic
+from raftkafka.metadata.links import follows, read_only
 from raftkafka.metadata.topic_configs import TOPIC_CONFIGS, is_known, spelled, why_not_yet
 from raftkafka.model.api.configs import (
     AlterableConfig,
@@ -115,8 +116,18 @@ def _for_topic(image: Image, resource: AlterConfigsResource) -> AlterTopicConfig
         if not is_known(config.name):
             raise ApiError(ErrorCode.INVALID_CONFIG, f"Unknown topic config name: {config.name}")
     changes = _changes(resource.configs, topic.configs, lists=_TOPIC_LISTS, defaults=_TOPIC_DEFAULTS)
+    if (followed := why_followed(topic, changes)) is not None:
+        raise ApiError(ErrorCode.POLICY_VIOLATION, followed)
     _check(why_not_for_topic(altered(topic.configs, changes)) or why_not_yet(changes, image.feature_level))
     return AlterTopicConfigs(topic_id=topic.topic_id, configs=spelled(changes, image.feature_level))
+
+
+def why_followed(topic: Topic, changes: Mapping[str, str | None]) -> str | None:
+    """Why the topic's link would undo these changes, or None."""
+    changed = [name for name, value in changes.items() if follows(name) and topic.configs.get(name) != value]
+    if changed and topic.mirror is not None and topic.is_mirrored:
+        return read_only(topic.name, topic.mirror).message
+    return None
 
 
 def _for_broker(image: Image, resource: AlterConfigsResource) -> AlterBrokerConfigs:

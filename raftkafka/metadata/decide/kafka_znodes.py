@@ -23,6 +23,7 @@ from raftkafka.metadata.commands import (
     ReassignPartition,
 )
 from raftkafka.metadata.configs import why_not_for_broker, why_not_for_topic
+from raftkafka.metadata.decide.configs import why_followed
 from raftkafka.metadata.decide.elections import decide_elect_leaders
 from raftkafka.metadata.decide.new_partitions import decide_create_partitions
 from raftkafka.metadata.decide.reassignments import decide_reassign
@@ -235,6 +236,7 @@ def _topic_configs(
     wanted = formats.parsed_configs(operation.data)
     _check_configs(why_not_for_topic(wanted) or why_not_yet(wanted, image.feature_level))
     changes = _changes(topic.configs, spelled(wanted, image.feature_level))
+    _check_configs(why_followed(topic, changes))
     return _Meaning(effects=(AlterTopicConfigs(topic_id=topic.topic_id, configs=changes),) if changes else ())
 
 

@@ -16,6 +16,7 @@ from raftkafka.metadata.decide.available_brokers import brokers_for
 from raftkafka.metadata.decide.replica_lists import check_replicas
 from raftkafka.metadata.decide.topics import PARTITIONS_MAX, PARTITIONS_PER_REQUEST_MAX, REPLICAS_PER_TOPIC_MAX
 from raftkafka.metadata.image import Image, Topic
+from raftkafka.metadata.links import read_only
 from raftkafka.metadata.placement import RandomSource, place_after
 from raftkafka.model.api.partitions import CreatePartitions, CreatePartitionsResponse, GrownTopic, NewPartitions
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -23,13 +24,16 @@ from raftkafka.model.ids import NodeId
 from raftkafka.model.slices import sliced
 
 
-def decide_create_partitions(image: Image, request: CreatePartitions, *, random: RandomSource) -> Decision:
+def decide_create_partitions(
+    image: Image, request: CreatePartitions, *, random: RandomSource, is_for_link: bool = False
+) -> Decision:
     """Give topics more partitions, or with `validate_only` only check the request.
 
     UNKNOWN_TOPIC_OR_PARTITION, INVALID_PARTITIONS (no growth), INVALID_REPLICA_ASSIGNMENT, INVALID_REPLICATION_FACTOR
-    (too few brokers), POLICY_VIOLATION (a limit), INVALID_REQUEST (a topic twice).
+    (too few brokers), POLICY_VIOLATION (a limit, or a mirrored topic), INVALID_REQUEST (a topic twice).
     """
-    growth = _Growth(image=image, random=random, room=PARTITIONS_MAX - image.topic_index().partition_count)
+    room = PARTITIONS_MAX - image.topic_index().partition_count
+    growth = _Growth(image=image, random=random, is_for_link=is_for_link, room=room)
     names = Counter(topic.name for topic in sliced(request.topics))
     commands: list[AddPartitions] = []
     answers: list[tuple[GrownTopic, AddPartitions | None]] = []
@@ -62,6 +66,7 @@ class _Growth:
 
     image: Image
     random: RandomSource
+    is_for_link: bool
     room: int
     """Partitions that the cluster has room for."""
     request_room: int = PARTITIONS_PER_REQUEST_MAX
@@ -73,6 +78,8 @@ class _Growth:
             raise ApiError(
                 ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"This server does not host the topic '{wanted.name}'."
             )
+        if topic.mirror is not None and topic.is_mirrored and not self.is_for_link:
+            raise read_only(topic.name, topic.mirror)
         there = len(topic.partitions)
         if wanted.count == there:
             raise ApiError(ErrorCode.INVALID_PARTITIONS, f"Topic already has {there} partition(s).")

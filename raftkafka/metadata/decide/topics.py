@@ -7,7 +7,7 @@ affect the others. Messages are Kafka's where tools may read them.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
@@ -137,7 +137,8 @@ class _Creation:
 
     def command(self, topic: NewTopic) -> CreateTopic:
         """The command that creates `topic`; raises ApiError if it is invalid."""
-        self._check_name(topic.name)
+        if (refusal := why_not_new(self.image, topic.name, self.taken)) is not None:
+            raise refusal
         partitions = _assigned(self.image, topic) if topic.assignments else self._placed(topic)
         self._check_room(len(partitions), len(partitions[0]))
         configs = _valid_configs(topic, self.image.feature_level)
@@ -148,22 +149,6 @@ class _Creation:
         self.request_room -= len(partitions)
         self.taken[collision_key(topic.name)] = topic.name
         return CreateTopic(name=topic.name, topic_id=topic_id, partitions=partitions, configs=configs)
-
-    def _check_name(self, name: str) -> None:
-        illegal = why_illegal(name)
-        if illegal is not None:
-            raise ApiError(ErrorCode.INVALID_TOPIC_EXCEPTION, illegal)
-        if name in self.image.topic_ids:
-            raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, f"Topic '{name}' already exists.")
-        key = collision_key(name)
-        other = self.taken.get(key) or self.image.topic_index().names.get(key, (None,))[-1]
-        if other is not None:
-            same_case = name.replace(".", "_") == other.replace(".", "_")
-            why = "'.' and '_' are the same in metric names" if same_case else "file names ignore case on macOS"
-            raise ApiError(
-                ErrorCode.INVALID_TOPIC_EXCEPTION,
-                f"Topic '{name}' collides with existing topic: {other} ({why})",
-            )
 
     def _check_room(self, partitions: int, replication_factor: int) -> None:
         if partitions > self.request_room:
@@ -192,6 +177,22 @@ class _Creation:
         brokers = brokers_for(self.image, factor)
         self._check_room(partitions, factor)
         return place(brokers, partitions=partitions, replication_factor=factor, random=self.random)
+
+
+def why_not_new(image: Image, name: str, taken: Mapping[str, str] | None = None) -> ApiError | None:
+    """Why no new topic may have this name. `taken` has the names that the same request creates, by collision key."""
+    illegal = why_illegal(name)
+    if illegal is not None:
+        return ApiError(ErrorCode.INVALID_TOPIC_EXCEPTION, illegal)
+    if name in image.topic_ids:
+        return ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, f"Topic '{name}' already exists.")
+    key = collision_key(name)
+    other = (taken and taken.get(key)) or image.topic_index().names.get(key, (None,))[-1]
+    if other is None:
+        return None
+    same_case = name.replace(".", "_") == other.replace(".", "_")
+    why = "'.' and '_' are the same in metric names" if same_case else "file names ignore case on macOS"
+    return ApiError(ErrorCode.INVALID_TOPIC_EXCEPTION, f"Topic '{name}' collides with existing topic: {other} ({why})")
 
 
 def _assigned(image: Image, topic: NewTopic) -> tuple[tuple[NodeId, ...], ...]:

@@ -144,7 +144,7 @@ class CreateLinkResponse(Response):
 @frozen
 class AlterLink(Request):
     """Changes the fields that are not None. New servers or a new `access` are tried first, and must lead to the same
-    cluster. Setting `is_paused` to false also gives stopped topics another try.
+    cluster. A link that logs in needs `access` with new servers. Setting `is_paused` to false also retries stopped topics.
     """
 
     api_key: ClassVar[int] = 10_013
@@ -266,7 +266,7 @@ class DescribeLinksResponse(Response):
 
 @frozen
 class PromoteLink(Request):
-    """Opens `topics` for writes; without any, it opens all topics and ends the link. Either all of them open or none.
+    """Opens `topics` for writes; without any, it opens all topics and ends the link.
 
     The controller waits up to `wait_ms`, and at most 10 seconds, until the source has been quiet for `quiet_ms` and the
     lag is zero. With `force` it needs no source, and aborts the open transactions.
@@ -309,3 +309,6 @@ class PromoteLinkResponse(Response):
     partitions: tuple[PromotedPartition, ...] = ()
     group_count: int = 0
     notes: tuple[str, ...] = ()
+
+
+LinkRequest = CheckLink | CreateLink | AlterLink | DeleteLink | DescribeLinks | PromoteLink

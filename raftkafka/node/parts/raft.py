@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import Final
 
 from raftkafka.adapters.peers import NodePeers
 from raftkafka.adapters.raft.consensus import RaftConsensus
 from raftkafka.adapters.tracing import Tracing
+from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.controller.controller import Controller, Guard
 from raftkafka.broker.controller.queue import ControllerQueue
+from raftkafka.broker.links.service import Links
+from raftkafka.broker.links.site import Site
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId, TopicId
 from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.security import CONTROLLER, Security
+from raftkafka.ports.source import Sources
 from raftkafka.wire.native import envelope
 
 CONNECT_TIMEOUT_S: Final = 1.0
@@ -27,6 +31,7 @@ class Raft:
     peers: NodePeers
     controller: Controller
     channel: ControllerChannel
+    links: Links
 
 
 def voters_left(given: Given, raft: Raft) -> int:
@@ -43,7 +48,15 @@ def voters_left(given: Given, raft: Raft) -> int:
 
 
 def build_raft(
-    given: Given, *, directory: str, cluster_id: Callable[[], str], tracing: Tracing | None, security: Security
+    given: Given,
+    *,
+    directory: str,
+    cluster_id: Callable[[], str],
+    tracing: Tracing | None,
+    security: Security,
+    live: LiveSettings,
+    sources: Sources,
+    create_offsets_topic: Callable[[], Awaitable[None]],
 ) -> Raft:
     settings, store = given.settings, given.store
 
@@ -78,22 +91,36 @@ def build_raft(
         # Brokers use the first listener among themselves.
         tls=security.tls.get(settings.listeners[0].name),
     )
+    queue, random = _controller_queue(given, consensus, tracing), given.new_random()
+    links = Links(
+        Site(
+            store=store,
+            live=live,
+            peers=peers,
+            sources=sources,
+            submit=queue.submit,
+            create_offsets_topic=create_offsets_topic,
+            new_topic_id=lambda: TopicId(given.new_id()),
+            random=random,
+        )
+    )
     controller = Controller(
         settings=settings,
         consensus=consensus,
-        queue=_controller_queue(given, consensus, tracing),
+        queue=queue,
         store=store,
         peers=peers,
         probe=given.probe,
-        random=given.new_random(),
+        random=random,
         known_features=given.features,
         new_cluster_id=lambda: settings.initial_cluster_id or given.new_id().hex(),
         new_topic_id=lambda: TopicId(given.new_id()),
         now_ms=given.clock.now_ms,
         guard=_guard(given, security),
+        links=links,
     )
     channel = ControllerChannel(consensus=consensus, controller=controller, peers=peers, envelopes=envelope)
-    return Raft(consensus=consensus, peers=peers, controller=controller, channel=channel)
+    return Raft(consensus=consensus, peers=peers, controller=controller, channel=channel, links=links)
 
 
 def _guard(given: Given, security: Security) -> Guard | None:

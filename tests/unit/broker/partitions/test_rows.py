@@ -268,7 +268,7 @@ def _damage_log(node, partition):
 
 
 def _make_internal(node, partition):
-    partition.topic, partition.is_internal = OFFSETS_TOPIC, True
+    partition.topic, partition.is_read_only = OFFSETS_TOPIC, True
 
 
 REFUSALS = {

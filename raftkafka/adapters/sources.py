@@ -1,0 +1,123 @@
+"""Opens the sources of links, and encrypts their credentials for the metadata.
+
+Layer 4. The key derives from the cluster secret, so a copy of the metadata alone does not reveal them. A node without a
+secret uses a fixed key, and goes on reading what it has sealed with that after it has got one.
+"""
+
+from __future__ import annotations
+
+import hmac
+import ssl
+from functools import cache
+from typing import TYPE_CHECKING, Final
+
+from raftkafka.broker.turns import in_slices
+from raftkafka.model import cbor
+from raftkafka.model.api.links import SourceAccess, SourceTls
+from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode
+from raftkafka.model.shape import Shape
+from raftkafka.ports.source import Source
+
+if TYPE_CHECKING:
+    from raftkafka.client.connection.security import ClientSecurity
+
+CLIENT_ID: Final = "raftkafka-link"
+REQUEST_TIMEOUT_S: Final = 15.0
+ACCESS_BYTES_MAX: Final = 512 << 10
+"""With the patterns of its link, this fits in a Raft entry."""
+_NONCE_BYTES: Final = 12
+
+
+@cache
+def _shape() -> Shape[SourceAccess]:
+    return Shape(SourceAccess)
+
+
+class KafkaSources:
+    """Implements `ports.source.Sources`. It imports the client and the cipher on first use."""
+
+    def __init__(self, cluster_secret: bytes) -> None:
+        self._secrets = tuple(dict.fromkeys([cluster_secret, b""]))
+
+    def seal(self, access: SourceAccess) -> bytes:
+        from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+
+        plain, secret = cbor.encode(_shape().encode(access)), self._secrets[0]
+        if len(plain) > ACCESS_BYTES_MAX:
+            raise ApiError(ErrorCode.INVALID_REQUEST, f"the certificates exceed {ACCESS_BYTES_MAX >> 10} KiB")
+        # The nonce derives from the content, so it repeats only with that.
+        nonce = hmac.digest(_key(secret, b"nonce"), plain, "sha256")[:_NONCE_BYTES]
+        return nonce + AESGCM(_key(secret, b"cipher")).encrypt(nonce, plain, None)
+
+    def open(self, bootstrap_servers: str, sealed_access: bytes) -> Source:
+        from raftkafka.client.connection.address import parse_bootstrap
+        from raftkafka.client.source.cluster import OtherCluster
+        from raftkafka.client.source.connection import Options
+
+        try:
+            options = Options(
+                security=_security(self._unsealed(sealed_access)),
+                client_id=CLIENT_ID,
+                timeout_s=REQUEST_TIMEOUT_S,
+                security_option="--from-config",
+                run=in_slices,
+            )
+            return OtherCluster(parse_bootstrap(bootstrap_servers), options)
+        except ConfigurationError as error:
+            raise ApiError(ErrorCode.INVALID_REQUEST, str(error)) from error
+
+    def _unsealed(self, sealed: bytes) -> SourceAccess:
+        from cryptography.exceptions import InvalidTag
+        from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+
+        for secret in self._secrets if len(sealed) > _NONCE_BYTES else ():
+            try:
+                plain = AESGCM(_key(secret, b"cipher")).decrypt(sealed[:_NONCE_BYTES], sealed[_NONCE_BYTES:], None)
+            except InvalidTag:
+                continue
+            return _shape().decode(cbor.decode(plain, size_max=ACCESS_BYTES_MAX))
+        raise ConfigurationError(
+            "the link's credentials were stored with another cluster secret; give them again with rk link alter"
+        )
+
+
+def _key(secret: bytes, purpose: bytes) -> bytes:
+    return hmac.digest(secret, b"raftkafka link " + purpose, "sha256")
+
+
+def _security(access: SourceAccess) -> ClientSecurity:
+    from raftkafka.client.connection.login import Login
+    from raftkafka.client.connection.security import ClientSecurity
+
+    login = provider = None
+    if access.tokens is not None:
+        from raftkafka.client.connection.tokens import token_provider_of
+
+        provider = token_provider_of(access.tokens, _context(access.tokens.tls))
+    if access.sasl_mechanism is not None:
+        login = Login(mechanism=access.sasl_mechanism, user=access.user, password=access.password, token=provider)
+    return ClientSecurity(tls=_context(access.tls), login=login)
+
+
+def _context(tls: SourceTls | None) -> ssl.SSLContext | None:
+    if tls is None:
+        return None
+    from raftkafka.client.connection.tls import client_context_of
+    from raftkafka.model.settings.tls import VERSIONS, StoreSettings, TlsSettings
+    from raftkafka.security.stores import read_keys
+
+    if not set(tls.protocols) & set(VERSIONS):
+        raise ConfigurationError(f"the link's TLS versions must include one of {', '.join(VERSIONS)}")
+    settings = TlsSettings(
+        truststore=StoreSettings(pem="" if tls.anchors else None, setting="the link's truststore"),
+        keystore=StoreSettings(setting="the link's keystore"),
+        protocol=tls.protocol,
+        protocols=tls.protocols,
+        ciphers=tls.ciphers,
+        checks_host=tls.checks_host and tls.verifies,
+    )
+    keys = read_keys(tls.key, source="the link's keystore") if tls.key else []
+    context = client_context_of(settings, keys, tls.anchors)
+    if not tls.verifies:
+        context.verify_mode = ssl.CERT_NONE
+    return context

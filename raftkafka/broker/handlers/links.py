@@ -1,0 +1,61 @@
+"""The requests for links, which any broker forwards to the controller, and what the controller then asks of the nodes.
+
+Layer 3.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Final, get_args
+
+from raftkafka.broker.handlers.controller import NodesOnly
+from raftkafka.broker.handlers.forwarding import FORWARD_TIMEOUT_MAX_S, forward
+from raftkafka.broker.links.coordinating import OffsetCopier
+from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.model.api import response_of
+from raftkafka.model.api.links import DescribeLinks, LinkRequest
+from raftkafka.model.api.mirrors import CopyOffsets, CopyOffsetsResponse, DescribeMirrors, DescribeMirrorsResponse
+from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.ports.peer import LINK_CHANGES, LINK_STATES
+
+_TOO_OLD: Final = "The controller runs a release that has no links. Upgrade it first."
+
+
+class LinksHandler:
+    def __init__(self, services: Services) -> None:
+        self._channel = services.channel
+        self._copiers = services.copiers
+        self._offsets = OffsetCopier(groups=services.groups, store=services.store, clock=services.clock)
+        self._nodes = NodesOnly()
+
+    async def forward(self, context: RequestContext, request: LinkRequest) -> Any:
+        kind: Any = response_of(type(request))
+        return await forward(
+            self._channel,
+            context,
+            request,
+            kind,
+            timeout_ms=int(FORWARD_TIMEOUT_MAX_S * 1000),
+            refused=lambda error: kind(error_code=error.code, error_message=_explained(error)),
+            # Responses keep their order, and a promotion may wait for seconds.
+            purpose=LINK_STATES if isinstance(request, DescribeLinks) else LINK_CHANGES,
+        )
+
+    async def describe_mirrors(self, context: RequestContext, request: DescribeMirrors) -> DescribeMirrorsResponse:
+        self._nodes.demand(context, request, request.broker_id)
+        return await self._copiers.describe(request)
+
+    async def copy_offsets(self, context: RequestContext, request: CopyOffsets) -> CopyOffsetsResponse:
+        self._nodes.demand(context, request, request.broker_id)
+        return await self._offsets.copy(request)
+
+
+def _explained(error: ApiError) -> str:
+    is_unknown = error.code is ErrorCode.UNSUPPORTED_VERSION and error.message.startswith("version ")
+    return _TOO_OLD if is_unknown else error.message
+
+
+def routes(services: Services) -> Routes:
+    handler = LinksHandler(services)
+    forwarded: Routes = dict.fromkeys(get_args(LinkRequest), handler.forward)
+    return {**forwarded, DescribeMirrors: handler.describe_mirrors, CopyOffsets: handler.copy_offsets}

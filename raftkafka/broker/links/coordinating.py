@@ -1,0 +1,135 @@
+"""Stores the offsets that a link brings, at the coordinators of their groups.
+
+Layer 3. Invariant: a link never undoes what a group has done here. A group with members keeps its offsets, and one that
+has read here only moves forward.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable
+from typing import Final
+
+from raftkafka.broker.groups.coordinator import GroupCoordinator
+from raftkafka.broker.groups.shard import GroupShard
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.requests.dispatch import error_of
+from raftkafka.broker.turns import in_slices
+from raftkafka.group.classic import ClassicMembership
+from raftkafka.group.consumer.values import FIRST_EPOCH
+from raftkafka.group.group import Group
+from raftkafka.group.share.membership import ShareMembership
+from raftkafka.model.api import Response
+from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetCommitPartition, OffsetCommitTopic
+from raftkafka.model.api.mirrors import CopiedGroup, CopiedOffset, CopiedTopic, CopyOffsets, CopyOffsetsResponse
+from raftkafka.model.api.share_groups import AlterShareGroupOffsets, NewStartOffset, NewStartOffsetsTopic
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import NO_EPOCH
+from raftkafka.model.slices import sliced, sliced_rows
+from raftkafka.ports.clock import Clock
+from raftkafka.share import snapshot
+
+RENEWALS_PER_RETENTION: Final = 100
+"""An unchanged offset is written again this often, so that it does not expire soon after a promotion."""
+
+_Outcome = Response | Awaitable[Response] | None
+
+
+class OffsetCopier:
+    def __init__(self, *, groups: GroupCoordinator, store: MetadataStore, clock: Clock) -> None:
+        self._groups = groups
+        self._store = store
+        self._clock = clock
+
+    async def copy(self, request: CopyOffsets) -> CopyOffsetsResponse:
+        outcomes = await in_slices(lambda: [self._begin(each) for each in sliced(request.groups)])
+        codes = []
+        for code, outcome in outcomes:
+            response = await outcome if isinstance(outcome, asyncio.Future) else outcome
+            codes.append((response is not None and error_of(response)) or code)
+        return CopyOffsetsResponse(error_codes=tuple(codes))
+
+    def _begin(self, copied: CopiedGroup) -> tuple[ErrorCode, _Outcome]:
+        try:
+            shard = self._groups.shard_of(copied.group_id)
+            group = shard.parts.groups.get(copied.group_id)
+            if group is not None and isinstance(group.membership, ShareMembership) != copied.is_share_group:
+                return ErrorCode.GROUP_ID_NOT_FOUND, None
+            if group is not None and not group.membership.is_idle:
+                return ErrorCode.NON_EMPTY_GROUP, None
+            return (self._reset if copied.is_share_group else self._commit)(shard, group, copied)
+        except ApiError as error:
+            return error.code, None
+
+    def _commit(self, shard: GroupShard, group: Group | None, copied: CopiedGroup) -> tuple[ErrorCode, _Outcome]:
+        had_members = group is not None and (
+            not isinstance(group.membership, ClassicMembership) or group.membership.generation > 0
+        )
+        renew_before_ms = (
+            self._clock.now_ms() - shard.parts.node.settings.offsets_retention_ms // RENEWALS_PER_RETENTION
+        )
+        code, topics = ErrorCode.NONE, []
+        for topic in sliced(copied.topics):
+            name, rows = self._name_of(topic), []
+            for each in sliced_rows(topic.partitions):
+                own = None if group is None else group.offsets.get(name, each.partition)
+                # A link stores no leader epoch, because those of the source mean nothing here. Most clients do.
+                if own is not None and own.offset > each.offset and (had_members or own.leader_epoch != NO_EPOCH):
+                    code = ErrorCode.NON_EMPTY_GROUP
+                elif (
+                    group is None
+                    or own is None
+                    or (own.offset, own.metadata) != (each.offset, each.metadata)
+                    or own.commit_timestamp_ms < renew_before_ms
+                    or group.offsets.is_changing(name, each.partition)
+                ):
+                    rows.append(_committed(each))
+            if rows:
+                topics.append(OffsetCommitTopic(name=name, partitions=tuple(rows)))
+        if not topics:
+            return code, None
+        commit = OffsetCommit(group_id=copied.group_id, topics=tuple(topics))
+        plan = self._groups.plan_commit(commit, lambda *_: ErrorCode.NONE)
+        encoded = shard.log.encoded(plan.records)
+        for topic in copied.topics:
+            self._name_of(topic)  # once more, after the pauses
+        return code, self._groups.shard_of(copied.group_id).commit(commit, plan, encoded)
+
+    def _reset(self, shard: GroupShard, group: Group | None, copied: CopiedGroup) -> tuple[ErrorCode, _Outcome]:
+        membership = None if group is None else group.membership
+        # The first reset of a group raises its epoch once.
+        had_members = membership is not None and membership.generation > FIRST_EPOCH + 1
+        code, topics = ErrorCode.NONE, []
+        for topic in sliced(copied.topics):
+            rows = []
+            for each in sliced_rows(topic.partitions):
+                state = (
+                    membership.states.get(topic.topic_id, each.partition)
+                    if isinstance(membership, ShareMembership)
+                    else None
+                )
+                own = snapshot.summary(state.snapshot).start_offset if state is not None and state.snapshot else -1
+                if had_members and own > each.offset:
+                    code = ErrorCode.NON_EMPTY_GROUP
+                elif own != each.offset or not had_members:
+                    rows.append(NewStartOffset(partition=each.partition, start_offset=each.offset))
+            if rows:
+                topics.append(NewStartOffsetsTopic(topic_name=self._name_of(topic), partitions=tuple(rows)))
+        if not topics:
+            return code, None
+        return code, shard.share_states.reset(AlterShareGroupOffsets(group_id=copied.group_id, topics=tuple(topics)))
+
+    def _name_of(self, copied: CopiedTopic) -> str:
+        """Raises ApiError unless this node has the mark that the controller has acted on."""
+        topic = self._store.image.topics.get(copied.topic_id)
+        if topic is None or topic.mirror is None or topic.mirror.epoch != copied.mirror_epoch:
+            raise ApiError(ErrorCode.UNKNOWN_TOPIC_ID)
+        if any(each.partition >= len(topic.partitions) for each in copied.partitions):
+            raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+        return topic.name
+
+
+def _committed(copied: CopiedOffset) -> OffsetCommitPartition:
+    return OffsetCommitPartition(
+        partition=copied.partition, committed_offset=copied.offset, committed_metadata=copied.metadata
+    )

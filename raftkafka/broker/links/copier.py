@@ -1,0 +1,185 @@
+"""Copies the partitions that this node leads for one link: finds their leaders at the source, and hands them to fetchers.
+
+Layer 3. A copy that fails comes back here, and is verified again when it is handed out (L4).
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Awaitable, Callable, Iterable
+from contextlib import suppress
+from functools import partial
+from typing import Final
+
+from raftkafka.broker.background import Tasks
+from raftkafka.broker.links.copy import Copy, last_batch
+from raftkafka.broker.links.fetcher import SourceFetcher
+from raftkafka.broker.links.remote import Remote
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.turns import in_slices
+from raftkafka.model.api.offsets import EARLIEST
+from raftkafka.model.errors import ApiError, StorageError
+from raftkafka.model.ids import NO_TOPIC_ID
+from raftkafka.model.slices import sliced
+from raftkafka.ports.source import Place, SourceCluster
+from raftkafka.record.header import read_header
+from raftkafka.replica.throttle import Throttle
+
+_log = logging.getLogger("raftkafka.links")
+
+ROUTE_INTERVAL_S: Final = 0.05
+"""The least time between two requests for metadata."""
+IDLE_S: Final = 1.0
+METADATA_MAX_AGE_S: Final = 15.0
+"""A leader that is cut off from the source answers fetches without an error, so newer leaders must be looked for."""
+
+SaveStarts = Callable[[Iterable[Partition]], Awaitable[None]]
+
+
+class LinkCopier:
+    """It runs from its creation until `stop`."""
+
+    def __init__(self, remote: Remote, *, save_starts: SaveStarts) -> None:
+        self.remote = remote
+        self.copies: dict[Place, Copy] = {}
+        self._save_starts = save_starts
+        self._throttle: Throttle | None = None
+        self._waiting: dict[Copy, None] = {}
+        self._fetchers: dict[int, SourceFetcher] = {}
+        self._moved_starts: dict[Partition, None] = {}
+        self._work = asyncio.Event()
+        self._now = asyncio.get_running_loop().time
+        self._tasks = Tasks(f"link {remote.link.name}")
+        self._tasks.start(self._route_forever())
+        self._tasks.start(self._save_forever())
+
+    def stop(self) -> None:
+        for copy in self.copies.values():
+            copy.is_over = True
+        self._tasks.cancel()
+        self.remote.close()
+
+    def set_rate(self, bytes_per_s: int) -> None:
+        """0 lifts the limit."""
+        if not bytes_per_s:
+            self._throttle = None
+        elif self._throttle is None:
+            self._throttle = Throttle(rate=bytes_per_s, now=self._now())
+        else:
+            self._throttle.record(0, self._now())
+            self._throttle.rate = bytes_per_s
+
+    def add(self, copy: Copy) -> None:
+        self.copies[copy.place] = copy
+        self._waiting[copy] = None
+        self._work.set()
+
+    def remove(self, copy: Copy) -> None:
+        copy.is_over = True
+        if self.copies.get(copy.place) is copy:
+            del self.copies[copy.place]
+        self._waiting.pop(copy, None)
+        for fetcher in self._fetchers.values():
+            fetcher.remove(copy)
+
+    def _give_back(self, copy: Copy, problem: str) -> None:
+        if not copy.is_over:
+            _log.debug("link %s: %s: %s", self.remote.link.name, copy.partition, problem)
+            copy.failed(problem, self._now())
+            self._waiting[copy] = None
+            self._work.set()
+
+    async def _route_forever(self) -> None:
+        checked_at = self._now()
+        while True:
+            self._work.clear()
+            now = self._now()
+            if due := [each for each in self._waiting if each.retry_at <= now]:
+                await self._route(due)
+            if now - checked_at >= METADATA_MAX_AGE_S:
+                checked_at = now
+                await self._look_for_newer_leaders()
+            await asyncio.sleep(ROUTE_INTERVAL_S)
+            next_at = min([each.retry_at for each in self._waiting], default=now + METADATA_MAX_AGE_S)
+            with suppress(TimeoutError):
+                async with asyncio.timeout_at(min(next_at, checked_at + METADATA_MAX_AGE_S)):
+                    await self._work.wait()
+
+    async def _route(self, due: list[Copy]) -> None:
+        try:
+            cluster = await self.remote.metadata(list(dict.fromkeys([each.place[0] for each in due])))
+            starts = await self.remote.source.offsets(cluster, [each.place for each in due], EARLIEST)
+        except ApiError as error:
+            await in_slices(self._give_all_back, due, error.message)
+            return
+        for copy in due:
+            if copy.is_over:
+                continue
+            try:
+                await self._hand_out(copy, cluster, starts[copy.place])
+            except ApiError as error:
+                self._give_back(copy, error.message)
+            await asyncio.sleep(0)
+        if any(each in self._waiting for each in due):
+            self.remote.source.prefer_another_broker()
+
+    def _give_all_back(self, copies: Iterable[Copy], problem: str) -> None:
+        for copy in sliced(copies):
+            self._give_back(copy, problem)
+
+    async def _hand_out(self, copy: Copy, cluster: SourceCluster, start: int | ApiError) -> None:
+        if isinstance(start, ApiError):
+            raise start
+        leader, topic = cluster.leader_of(copy.place), cluster.topics[copy.place[0]]
+        assert leader is not None
+        if copy.mirror.source_topic_id not in (NO_TOPIC_ID, topic.topic_id):
+            self._give_back(copy, "the topic has another id at the source")
+            return
+        # Only with an id is it certain that the epochs are those of one topic.
+        if leader.epoch < copy.source_epoch and copy.mirror.source_topic_id != NO_TOPIC_ID:
+            self._give_back(copy, "the source's metadata is out of date")
+            return
+        last = await last_batch(copy.partition)
+        if copy.is_over:
+            return
+        fetcher = self._fetchers.get(leader.node_id) or self._new_fetcher(leader.node_id)
+        del self._waiting[copy]
+        copy.begin(None if last is None else read_header(last), source_epoch=leader.epoch, source_start=start)
+        fetcher.add(copy)
+
+    def _new_fetcher(self, node_id: int) -> SourceFetcher:
+        fetcher = self._fetchers[node_id] = SourceFetcher(
+            self.remote.source.stream(node_id),
+            throttle=lambda: self._throttle,
+            give_back=self._give_back,
+            start_moved=lambda copy: self._moved_starts.setdefault(copy.partition),
+        )
+        self._tasks.start(self._fetch(node_id, fetcher))
+        return fetcher
+
+    async def _fetch(self, node_id: int, fetcher: SourceFetcher) -> None:
+        await fetcher.run()
+        del self._fetchers[node_id]
+        # A copy may have been added since the fetcher gave the others back.
+        self._give_all_back(fetcher.copies.values(), "the connection to the source was lost")
+
+    async def _look_for_newer_leaders(self) -> None:
+        with suppress(ApiError):  # the fetchers report a source that is away
+            self.remote.source.prefer_another_broker()
+            cluster = await self.remote.metadata(list(dict.fromkeys([name for name, _ in self.copies])))
+            await in_slices(partial(self._leave_old_leaders, cluster))
+
+    def _leave_old_leaders(self, cluster: SourceCluster) -> None:
+        for fetcher in list(self._fetchers.values()):
+            for copy in sliced(list(fetcher.copies.values())):
+                leader = cluster.leader_of(copy.place)
+                if leader is not None and leader.epoch > copy.source_epoch and fetcher.remove(copy):
+                    self._give_back(copy, "the source has a new leader")
+
+    async def _save_forever(self) -> None:
+        while True:
+            await asyncio.sleep(IDLE_S)
+            moved, self._moved_starts = self._moved_starts, {}
+            with suppress(StorageError):  # the directory has reported it, and the next checkpoint repeats this
+                await self._save_starts(moved)

@@ -1,0 +1,167 @@
+"""All copies on this node: starts and ends them as roles and links change, and reports them to the controller.
+
+Layer 3. Invariant: a copy lasts for one leader epoch and one version of its topic's mark.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from contextlib import suppress
+
+from raftkafka.broker.links.copier import LinkCopier, SaveStarts
+from raftkafka.broker.links.copy import Copy, last_batch
+from raftkafka.broker.links.remote import Remote
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.changes import Changes
+from raftkafka.metadata.image import Image
+from raftkafka.metadata.links import Link
+from raftkafka.model.api.links import LinkState, MirrorState
+from raftkafka.model.api.mirrors import DescribeMirrors, DescribeMirrorsResponse, FinalState, LedMirror
+from raftkafka.model.errors import ApiError, StorageError
+from raftkafka.model.ids import NO_OFFSET, Offset, ProducerId, TopicIdPartition
+from raftkafka.model.slices import sliced
+from raftkafka.ports.clock import Clock
+from raftkafka.ports.source import Sources
+from raftkafka.record.header import HEADER_BYTES
+
+
+class Copiers:
+    def __init__(
+        self, *, store: MetadataStore, replicas: ReplicaTable, sources: Sources, save_starts: SaveStarts, clock: Clock
+    ) -> None:
+        self._store = store
+        self._replicas = replicas
+        self._sources = sources
+        self._save_starts = save_starts
+        self._clock = clock
+        self._copiers: dict[str, LinkCopier] = {}
+        self._copies: dict[TopicIdPartition, Copy] = {}
+        """Also those of paused links, which have no copier."""
+        self._aborted: Counter[TopicIdPartition] = Counter()
+        self._is_stopped = False
+        store.subscribe(self._on_change)
+
+    def stop(self) -> None:
+        self._is_stopped = True
+        while self._copiers:
+            self._copiers.popitem()[1].stop()
+
+    def role_changed(self, partition: Partition) -> None:
+        """Called when the role or the mark of `partition` may have changed."""
+        key, mirror = partition.topic_partition, partition.mirror
+        copy = self._copies.get(key)
+        if mirror is None and self._aborted:
+            self._aborted.pop(key, None)
+        is_held = self._replicas.get(key) is partition and partition.leader is not None
+        if copy is not None:
+            if is_held and copy.mirror is mirror and copy.leader_epoch == partition.leader_epoch:
+                return
+            del self._copies[key]
+            if (copier := self._copiers.get(copy.mirror.link)) is not None:
+                copier.remove(copy)
+                if not copier.copies:
+                    self._copiers.pop(copy.mirror.link).stop()
+        if is_held and mirror is not None and mirror.state is MirrorState.COPYING:
+            self._start(Copy(partition, mirror, self._clock.now_ms))
+
+    def _start(self, copy: Copy) -> None:
+        self._copies[copy.partition.topic_partition] = copy
+        image = self._store.image
+        link = image.links.get(copy.mirror.link)
+        if link is None or link.state is not LinkState.ACTIVE or self._is_stopped:
+            return
+        if link.name not in self._copiers:
+            copier = self._copiers[link.name] = LinkCopier(Remote(link, self._sources), save_starts=self._save_starts)
+            copier.set_rate(_even_share(image, link))
+        self._copiers[link.name].add(copy)
+
+    def _on_change(self, image: Image, changes: Changes) -> None:
+        if not changes.links:
+            return
+        for name in [name for name, each in self._copiers.items() if image.links.get(name) != each.remote.link]:
+            self._copiers.pop(name).stop()
+        for copy in [each for each in self._copies.values() if each.mirror.link not in self._copiers]:
+            again = Copy(copy.partition, copy.mirror, self._clock.now_ms)
+            again.source_end = copy.source_end
+            self._start(again)
+
+    # Reports
+
+    async def describe(self, request: DescribeMirrors) -> DescribeMirrorsResponse:
+        copier = self._copiers.get(request.link)
+        if copier is not None and request.throttled_rate and copier.remote.link.settings.throttled_rate:
+            copier.set_rate(request.throttled_rate)
+        led = await in_slices(self._led, request)
+        if not request.is_final:
+            rows = await in_slices(lambda: [self._row(each) for each in sliced(led) if each.leader is not None])
+            return DescribeMirrorsResponse(partitions=tuple(rows))
+        with suppress(StorageError):  # the replicas of a failed directory no longer lead
+            await self._save_starts(led)
+        lasts: list[tuple[Partition, Offset, bytes]] = []
+        for partition in led:
+            with suppress(ApiError):
+                end = partition.log.log_end_offset
+                lasts.append((partition, end, bytes((await last_batch(partition) or b"")[:HEADER_BYTES])))
+        return DescribeMirrorsResponse(partitions=tuple(await in_slices(self._final_rows, lasts)))
+
+    def _led(self, request: DescribeMirrors) -> list[Partition]:
+        led, topics = [], self._store.image.topics
+        for topic_id in sliced(request.topic_ids):
+            for state in sliced(topics[topic_id].partitions if topic_id in topics else ()):
+                partition = self._replicas.find((topic_id, state.index))
+                if partition is not None and partition.leader is not None:
+                    led.append(partition)
+                    if request.is_final:
+                        self._abort_if_forced(partition)
+        return led
+
+    def _abort_if_forced(self, partition: Partition) -> None:
+        if partition.mirror is None or partition.mirror.state is not MirrorState.FORCING:
+            return
+        with suppress(ApiError):  # the report shows what is still open, and the controller asks again
+            for producer_id in sliced(partition.log.producers.open_producers()):
+                self._aborted[partition.topic_partition] += partition.abort_copied(producer_id, self._clock.now_ms())
+
+    def _final_rows(self, lasts: list[tuple[Partition, Offset, bytes]]) -> list[LedMirror]:
+        rows = []
+        for partition, end, header in sliced(lasts):
+            if partition.leader is not None:
+                producers = partition.log.producers
+                final = FinalState(
+                    is_settled=partition.leader.is_settled() and partition.log.log_end_offset == end,
+                    last_batch=header,
+                    open_transactions=len(producers.open_producers()),
+                    aborted_transactions=self._aborted[partition.topic_partition],
+                    highest_producer_id=ProducerId(max(producers.packed, default=-1)),
+                )
+                rows.append(self._row(partition, final))
+        return rows
+
+    def _row(self, partition: Partition, final: FinalState | None = None) -> LedMirror:
+        key = partition.topic_partition
+        copy = self._copies.get(key)
+        problem = None if copy is None else copy.problem
+        if partition.leader is not None and not partition.leader.can_commit:
+            problem = "it has too few in-sync replicas here"
+        return LedMirror(
+            topic_id=key.topic_id,
+            partition=key.partition,
+            leader_epoch=partition.leader_epoch,
+            mirror_epoch=-1 if partition.mirror is None else partition.mirror.epoch,
+            log_start_offset=partition.log.log_start_offset,
+            high_watermark=partition.high_watermark,
+            source_end_offset=NO_OFFSET if copy is None else Offset(max(copy.source_end, NO_OFFSET)),
+            is_verified=copy is not None and copy.is_verified,
+            divergence=None if copy is None else copy.divergence,
+            problem=problem,
+            final=final,
+        )
+
+
+def _even_share(image: Image, link: Link) -> int:
+    """This node's rate until the controller has told it one."""
+    rate = link.settings.throttled_rate
+    return rate and max(1, rate // max(1, len(image.brokers)))

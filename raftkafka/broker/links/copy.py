@@ -1,0 +1,167 @@
+"""The copy of one source partition, for one leadership of its replica here.
+
+Layer 3. The log is its only lasting state. Invariants:
+
+- L1: batches keep their offsets and bytes.
+- L4: after any change of leader on either side, nothing is appended or deleted before the source has returned this log's
+  last batch, or has shown that retention or compaction has removed it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.metadata.links import Mirror
+from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
+from raftkafka.model.ids import NO_OFFSET, Offset, TimestampMs
+from raftkafka.model.slices import pause
+from raftkafka.ports.source import Place, Received, Wanted
+from raftkafka.record.copying import SPAN_MAX, filler, is_filler, is_same_batch, pieces
+from raftkafka.record.header import BatchHeader, read_header
+
+FILLERS_AT_ONCE: Final = 16
+RETRY_MIN_S: Final = 0.05
+RETRY_MAX_S: Final = 3.0
+
+
+class Copy:
+    """`source_start` and `source_end` are -1 until they are known."""
+
+    def __init__(self, partition: Partition, mirror: Mirror, now_ms: Callable[[], TimestampMs]) -> None:
+        self.partition = partition
+        self.mirror = mirror
+        self.place: Place = partition.name
+        self.leader_epoch = partition.leader_epoch
+        self.source_epoch = -1
+        """The highest leader epoch seen at the source."""
+        self.source_start = self.source_end = int(NO_OFFSET)
+        self.is_verified = False
+        self.is_over = False
+        self.divergence: str | None = None
+        self.problem: str | None = None
+        self.retry_at = 0.0
+        self._retry_s = RETRY_MIN_S
+        self._now_ms = now_ms
+        self._last: BatchHeader | None = None
+        self._awaited_end = 0
+        """The log end before the latest response. Until it is committed, nothing more is fetched."""
+        self._is_bridging = False
+
+    @property
+    def is_ready(self) -> bool:
+        """Whether the replicas here keep up."""
+        leader = self.partition.leader
+        return leader is not None and leader.can_commit and leader.high_watermark >= self._awaited_end
+
+    @property
+    def is_behind_start(self) -> bool:
+        return self.is_verified and self.partition.log.log_start_offset < self.source_start
+
+    def failed(self, problem: str, now: float) -> None:
+        self.problem, self.is_verified = problem, False
+        self.retry_at, self._retry_s = now + self._retry_s, min(2 * self._retry_s, RETRY_MAX_S)
+
+    def begin(self, last: BatchHeader | None, *, source_epoch: int, source_start: int) -> None:
+        """Prepare to fetch from a leader of the source. `last` is the last batch of the log."""
+        self.source_epoch, self.source_start, self._last = source_epoch, source_start, last
+        self.is_verified = last is None or is_filler(last) or last.last_offset < source_start
+
+    def wanted(self, max_bytes: int) -> Wanted:
+        end = self.partition.log.log_end_offset
+        offset = max(end, self.source_start) if self.is_verified else end - 1
+        return Wanted(self.mirror.source_topic_id, self.source_epoch, offset, 1 if self._is_bridging else max_bytes)
+
+    def take(self, received: Received) -> None:
+        """Append what the source has returned, or set `divergence`. May pause.
+
+        Raises:
+            ApiError: the source or this log refuses, or the batches are damaged.
+        """
+        if received.error_code:
+            raise ApiError(received.error_code, f"the source answers {received.error_code.name}")
+        self.source_end = received.high_watermark
+        self.source_start = max(self.source_start, received.log_start_offset)
+        log = self.partition.log
+        before = log.log_end_offset
+        try:
+            for piece in pieces(received.records, self.leader_epoch):
+                new = self._after_overlap(piece)
+                if self.divergence is not None or (new and not self._bridge_to(read_header(new).base_offset)):
+                    break
+                if new:
+                    self._append(new)
+                pause()
+        except CorruptionError as error:
+            raise ApiError(ErrorCode.CORRUPT_MESSAGE, f"the source has damaged records: {error}") from error
+        if log.log_end_offset > before:
+            self._awaited_end = before
+        self.problem, self._retry_s = None, RETRY_MIN_S
+
+    def follow_start(self) -> bool:
+        """Raise the log start towards the source's. True if it has moved. Raises as `take`."""
+        if not self.is_behind_start:
+            return False
+        partition, start = self.partition, self.source_start
+        # If the source has records, the first of them moves the end. Its batch may begin below the start.
+        if partition.log.log_end_offset < start == self.source_end and self._bridge_to(start - 1):
+            self._append(filler(start - 1, self.leader_epoch))
+        return not self.is_over and partition.raise_log_start(Offset(min(start, partition.high_watermark)))
+
+    def _after_overlap(self, piece: memoryview) -> memoryview:
+        """Skip the batches that the log has, and compare the last of them."""
+        log = self.partition.log
+        while piece and (theirs := read_header(piece)).base_offset < log.log_end_offset:
+            if theirs.last_offset >= log.log_end_offset - 1:
+                ours = None if self.is_verified else self._last
+                if ours is None or not is_same_batch(ours, theirs, compacts=log.config.compacts):
+                    self.divergence = diverged(self.place, theirs.base_offset)
+                    self.is_verified = False
+                    return piece[:0]
+                self.is_verified = True
+            piece = piece[theirs.batch_size :]
+        self.is_verified = self.is_verified or bool(piece)
+        return piece
+
+    def _bridge_to(self, offset: int) -> bool:
+        """Bring the log end near enough to `offset` for an append there. False if that takes more rounds."""
+        log = self.partition.log
+        for _ in range(FILLERS_AT_ONCE):
+            if offset - log.log_end_offset <= SPAN_MAX:
+                self._is_bridging = False
+                return True
+            self._append(filler(log.log_end_offset + SPAN_MAX // 2, self.leader_epoch))
+            pause()
+        self._is_bridging, self._awaited_end = True, log.log_end_offset
+        return False
+
+    def _append(self, records: memoryview | bytes) -> None:
+        if self.is_over:
+            raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+        self.partition.append_copied(records, mirror=self.mirror, now_ms=self._now_ms())
+
+
+def diverged(place: Place, offset: int) -> str:
+    return (
+        f"the source has other records at offset {offset} of partition {place[1]}: it has truncated its log, or the "
+        "topic was created again"
+    )
+
+
+async def last_batch(partition: Partition) -> memoryview | None:
+    """The last batch of a log, if it has one.
+
+    Raises:
+        ApiError: the log cannot be read.
+    """
+    log = partition.log
+    end = log.log_end_offset
+    if log.log_start_offset == end:
+        return None
+    try:
+        read = await log.read_cold(Offset(end - 1), max_bytes=1, end=end)
+    except (CorruptionError, StorageError) as error:
+        partition.take_offline(error)
+        raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(error)) from error
+    return memoryview(read.records) if len(read.records) else None

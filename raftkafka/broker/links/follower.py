@@ -1,0 +1,168 @@
+"""The controller's work for one link: loops that follow its topics, its groups, and its configs and rights.
+
+Layer 3. Each round derives its changes from the source and the image, so a new controller simply begins again.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from asyncio.tasks import sleep
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from typing import Final
+
+from raftkafka.broker.background import Tasks
+from raftkafka.broker.links.groups import Groups
+from raftkafka.broker.links.progress import Progress
+from raftkafka.broker.links.remote import Remote
+from raftkafka.broker.links.rights import Rights
+from raftkafka.broker.links.selection import Selection
+from raftkafka.broker.links.site import Site
+from raftkafka.broker.links.stops import Stops
+from raftkafka.broker.links.topics import Topics
+from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.decide import links as decide
+from raftkafka.metadata.image import Topic
+from raftkafka.metadata.links import Link
+from raftkafka.model.api.links import LinkState, MirrorState
+from raftkafka.model.errors import ApiError, ErrorCode
+
+_log = logging.getLogger("raftkafka.links")
+
+INTERVAL_S: Final = 1.0
+SLOW_INTERVAL_S: Final = 5.0
+REST_MAX_S: Final = 15.0
+REST_FACTOR: Final = 4
+"""A loop rests this many times as long as its last round took, so a large source cannot keep the controller busy."""
+PROBLEMS_MAX: Final = 10
+MEASURE_S: Final = 2.0
+
+
+class Follower:
+    """`problems` are by the part of the work that has them. Raises ApiError if a pattern is invalid."""
+
+    def __init__(self, site: Site, link: Link) -> None:
+        self.site = site
+        self.link = link
+        self.selection = Selection(link.settings)
+        self.remote = Remote(link, site.sources)
+        self.progress = Progress(site, self.remote)
+        self.topics = Topics(site, self.remote, self.selection, self.progress)
+        self.stops = Stops(site, self.remote, self.progress)
+        self.groups = Groups(site, self.remote, self.selection)
+        self.rights = Rights(site, self.remote, self.selection)
+        self.problems: dict[str, list[str]] = {}
+        self.promoting = asyncio.Lock()
+        self._changing_topics = asyncio.Lock()
+        self._tasks = Tasks(f"link {link.name}")
+        self._now = asyncio.get_running_loop().time
+
+    def start(self) -> None:
+        if self.link.state is not LinkState.PROMOTED:
+            self._tasks.start(self._repeat("topics", self._watch_topics, INTERVAL_S))
+        if self.link.state is LinkState.ACTIVE:
+            self._tasks.start(self._repeat("groups", self.follow_groups, INTERVAL_S))
+            self._tasks.start(self._repeat("configs", self._follow_configs, SLOW_INTERVAL_S))
+            self._tasks.start(self._repeat("ACLs", self.rights.follow_acls, SLOW_INTERVAL_S))
+            self._tasks.start(self._repeat("quotas", self.rights.follow_quotas, SLOW_INTERVAL_S))
+
+    def succeed(self, before: Follower) -> None:
+        """Keep what the follower of the link's earlier settings has seen of the source."""
+        self.progress.source_ends = before.progress.source_ends
+        self.remote.answered_at = before.remote.answered_at
+
+    def stop(self) -> None:
+        self._tasks.cancel()
+        self.remote.close()
+
+    async def mirrors(self, *states: MirrorState) -> list[Topic]:
+        """The link's topics in these states, or in any."""
+        return await in_slices(decide.topics_of, self.site.store.image, self.link.name, *states)
+
+    async def _repeat(self, part: str, work: Callable[[], Awaitable[list[str]]], interval_s: float) -> None:
+        while True:
+            began, rest_s = self._now(), interval_s
+            try:
+                problems = await work()
+                rest_s = min(max(interval_s, REST_FACTOR * (self._now() - began)), REST_MAX_S)
+            except ApiError as error:
+                problems = [error.message if error.code is ErrorCode.NETWORK_EXCEPTION else str(error)]
+            for problem in problems[:PROBLEMS_MAX]:
+                if problem not in self.problems.get(part, ()):
+                    _log.warning("link %s: %s: %s", self.link.name, part, problem)
+            self.problems[part] = problems[:PROBLEMS_MAX]
+            await sleep(rest_s)
+
+    async def measure(self) -> None:
+        """Bring the lag up to date, as far as both sides answer at once."""
+        topics = await self.mirrors(MirrorState.COPYING, MirrorState.PROMOTING)
+        if topics and self.remote.silent_s < REST_MAX_S:
+            with suppress(ApiError, TimeoutError):
+                async with asyncio.timeout(MEASURE_S):
+                    await self.progress.read_source_ends(await self.remote.metadata([t.name for t in topics]), topics)
+        with suppress(TimeoutError):
+            async with asyncio.timeout(MEASURE_S):
+                await self.progress.ask_leaders([each for each in await self.mirrors() if each.is_mirrored])
+
+    async def follow_topics(self, *, continues_logs: bool = False) -> None:
+        """Raises ApiError."""
+        async with self._changing_topics:
+            await self.topics.follow(await self.remote.metadata(None), continues_logs=continues_logs)
+
+    async def _watch_topics(self) -> list[str]:
+        if not self.promoting.locked() and (sealed := await self.mirrors(MirrorState.PROMOTING)):
+            # The promotion has failed, or the controller that began it has.
+            await self.site.commit(
+                lambda _: (
+                    [] if self.promoting.locked() else [decide.moved(each, MirrorState.COPYING) for each in sealed]
+                )
+            )
+        mirrored = [each for each in await self.mirrors() if each.is_mirrored]
+        self.progress.keep_only(mirrored)
+        held = await self.progress.ask_leaders(mirrored)
+        await self.stops.stop_diverged(mirrored, held)
+        if self.problems.get("topics") or self.stops.suspicions or self.progress.failures:
+            self.remote.source.prefer_another_broker()
+        async with self._changing_topics:
+            cluster = await self.remote.metadata(None)
+            if self.link.state is LinkState.ACTIVE:
+                await self.topics.follow(cluster)
+        topics = [each for each in mirrored if decide.is_copying(each)]
+        self.progress.failures.clear()
+        await self.stops.look(topics, cluster, held, await self.progress.read_source_ends(cluster, topics))
+        return [f"topic {name!r} cannot follow: {each}" for name, each in self.topics.refusals.items()]
+
+    async def follow_groups(self) -> list[str]:
+        """Raises ApiError."""
+        topics = await self.mirrors(MirrorState.COPYING)
+        if not topics or not self.link.settings.groups:
+            return []
+        reading = await self.groups.read(await self.remote.metadata([]))
+        outcomes = (
+            await self.groups.copy(reading, topics, await self.progress.ask_leaders(topics)) if reading.offsets else {}
+        )
+        problems = [str(each) for each in reading.refusals.values() if not each.code.retriable]
+        refused = {name: code for name, code in outcomes.items() if code and not code.retriable}
+        return problems + [
+            why_not_stored(*each) for each in refused.items() if each[1] is not ErrorCode.NON_EMPTY_GROUP
+        ]
+
+    async def _follow_configs(self) -> list[str]:
+        self.remote.source.prefer_another_broker()
+        await self.topics.follow_configs(await self.mirrors(MirrorState.COPYING))
+        return await self.follow_group_configs()
+
+    async def follow_group_configs(self) -> list[str]:
+        return [
+            f"the configs of group {name!r} do not follow: {why}"
+            for name, why in (await self.groups.follow_configs()).items()
+        ]
+
+
+def why_not_stored(group: str, code: ErrorCode) -> str:
+    reasons = {
+        ErrorCode.NON_EMPTY_GROUP: "it has members here, or has read further here",
+        ErrorCode.GROUP_ID_NOT_FOUND: "a group of another kind has its name here",
+    }
+    return f"group {group!r} does not get all offsets of the source: {reasons.get(code, code.name)}"

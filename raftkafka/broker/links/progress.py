@@ -1,0 +1,140 @@
+"""How far the copies of one link have come: asks the leaders here and at the source.
+
+Layer 3. All of it is soft state, which a new controller gathers again.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from typing import Final, NamedTuple
+
+from raftkafka.broker.links.remote import Remote
+from raftkafka.broker.links.site import Site
+from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.image import Topic
+from raftkafka.model.api.mirrors import DescribeMirrors, DescribeMirrorsResponse, LedMirror
+from raftkafka.model.api.offsets import LATEST
+from raftkafka.model.errors import ApiError
+from raftkafka.model.ids import NO_NODE, NodeId, TopicId
+from raftkafka.model.slices import sliced
+from raftkafka.ports.peer import MIRRORS, PeerUnavailableError
+from raftkafka.ports.source import Place, SourceCluster
+
+POLL_TIMEOUT_S: Final = 3.0
+FINAL_TIMEOUT_S: Final = 10.0
+IDLE_WEIGHT: Final = 0.05
+"""The share of the throttled rate that a node without lag gets, against 1 for a node with lag."""
+
+Key = tuple[TopicId, int]
+Led = dict[Key, LedMirror]
+
+
+class SourceEnd(NamedTuple):
+    """`since` is the loop's time at which this offset was first seen."""
+
+    offset: int
+    since: float
+
+
+def places_of(topics: Sequence[Topic]) -> dict[Place, Key]:
+    return {(t.name, p.index): (t.topic_id, p.index) for t in sliced(topics) for p in t.partitions}
+
+
+class Progress:
+    """`led` has the latest report of each partition whose leader has answered. `failures` are by the source's places."""
+
+    def __init__(self, site: Site, remote: Remote) -> None:
+        self.led: Led = {}
+        self.source_ends: dict[Key, SourceEnd] = {}
+        self.failures: dict[Place, ApiError] = {}
+        self._site = site
+        self._remote = remote
+        self._lagging: set[NodeId] = set()
+        self._now = asyncio.get_running_loop().time
+
+    def source_end(self, key: Key) -> int:
+        """The highest end that the controller or the leader has seen, or -1."""
+        seen, led = self.source_ends.get(key), self.led.get(key)
+        return max(-1 if seen is None else seen.offset, -1 if led is None else led.source_end_offset)
+
+    def lag(self, key: Key) -> int:
+        end, led = self.source_end(key), self.led.get(key)
+        return -1 if led is None or end < 0 else max(0, end - led.high_watermark)
+
+    def keep_only(self, topics: Sequence[Topic]) -> None:
+        ids = {each.topic_id for each in topics}
+        for table in (self.led, self.source_ends):
+            for key in [each for each in table if each[0] not in ids]:
+                del table[key]
+
+    async def read_source_ends(self, cluster: SourceCluster, topics: Sequence[Topic]) -> dict[Key, int]:
+        """The ends that the source has told now. It notes the failures."""
+        places = await in_slices(places_of, topics)
+        found = await self._remote.source.offsets(cluster, places, LATEST)
+        return await in_slices(self._note_ends, places, found)
+
+    def _note_ends(self, places: Mapping[Place, Key], found: Mapping[Place, int | ApiError]) -> dict[Key, int]:
+        ends, now = {}, self._now()
+        for place, key in sliced(places.items()):
+            if isinstance(end := found[place], ApiError):
+                self.failures[place] = end
+                continue
+            self.failures.pop(place, None)
+            ends[key] = end
+            if key not in self.source_ends or self.source_ends[key].offset != end:
+                self.source_ends[key] = SourceEnd(end, now)
+        return ends
+
+    async def ask_leaders(self, topics: Sequence[Topic], *, is_final: bool = False) -> Led:
+        """The reports of the current leaders. A partition whose leader does not answer is missing."""
+        by_node = await in_slices(_by_leader, topics)
+        rate = 0 if is_final else self._remote.link.settings.throttled_rate
+        weights = {each: 1.0 if each in self._lagging else IDLE_WEIGHT for each in by_node}
+        unit = rate / sum(weights.values()) if weights else 0
+
+        async def ask(node_id: NodeId) -> tuple[LedMirror, ...]:
+            request = DescribeMirrors(
+                broker_id=self._site.live.file.node_id,
+                link=self._remote.link.name,
+                topic_ids=tuple(by_node[node_id]),
+                throttled_rate=rate and min(rate, max(1, int(unit * weights[node_id]))),
+                is_final=is_final,
+            )
+            timeout_s = FINAL_TIMEOUT_S if is_final else POLL_TIMEOUT_S
+            try:
+                response = await self._site.peers.request(node_id, request, timeout_s=timeout_s, purpose=MIRRORS)
+            except (PeerUnavailableError, ApiError):
+                return ()
+            assert isinstance(response, DescribeMirrorsResponse)
+            return response.partitions
+
+        answers = await asyncio.gather(*map(ask, by_node))
+        return await in_slices(self._note_reports, topics, dict(zip(by_node, answers, strict=True)))
+
+    def _note_reports(self, topics: Sequence[Topic], answers: Mapping[NodeId, Sequence[LedMirror]]) -> Led:
+        found: Led = {}
+        by_id = {each.topic_id: each for each in topics}
+        for node_id, rows in answers.items():
+            has_lag = False
+            for row in sliced(rows):
+                key, state = (row.topic_id, row.partition), by_id[row.topic_id].partition(row.partition)
+                if state is not None and (state.leader, state.leader_epoch) == (node_id, row.leader_epoch):
+                    if row.source_end_offset >= 0 and key not in self.source_ends:
+                        self.source_ends[key] = SourceEnd(row.source_end_offset, self._now())
+                    found[key] = self.led[key] = row
+                    has_lag = has_lag or self.lag(key) > 0
+            (self._lagging.add if has_lag else self._lagging.discard)(node_id)
+        for topic in sliced(topics):
+            for state in topic.partitions:
+                if (topic.topic_id, state.index) not in found:
+                    self.led.pop((topic.topic_id, state.index), None)
+        return found
+
+
+def _by_leader(topics: Sequence[Topic]) -> dict[NodeId, list[TopicId]]:
+    by_node: dict[NodeId, list[TopicId]] = {}
+    for topic in sliced(topics):
+        for node_id in sorted({each.leader for each in topic.partitions} - {NO_NODE}):
+            by_node.setdefault(node_id, []).append(topic.topic_id)
+    return by_node

@@ -1,0 +1,252 @@
+"""Opens mirrored topics for writes (ADR 47).
+
+Layer 3. The topics are first sealed, so that their logs end for good, and opened only if the leaders that have reported
+those ends still lead. Invariants:
+
+- L2: without force, each log then has all records of the source, and each group the source's last offsets.
+- L5: no transaction of the source stays open, and new producer ids lie above all of the source's.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from asyncio.tasks import sleep
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Final
+
+from raftkafka.broker.links import verification
+from raftkafka.broker.links.follower import Follower, why_not_stored
+from raftkafka.broker.links.progress import Key, Led
+from raftkafka.broker.links.site import Plan
+from raftkafka.broker.links.verification import not_yet
+from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.decide import links as decide
+from raftkafka.metadata.image import Topic
+from raftkafka.model.api.links import LinkState, MirrorState, PromotedPartition, PromoteLink, PromoteLinkResponse
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.slices import sliced, sliced_rows
+from raftkafka.ports.source import SourceCluster
+
+_log = logging.getLogger("raftkafka.links")
+
+WAIT_MAX_S: Final = 10.0
+POLL_S: Final = 0.05
+SEALED_S: Final = 3.0
+"""How long a step is retried while the topics are sealed."""
+LAST_OFFSETS_S: Final = 2.0
+"""How long a promotion by force tries to get offsets from a source that has answered lately."""
+NOTES_MAX: Final = 100
+
+
+class Promotion:
+    """One request. `commit` checks the caller's rights once more."""
+
+    def __init__(self, follower: Follower, request: PromoteLink, commit: Callable[[Plan], Awaitable[None]]) -> None:
+        self._follower = follower
+        self._request = request
+        self._commit = commit
+        self._now = asyncio.get_running_loop().time
+        self._notes: list[str] = []
+        self._group_count = 0
+        self._ends_before: dict[Key, int] = {}
+        self._led: Led = {}
+
+    async def run(self) -> PromoteLinkResponse:
+        """Raises ApiError if waiting cannot help."""
+        deadline = self._now() + min(self._request.wait_ms / 1000, WAIT_MAX_S)
+        while True:
+            began = self._now()
+            try:
+                async with self._follower.promoting:
+                    await (self._force() if self._request.force else self._attempt())
+                return await in_slices(self._report, await self._chosen())
+            except ApiError as error:
+                if error.code is ErrorCode.NOT_CONTROLLER or not error.code.retriable or isinstance(error, _FinalError):
+                    raise
+                if self._now() >= deadline or self._is_outdated():
+                    return PromoteLinkResponse(waiting_for=error.message)
+            await sleep(min(max(POLL_S, self._now() - began), 1.0))
+
+    def _is_outdated(self) -> bool:
+        link = self._follower.link
+        return self._follower.site.store.image.links.get(link.name) != link
+
+    async def _chosen(self) -> list[Topic]:
+        topics = {each.name: each for each in await self._follower.mirrors()}
+        for name in self._request.topics:
+            if name not in topics:
+                text = f"link {self._request.name!r} does not mirror a topic {name!r}"
+                raise _FinalError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, text)
+        return [topics[each] for each in dict.fromkeys(self._request.topics or topics)]
+
+    async def _left(self) -> list[Topic] | None:
+        """The chosen topics that are not open yet. None if nothing is left to do."""
+        topics = [each for each in await self._chosen() if each.is_mirrored]
+        link = self._follower.site.store.image.links.get(self._request.name)
+        is_over = link is not None and link.state is LinkState.PROMOTED
+        return None if not topics and (self._request.topics or is_over) else topics
+
+    # With a source
+
+    async def _attempt(self) -> None:
+        follower, self._notes = self._follower, []
+        if (topics := await self._left()) is None:
+            return
+        verification.check_promotable(follower.link, topics)
+        names = [each.name for each in topics]
+        await verification.check_quiet(follower, await follower.remote.metadata(names), topics, self._request.quiet_ms)
+        await self._follow_the_rest(topics)
+        if {each.topic_id for each in await self._left() or ()} != {each.topic_id for each in topics}:
+            raise not_yet("new topics of the source are being copied")
+        sealed = await self._move(topics, MirrorState.PROMOTING)
+        try:
+            await self._retried(partial(self._settle, sealed))
+            cluster = await follower.remote.agreed_metadata(names)
+            await verification.check_checksums(follower, cluster, sealed, self._led)
+            await self._retried(partial(self._copy_last_offsets, cluster, sealed))
+            await verification.check_same_ends(
+                follower, await follower.remote.agreed_metadata(names), sealed, self._led
+            )
+            await self._open(sealed)
+        except ApiError:
+            with suppress(ApiError):  # otherwise the follower does it
+                await follower.site.commit(partial(decide.unseal, sealed))
+            raise
+
+    async def _follow_the_rest(self, topics: Sequence[Topic]) -> None:
+        follower = self._follower
+        await follower.follow_topics()
+        for name, refusal in follower.topics.refusals.items():
+            if not self._request.topics or name in self._request.topics:
+                code = refusal.code if refusal.code.retriable else ErrorCode.POLICY_VIOLATION
+                raise ApiError(code, f"topic {name!r} is not copied: {refusal.message}")
+        for refusal in (await follower.topics.follow_configs(topics)).values():
+            raise refusal
+        for work in (follower.rights.follow_acls, follower.rights.follow_quotas, follower.follow_group_configs):
+            try:
+                self._notes += await work()
+            except ApiError as error:
+                if error.code.retriable:
+                    raise
+                self._notes.append(str(error))
+
+    async def _copy_last_offsets(self, cluster: SourceCluster, sealed: Sequence[Topic]) -> None:
+        groups = self._follower.groups
+        reading = await verification.read_groups(self._follower, cluster)
+        outcomes = await groups.copy(reading, sealed, self._led, is_final=True)
+        for name, code in outcomes.items():
+            if code.retriable:
+                raise not_yet(f"the coordinator of group {name!r} here answers {code.name}")
+        self._group_count = sum(not each for each in outcomes.values())
+        self._notes += map(str, reading.refusals.values())
+        self._notes += [why_not_stored(name, code) for name, code in outcomes.items() if code]
+        self._notes += [
+            f"group {name!r} still has members at the source; what they commit from now on is not copied"
+            for name in outcomes
+            if reading.groups[name].has_members
+        ]
+
+    # Without one
+
+    async def _force(self) -> None:
+        follower = self._follower
+        if (topics := await self._left()) is None:
+            return
+        if follower.link.state is LinkState.ACTIVE and follower.remote.silent_s < LAST_OFFSETS_S:
+            with suppress(ApiError, TimeoutError):
+                async with asyncio.timeout(LAST_OFFSETS_S):
+                    await follower.measure()
+                    await follower.follow_groups()
+        await follower.progress.ask_leaders(topics)
+        for topic in topics:
+            for state in topic.partitions:
+                key = topic.topic_id, state.index
+                self._ends_before[key] = max(self._ends_before.get(key, -1), follower.progress.source_end(key))
+        sealed = await self._move(topics, MirrorState.FORCING)
+        await self._retried(partial(self._settle, sealed))
+        await self._open(sealed)
+        self._group_count = len(follower.groups)
+        self._notes = [
+            f"the source has not answered for at least {follower.remote.silent_s:.0f} s",
+            "records that the source took after its last answer are missing here, and groups may read some records again",
+            *[f"topic {t.name!r} was stopped: {t.mirror.reason}" for t in topics if t.mirror and t.mirror.reason],
+        ]
+        if any(row.final and row.final.aborted_transactions for row in self._led.values()):
+            self._notes.append(
+                "an aborted transaction may have been committed at the source, and in other partitions here"
+            )
+
+    # Both
+
+    async def _move(self, topics: Sequence[Topic], state: MirrorState) -> list[Topic]:
+        """Seal the topics, and return them as they are then."""
+        await self._commit(
+            lambda _: [
+                decide.moved(t, state, t.mirror.reason) for t in topics if t.mirror and t.mirror.state is not state
+            ]
+        )
+        sealed = {each.topic_id: each for each in await self._follower.mirrors(state)}
+        if any(each.topic_id not in sealed for each in topics):
+            raise not_yet("a topic has changed meanwhile")
+        return [sealed[each.topic_id] for each in topics]
+
+    async def _retried(self, step: Callable[[], Awaitable[None]]) -> None:
+        deadline = self._now() + SEALED_S
+        while True:
+            try:
+                return await step()
+            except ApiError as error:
+                if not error.code.retriable or self._now() >= deadline:
+                    raise
+            await sleep(POLL_S)
+
+    async def _settle(self, sealed: Sequence[Topic]) -> None:
+        image = self._follower.site.store.image
+        current = [image.topics.get(each.topic_id, each) for each in sealed]
+        self._led = await self._follower.progress.ask_leaders(current, is_final=True)
+        await in_slices(verification.check_settled, sealed, self._led)
+
+    async def _open(self, sealed: Sequence[Topic]) -> None:
+        name, ends_link = self._request.name, not self._request.topics
+        await self._commit(lambda image: decide.promote(image, name, sealed, self._led, ends_link=ends_link))
+        if await self._left() is not None:
+            raise not_yet("a leader or a topic has changed meanwhile")
+        _log.info("link %s: %d topics are promoted%s", name, len(sealed), " by force" if self._request.force else "")
+
+    def _report(self, topics: Sequence[Topic]) -> PromoteLinkResponse:
+        rows = [row for each in sliced(topics) for row in self._rows(each, self._ends_before)]
+        notes = self._notes[:NOTES_MAX] + [f"{len(self._notes) - NOTES_MAX} more notes"] * (
+            len(self._notes) > NOTES_MAX
+        )
+        if not self._led and topics:
+            notes.append("the topics were already promoted")
+        return PromoteLinkResponse(partitions=tuple(rows), group_count=self._group_count, notes=tuple(notes))
+
+    def _rows(self, topic: Topic, source_ends: Mapping[Key, int]) -> list[PromotedPartition]:
+        assert topic.mirror is not None
+        rows = []
+        for state, end in zip(sliced_rows(topic.partitions), topic.mirror.end_offsets, strict=False):
+            key = topic.topic_id, state.index
+            final = self._led[key].final if key in self._led else None
+            aborted = 0 if final is None else final.aborted_transactions
+            missing = 0
+            if self._request.force:
+                known = source_ends.get(key, -1)
+                missing = -1 if known < 0 or topic.mirror.reason else max(0, known - (end - aborted))
+            rows.append(
+                PromotedPartition(
+                    topic=topic.name,
+                    partition=state.index,
+                    end_offset=end,
+                    missing=missing,
+                    aborted_transactions=aborted,
+                )
+            )
+        return rows
+
+
+class _FinalError(ApiError):
+    """Final, although its code is one that clients retry."""

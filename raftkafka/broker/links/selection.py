@@ -1,0 +1,66 @@
+"""Which topics, groups and ACLs the patterns of a link select. Layer 3."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from typing import Final
+
+from raftkafka.broker.groups.regexes import compile_plain_regex
+from raftkafka.model.api.links import LinkSettings
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.rights import AclBinding, AclResourceType, PatternType
+from raftkafka.model.topics import INTERNAL_TOPICS, why_illegal
+from raftkafka.ports.source import SourceTopic
+
+PATTERN_CHARS_MAX: Final = 20_000
+"""Of all patterns of one kind together."""
+
+_INTERNAL: Final = INTERNAL_TOPICS | {"__share_group_state", "__cluster_metadata", "__remote_log_metadata"}
+_SEPARATOR: Final = re.compile(r"(\\.|\{[^{}]*\}|\[[^\]]*\])|\s*,\s*")
+_NAME: Final = re.compile(r"[\w.-]+", re.ASCII)
+
+
+class Selection:
+    """Raises ApiError (INVALID_REGULAR_EXPRESSION)."""
+
+    def __init__(self, settings: LinkSettings) -> None:
+        self._topics = _matcher(settings.topics, settings.excluded_topics)
+        self.has_group = _matcher(settings.groups, settings.excluded_groups)
+        self.named_topics = [
+            each for each in _names(settings.topics) if why_illegal(each) is None and self._topics(each)
+        ]
+        """The patterns that may be plain names."""
+        self.named_groups = [each for each in _names(settings.groups) if self.has_group(each)]
+
+    def has_topic(self, topic: SourceTopic) -> bool:
+        return not topic.is_internal and topic.name not in _INTERNAL and self._topics(topic.name)
+
+    def has_acl(self, acl: AclBinding) -> bool:
+        """All ACLs follow, except those that name one topic or group that the link leaves behind."""
+        if acl.pattern_type != PatternType.LITERAL or acl.resource_name == "*":
+            return True
+        if acl.resource_type == AclResourceType.TOPIC:
+            return self._topics(acl.resource_name)
+        return acl.resource_type != AclResourceType.GROUP or self.has_group(acl.resource_name)
+
+
+def _matcher(included: tuple[str, ...], excluded: tuple[str, ...]) -> Callable[[str], bool]:
+    if sum(map(len, included + excluded)) > PATTERN_CHARS_MAX:
+        text = f"the patterns have more than {PATTERN_CHARS_MAX} characters"
+        raise ApiError(ErrorCode.INVALID_REGULAR_EXPRESSION, text)
+    wanted, unwanted = [[compile_plain_regex(_joined(each)) for each in side] for side in (included, excluded)]
+
+    def matches(name: str) -> bool:
+        encoded = name.encode()
+        return any(each(encoded) for each in wanted) and not any(each(encoded) for each in unwanted)
+
+    return matches
+
+
+def _joined(pattern: str) -> str:
+    return _SEPARATOR.sub(lambda found: found[1] or "|", pattern)
+
+
+def _names(patterns: tuple[str, ...]) -> list[str]:
+    return [part for each in patterns for part in _joined(each).split("|") if _NAME.fullmatch(part)]

@@ -1,0 +1,185 @@
+"""The conditions of a promotion. Layer 3. Each check raises ApiError, with a retriable code if waiting can help."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping, Sequence
+
+from raftkafka.broker.links.copy import diverged
+from raftkafka.broker.links.follower import Follower
+from raftkafka.broker.links.groups import Reading
+from raftkafka.broker.links.progress import Key, Led, places_of
+from raftkafka.broker.links.stops import why_not_continued
+from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.image import Topic
+from raftkafka.metadata.links import Link
+from raftkafka.model.api.links import LinkState, MirrorState
+from raftkafka.model.api.offsets import EARLIEST, LATEST
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.slices import sliced
+from raftkafka.model.topics import OFFSETS_TOPIC
+from raftkafka.ports.source import Place, SourceCluster
+from raftkafka.record.copying import is_filler, is_same_batch
+from raftkafka.record.header import BatchHeader, read_header
+from raftkafka.storage.config import log_config
+
+
+def not_yet(reason: str) -> ApiError:
+    return ApiError(ErrorCode.OFFSET_NOT_AVAILABLE, reason)
+
+
+def check_promotable(link: Link, topics: Sequence[Topic]) -> None:
+    if link.state is LinkState.PAUSED:
+        raise ApiError(ErrorCode.POLICY_VIOLATION, f"link {link.name!r} is paused; resume it, or promote by force")
+    for topic in topics:
+        if topic.mirror is not None and topic.mirror.state is MirrorState.STOPPED:
+            raise _stopped(topic, topic.mirror.reason)
+        if topic.mirror is not None and topic.mirror.state is MirrorState.FORCING:
+            text = f"a promotion by force of topic {topic.name!r} has begun; repeat that"
+            raise ApiError(ErrorCode.POLICY_VIOLATION, text)
+
+
+def _stopped(topic: Topic, reason: str) -> ApiError:
+    text = f"topic {topic.name!r} is stopped, because {reason}; promote it by force, or delete it here"
+    return ApiError(ErrorCode.POLICY_VIOLATION, text)
+
+
+async def check_quiet(follower: Follower, cluster: SourceCluster, topics: Sequence[Topic], quiet_ms: int) -> None:
+    """The source's logs and offsets rest, no transaction is open there, and the copies have caught up."""
+    progress, source = follower.progress, follower.remote.source
+    places = await in_slices(places_of, topics)
+    ends = await _source_ends(follower, cluster, topics, places)
+    rested_since = asyncio.get_running_loop().time() - quiet_ms / 1000
+    if quiet_ms and any(progress.source_ends[key].since > rested_since for key in ends):
+        busy = max(places, key=lambda each: progress.source_ends[places[each]].since)
+        raise not_yet(f"the source still takes writes to topic {busy[0]!r}")
+    stable, starts, led, reading = await asyncio.gather(
+        source.offsets(cluster, places, LATEST, read_committed=True),
+        source.offsets(cluster, places, EARLIEST),
+        progress.ask_leaders(topics),
+        follower.groups.read(cluster),
+    )
+
+    def compare() -> None:
+        for place, key in sliced(places.items()):
+            if _number(stable[place]) < ends[key]:
+                raise not_yet(f"the source has an open transaction in {_name(place)}")
+            if (row := led.get(key)) is None:
+                raise not_yet(f"the leader of {_name(place)} here does not answer")
+            if row.high_watermark != ends[key] or row.log_start_offset < _number(starts[place]):
+                why = f": {row.divergence or row.problem}" if row.divergence or row.problem else ""
+                raise not_yet(f"the copy of topic {place[0]!r} has not caught up{why}")
+
+    await in_slices(compare)
+    for topic in topics:
+        if quiet_ms and reading.offsets and follower.groups.moved_at.get(topic.name, rested_since) > rested_since:
+            raise not_yet(f"groups at the source still commit offsets of topic {topic.name!r}")
+
+
+def check_settled(sealed: Sequence[Topic], led: Led) -> None:
+    """The logs here have their final ends. May pause."""
+    for topic in sliced(sealed):
+        assert topic.mirror is not None
+        for state in topic.partitions:
+            row, name = led.get((topic.topic_id, state.index)), _name((topic.name, state.index))
+            if row is None or row.final is None or row.mirror_epoch != topic.mirror.epoch:
+                raise not_yet(f"the leader of {name} here has not stopped copying")
+            if not row.final.is_settled:
+                raise not_yet(f"the replicas of {name} here are not in sync")
+            if row.final.open_transactions and topic.mirror.state is MirrorState.FORCING:
+                raise not_yet(f"the open transactions of {name} are being aborted")
+
+
+async def check_checksums(follower: Follower, cluster: SourceCluster, sealed: Sequence[Topic], led: Led) -> None:
+    """The source has the last batch of each log. Those before it were verified one by one as they were copied."""
+    topics = {each.name: each for each in sealed}
+    lasts = await in_slices(_last_batches, sealed, led)
+    wanted = {place: (each.last_offset, each.batch_size) for place, each in lasts.items()}
+    found = await follower.remote.source.first_batches(cluster, wanted)
+
+    def difference() -> tuple[Topic, str] | None:
+        for place, first in sliced(found.items()):
+            if isinstance(first, ApiError):
+                raise not_yet(str(first))
+            ours, topic = lasts[place], topics[place[0]]
+            theirs = None if first is None else read_header(first.header)
+            if theirs is not None and theirs.base_offset <= ours.last_offset and theirs.crc != ours.crc:
+                compacts = log_config(follower.site.live.log, topic.configs).compacts
+                if not is_same_batch(ours, theirs, compacts=compacts):
+                    return topic, diverged(place, theirs.base_offset)
+        return None
+
+    if (stop := await in_slices(difference)) is not None:
+        await follower.stops.stop([stop])
+        raise _stopped(*stop)
+
+
+def _last_batches(sealed: Sequence[Topic], led: Led) -> dict[Place, BatchHeader]:
+    lasts = {}
+    for place, key in sliced(places_of(sealed).items()):
+        final = led[key].final
+        if final is not None and final.last_batch and not is_filler(last := read_header(final.last_batch)):
+            lasts[place] = last
+    return lasts
+
+
+async def check_same_ends(follower: Follower, cluster: SourceCluster, sealed: Sequence[Topic], led: Led) -> None:
+    places = await in_slices(places_of, sealed)
+    ends = await _source_ends(follower, cluster, sealed, places)
+    for place, key in places.items():
+        if ends[key] != led[key].high_watermark:
+            raise not_yet(f"the source still takes writes to topic {place[0]!r}")
+    for place, key in places.items():
+        if (final := led[key].final) is not None and final.open_transactions:
+            stable = await follower.remote.source.offsets(cluster, [place], LATEST, read_committed=True)
+            if _number(stable[place]) < ends[key]:
+                raise not_yet(f"the source has an open transaction in {_name(place)}")
+            text = f"{_name(place)} has a transaction whose marker the source removed before it was copied"
+            raise ApiError(
+                ErrorCode.POLICY_VIOLATION, f"{text}; delete the topic here to copy it again, or promote by force"
+            )
+
+
+async def read_groups(follower: Follower, cluster: SourceCluster) -> Reading:
+    """The offsets of all groups, apart from those that the link's user may not read."""
+    if not follower.link.settings.groups:
+        return Reading({}, {}, {}, [])
+    before = await follower.remote.metadata([OFFSETS_TOPIC])
+    reading = await follower.groups.read(cluster, require_stable=True)
+    for error in [*reading.gaps, *reading.refusals.values()]:
+        if error.code is not ErrorCode.GROUP_AUTHORIZATION_FAILED:
+            raise not_yet(str(error))
+    # No broker lists a group whose coordinator is away. This shows only to a user that may describe the topic.
+    coordinators = before.topics[OFFSETS_TOPIC]
+    is_led = all(each.node_id in cluster.brokers for each in coordinators.leaders)
+    if not is_led or (await follower.remote.metadata([OFFSETS_TOPIC])).topics[OFFSETS_TOPIC] != coordinators:
+        raise not_yet("a group coordinator of the source is not available")
+    return reading
+
+
+async def _source_ends(
+    follower: Follower, cluster: SourceCluster, topics: Sequence[Topic], places: Mapping[Place, Key]
+) -> dict[Key, int]:
+    for topic in topics:
+        if (why := why_not_continued(topic, cluster, {}, {})) is not None:
+            raise not_yet(f"topic {topic.name!r}: {why}")
+        if len(cluster.topics[topic.name].leaders) > len(topic.partitions):
+            raise not_yet(f"topic {topic.name!r} has more partitions at the source")
+    ends = await follower.progress.read_source_ends(cluster, topics)
+    for place, key in places.items():
+        if key not in ends:
+            follower.remote.source.prefer_another_broker()
+            raise not_yet(
+                str(follower.progress.failures.get(place, f"the source does not tell the end of {_name(place)}"))
+            )
+    return ends
+
+
+def _number(found: int | ApiError) -> int:
+    if isinstance(found, ApiError):
+        raise not_yet(str(found))
+    return found
+
+
+def _name(place: Place) -> str:
+    return f"{place[0]}-{place[1]}"

@@ -1,0 +1,84 @@
+"""Links and mirrored topics, as the image has them (ADR 47). Layer 1, pure."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import field
+from types import MappingProxyType
+from typing import Final
+
+from raftkafka.model.api.links import LinkSettings, LinkState, MirrorState
+from raftkafka.model.api.quotas import QuotaEntityPart
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.frozen import frozen
+from raftkafka.model.ids import NO_TOPIC_ID, Offset, ProducerId, TopicId
+from raftkafka.model.rights import AclBinding
+
+LINKS_MAX: Final = 100
+
+PRODUCER_ID_RANGE: Final = 1 << 40
+"""Producer ids come from ranges of this size. Kafka counts from 0, so its ids stay in the first one."""
+
+QuotaSubject = tuple[QuotaEntityPart, ...]
+"""The parts of a quota's entity, sorted by their types."""
+
+
+@frozen
+class Link:
+    """`sealed_access` is an encrypted `SourceAccess`. `epoch` rises with every change."""
+
+    name: str
+    settings: LinkSettings
+    sealed_access: bytes = field(repr=False)
+    security_protocol: str
+    source_cluster_id: str
+    state: LinkState = LinkState.ACTIVE
+    epoch: int = 0
+
+
+@frozen
+class CopiedRights:
+    """The ACLs and quotas that a link has brought here. It removes only these when the source drops them."""
+
+    acls: Mapping[AclBinding, None] = field(default_factory=lambda: MappingProxyType({}))
+    quotas: Mapping[QuotaSubject, None] = field(default_factory=lambda: MappingProxyType({}))
+
+
+NOTHING_COPIED: Final = CopiedRights()
+
+
+@frozen
+class Mirror:
+    """Marks a topic that a link fills or has filled. `epoch` rises with every change, and `reason` explains a stop.
+
+    A promoted topic keeps the mark, even without its link. The records below `end_offsets`, by partition, came from the
+    source, and all their producer ids are below `foreign_ids_below`.
+    """
+
+    link: str
+    source_topic_id: TopicId = NO_TOPIC_ID
+    state: MirrorState = MirrorState.COPYING
+    epoch: int = 0
+    reason: str = ""
+    end_offsets: tuple[Offset, ...] = ()
+    foreign_ids_below: ProducerId = ProducerId(0)
+
+    @property
+    def is_promoted(self) -> bool:
+        return self.state is MirrorState.PROMOTED
+
+
+def read_only(topic: str, mirror: Mirror) -> ApiError:
+    """The refusal of a client's change to a mirrored topic."""
+    text = f"Topic '{topic}' is read-only, because link '{mirror.link}' mirrors it. Change it at the source, or promote it."
+    return ApiError(ErrorCode.POLICY_VIOLATION, text)
+
+
+def range_above(producer_id: int) -> ProducerId:
+    """The first id of the range that follows the one of `producer_id`."""
+    return ProducerId((max(producer_id, 0) // PRODUCER_ID_RANGE + 1) * PRODUCER_ID_RANGE)
+
+
+def follows(config: str) -> bool:
+    """Whether a mirrored topic takes this config from the source. The others name brokers of this cluster."""
+    return not config.endswith(".replication.throttled.replicas")
