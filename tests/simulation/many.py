@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.simulation.consumer_groups import scenario as groups
+from tests.simulation.links import run as links
 from tests.simulation.run import FAULTS_S, Outcome, replay_command, report, simulate
 from tests.simulation.shares import scenario as shares
 from tests.simulation.upkeep import scenario as upkeep
@@ -36,7 +37,8 @@ TRANSACTIONS = "transactions"
 UPKEEP = "upkeep"
 GROUPS = "groups"
 SHARES = "shares"
-SCENARIOS = (ORDINARY, TRANSACTIONS, UPKEEP, GROUPS, SHARES)
+LINKS = "links"
+SCENARIOS = (ORDINARY, TRANSACTIONS, UPKEEP, GROUPS, SHARES, LINKS)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -120,6 +122,8 @@ def simulate_one(scenario: str, seed: int, *, faults_s: float | None = None, **c
         return groups.simulate(seed, **chosen)
     if scenario == SHARES:
         return shares.simulate(seed, **chosen)
+    if scenario == LINKS:
+        return links.simulate(seed, **chosen)
     if scenario == TRANSACTIONS:
         from tests.simulation.transactions.scenario import simulate as simulate_transactions
 
@@ -187,7 +191,8 @@ def _tell(totals: Totals, real_s: float) -> None:
 def _faults_s(plan: Plan) -> float:
     if plan.faults_s is not None:
         return plan.faults_s
-    return {UPKEEP: upkeep.FAULTS_S, GROUPS: groups.FAULTS_S, SHARES: shares.FAULTS_S}.get(plan.scenario, FAULTS_S)
+    own = {UPKEEP: upkeep.FAULTS_S, GROUPS: groups.FAULTS_S, SHARES: shares.FAULTS_S, LINKS: links.FAULTS_S}
+    return own.get(plan.scenario, FAULTS_S)
 
 
 def as_report(plan: Plan, totals: Totals, real_s: float) -> dict[str, object]:

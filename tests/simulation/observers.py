@@ -41,20 +41,26 @@ if TYPE_CHECKING:
 
 
 @contextlib.contextmanager
-def observing(world: World) -> Iterator[None]:
-    """Record what the nodes of `world` do, as long as the context is open; one world at a time."""
-    history, loop = world.history, world.loop
+def observing(first: World) -> Iterator[None]:
+    """Record what the nodes of a world and of its neighbors do, as long as the context is open; one loop at a time."""
+    loop = first.loop
+    elsewhere = {node.host: world for world in first.neighbors for node in world.nodes.values()}
     apply, restore, lead = MetadataStore.apply, MetadataStore.restore, Partition.lead
     publish = MetadataStore._publish
     moved, append = Partition._watermark_moved, Log.append_as_follower
     damaged_batches: list[Damaged] = []
 
+    def here() -> World:
+        owner = OWNER.get()
+        return first if owner is None else elsewhere.get(owner.host, first)
+
     def who() -> tuple[str, int]:
         owner = OWNER.get()
         assert owner is not None
-        return owner.host, world.life_of(owner)
+        return owner.host, here().life_of(owner)
 
     def observed_publish(self: MetadataStore, *changes: Any) -> None:
+        world = here()
         if self.applied_index > world.newest_index:
             world.newest_index, world.newest_image = self.applied_index, self.image
         publish(self, *changes)
@@ -65,10 +71,11 @@ def observing(world: World) -> Iterator[None]:
         if leader is not None:
             host, _ = who()
             there = [each for each in leader.replicas if _has(leader, each)]
-            _note_move(world, host, key, leader, tuple(there))
+            _note_move(here(), host, key, leader, tuple(there))
         moved(self)
 
     def observed_append(self: Log, records: memoryview | bytes, **others: Any) -> Any:
+        history = here().history
         if history.lossy:
             host, _ = who()
             for position, header in iter_headers(records):
@@ -84,7 +91,8 @@ def observing(world: World) -> Iterator[None]:
 
     def observed_apply(self: MetadataStore, index: Any, command: bytes) -> Any:
         host, life = who()
-        history.applied.append(Applied(loop.now, host, life, index, command))
+        world = here()
+        world.history.applied.append(Applied(loop.now, host, life, index, command))
         world.trace("apply", host, index, len(command))
         if index > world.newest_index:
             _note_expiries(world, self, command)
@@ -92,8 +100,8 @@ def observing(world: World) -> Iterator[None]:
 
     def observed_restore(self: MetadataStore, index: Any, data: bytes) -> None:
         host, life = who()
-        history.restored.append(Restored(loop.now, host, life, index))
-        world.trace("restore", host, index, len(data))
+        here().history.restored.append(Restored(loop.now, host, life, index))
+        first.trace("restore", host, index, len(data))
         restore(self, index, data)
 
     def observed_lead(self: Partition, state: Any, **others: Any) -> None:
@@ -101,8 +109,8 @@ def observing(world: World) -> Iterator[None]:
         key = self.topic_partition
         lead(self, state, **others)
         if self.leader is not None:
-            history.led.append(Led(loop.now, host, (key.topic_id, key.partition), self.leader_epoch))
-            world.trace("lead", host, str(self), self.leader_epoch)
+            here().history.led.append(Led(loop.now, host, (key.topic_id, key.partition), self.leader_epoch))
+            first.trace("lead", host, str(self), self.leader_epoch)
 
     MetadataStore.apply = observed_apply  # type: ignore[method-assign]
     MetadataStore.restore = observed_restore  # type: ignore[method-assign]

@@ -95,7 +95,11 @@ class SimNode:
 
 
 class World:
-    """`readable` keeps a text trace of the run besides its hash. `observers` are brokers without a Raft vote."""
+    """`readable` keeps a text trace of the run besides its hash. `observers` are brokers without a Raft vote.
+
+    A world `beside` another one is a second cluster on the other's loop, network and client host. Its hosts need names
+    with another `prefix`. It has a history of its own, and the other world traces and runs both.
+    """
 
     look_interval_s = 0.1
 
@@ -111,22 +115,30 @@ class World:
         controller: ControllerSettings | None = None,
         replica_selector: ReplicaSelector = ReplicaSelector.LEADER,
         groups: GroupSettings | None = None,
+        prefix: str = "node",
+        beside: World | None = None,
     ) -> None:
         self.seed = seed
         self.random = Random(seed)
-        self.loop = SimLoop(Random(self.random.getrandbits(64)))
-        self.network = SimNetwork(self.loop, Random(self.random.getrandbits(64)))
-        self.loop.network = self.network
-        self.network.trace, self.network.count = self.trace, self.count
+        self.neighbors: list[World] = []
+        if beside is None:
+            self.loop = SimLoop(Random(self.random.getrandbits(64)))
+            self.network = SimNetwork(self.loop, Random(self.random.getrandbits(64)))
+            self.loop.network = self.network
+            self.network.trace, self.network.count = self.trace, self.count
+        else:
+            beside.neighbors.append(self)
+            self.loop, self.network = beside.loop, beside.network
+            self.trace, self.tell = beside.trace, beside.tell  # type: ignore[method-assign]
         self.history = History()
         self.hash = 0
         self.readable = readable
         self.story: list[str] = []
         log = log or LogSettings(min_insync_replicas=2, segment_bytes=32 << 10, flush_policy=FlushPolicy.GROUP)
         self.history.min_insync_replicas = log.min_insync_replicas
-        voters = tuple(Voter(node_id=NodeId(i), host=f"node{i}", port=9093) for i in range(1, nodes + 1))
+        voters = tuple(Voter(node_id=NodeId(i), host=f"{prefix}{i}", port=9093) for i in range(1, nodes + 1))
         extra = tuple(
-            Voter(node_id=NodeId(nodes + i), host=f"node{nodes + i}", port=9093) for i in range(1, observers + 1)
+            Voter(node_id=NodeId(nodes + i), host=f"{prefix}{nodes + i}", port=9093) for i in range(1, observers + 1)
         )
         self.nodes: dict[int, SimNode] = {}
         for voter in (*voters, *extra):
@@ -156,7 +168,7 @@ class World:
             disk, clock = SimDisk(Random(self.random.getrandbits(64))), SimClock(self.loop)
             disk.now_ms = clock.now_ms
             self.nodes[voter.node_id] = SimNode(voter.node_id, voter.host, disk, clock, settings)
-        self.clients = Incarnation(CLIENTS)
+        self.clients = Incarnation(CLIENTS) if beside is None else beside.clients
         self.client_clock = SimClock(self.loop)
         self.bootstrap = ",".join(f"{voter.host}:9092" for voter in voters)
         self.faults_injected: dict[str, int] = {}
@@ -300,9 +312,10 @@ class World:
     async def _look(self) -> None:
         looks = 0
         while True:
-            observers.look(self)
-            if looks % LOOKS_PER_LOAD == 0:
-                observers.look_at_loads(self)
+            for world in (self, *self.neighbors):
+                observers.look(world)
+                if looks % LOOKS_PER_LOAD == 0:
+                    observers.look_at_loads(world)
             looks += 1
             await asyncio.sleep(self.look_interval_s)
 

@@ -36,7 +36,13 @@ PATIENCE_S: Final = 6.0
 """A client that gets no answer for so long gives up."""
 _FENCED: Final = frozenset({E.PRODUCER_FENCED, E.INVALID_PRODUCER_EPOCH, E.INVALID_PRODUCER_ID_MAPPING})
 _ABORTABLE: Final = frozenset(
-    {E.TRANSACTION_ABORTABLE, E.INVALID_TXN_STATE, E.OUT_OF_ORDER_SEQUENCE_NUMBER, E.UNKNOWN_PRODUCER_ID}
+    {
+        E.TRANSACTION_ABORTABLE,
+        E.INVALID_TXN_STATE,
+        E.OUT_OF_ORDER_SEQUENCE_NUMBER,
+        E.UNKNOWN_PRODUCER_ID,
+        E.POLICY_VIOLATION,
+    }
 )
 
 
@@ -76,7 +82,7 @@ class Links:
         """Raises RaftKafkaError if there is no response."""
         channel = self._open.get(node_id)
         if channel is None or channel.closed:
-            channel = self._open[node_id] = await self._connect(f"node{node_id}", 9092)
+            channel = self._open[node_id] = await self._connect(self.world.nodes[node_id].host, 9092)
         try:
             return await channel.request(request, timeout_s=timeout_s)
         except RaftKafkaError:
@@ -115,6 +121,8 @@ class Client:
         self.kind = kind
         self.links = Links(world, kind, random)
         self.partitions = PARTITIONS
+        self.keys = 0
+        """The number of different keys; with 0, records have none."""
         self.producer = (-1, -1)
         self._sequences: dict[int, int] = {}
         self._added: set[int] = set()
@@ -236,8 +244,9 @@ class Client:
             await self._add(partition)
         sequence = self._sequences.get(partition, 0)
         now_ms = int(self.world.client_clock.now_ms())
+        key = b"%d" % self.random.randrange(self.keys) if self.keys else None
         batch = encode_records(
-            [(None, value, now_ms, ())],
+            [(key, value, now_ms, ())],
             producer_id=self.producer[0],
             producer_epoch=self.producer[1],
             base_sequence=sequence,
