@@ -93,6 +93,10 @@ class CallerView(Protocol):
         """
         ...
 
+    def mirrored_by(self, topic: str) -> str | None:
+        """The link that makes this topic read-only. None if there is none, or the caller may not describe the topic."""
+        ...
+
     def broker_configs(self, names: tuple[str, ...]) -> Mapping[NodeId, Mapping[str, str]]:
         """The values of these dynamic configs on each broker that has one, even a stopped broker. Needs DESCRIBE_CONFIGS."""
         ...

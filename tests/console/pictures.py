@@ -39,6 +39,7 @@ PAGES: Final = {
     "groups": "/groups",
     "group": "/groups/billing",
     "transactions": "/transactions",
+    "links": "/links",
     "messages": "/messages",
     "upkeep": "/upkeep",
     "reassign": "/reassign?topics=orders",

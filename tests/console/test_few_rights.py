@@ -24,7 +24,7 @@ SHOWN = {
     "/election": "",
     "/timeline": "orders",
 }
-DENIED = ("/brokers", "/brokers/1", "/upkeep", "/reassign", "/rights", "/groups/lawyers")
+DENIED = ("/brokers", "/brokers/1", "/links", "/upkeep", "/reassign", "/rights", "/groups/lawyers")
 
 
 @pytest_asyncio.fixture(loop_scope="session")

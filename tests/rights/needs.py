@@ -12,10 +12,20 @@ CLUSTER_ONLY = {
     "UnregisterBroker": "ALTER",
     "AlterUpkeep": "ALTER",
     "DescribeUpkeep": "DESCRIBE",
+    "CheckLink": "ALTER",
+    "CreateLink": "ALTER",
+    "AlterLink": "ALTER",
+    "DeleteLink": "ALTER",
+    "PromoteLink": "ALTER",
+    "DescribeLinks": "DESCRIBE",
     "GET /upkeep": "DESCRIBE",
     "POST /upkeep": "ALTER",
     "POST /upkeep/plan": "ALTER",
     "DELETE /upkeep": "ALTER",
+    "GET /links": "DESCRIBE",
+    "GET /links/{link}": "DESCRIBE",
+    "POST /links/{link}/pause": "ALTER",
+    "POST /links/{link}/resume": "ALTER",
 }
 """Requests whose effect the test does not observe. Without this right on the cluster, they must be refused."""
 
@@ -24,6 +34,8 @@ NODES_ONLY = {
     "BrokerHeartbeat",
     "SetMachine",
     "ExchangeShareState",
+    "DescribeMirrors",
+    "CopyOffsets",
     "AlterPartition",
     "AllocateProducerIds",
     "AlterZkSession",
@@ -75,6 +87,10 @@ def may_know(rights, action, secret):
             return may("DESCRIBE", "GROUP", group) and may("DESCRIBE", "TOPIC", topic)
         case "transaction", name:
             return may("DESCRIBE", "TRANSACTIONAL_ID", name)
+        case "link" | "link pattern", _:
+            return may("DESCRIBE") or (may("ALTER") and action == "CheckLink")
+        case "link password", _:
+            return False
         case "user", _:
             return may("DESCRIBE") or (action == "DescribeClientQuotas" and may("DESCRIBE_CONFIGS"))
     raise AssertionError(f"no rule for {secret}")
@@ -120,7 +136,7 @@ def may_change(rights, scene, fact, before, after):
             return is_deleted or (may("READ", "GROUP", group) and may("READ", "TOPIC", topic))
         case "transaction", name:
             return may("WRITE", "TRANSACTIONAL_ID", name)
-        case "acl" | "user", _:
+        case "acl" | "user" | "link", _:
             return may("ALTER")
         case "quota" | "broker config", _:
             return may("ALTER_CONFIGS")

@@ -196,6 +196,12 @@ class View:
             if (each.adding or each.removing) and self.offers(AclOperation.DESCRIBE, AclResourceType.TOPIC, topic.name)
         )
 
+    def mirrored_by(self, topic: str) -> str | None:
+        found = self._services.store.image.topic_by_name(topic)
+        if found is None or found.mirror is None or found.mirror.is_promoted:
+            return None
+        return found.mirror.link if self.offers(AclOperation.DESCRIBE, AclResourceType.TOPIC, topic) else None
+
     def broker_configs(self, names: tuple[str, ...]) -> Mapping[NodeId, Mapping[str, str]]:
         self.demand(AclOperation.DESCRIBE_CONFIGS, api="DESCRIBE_CONFIGS")
         return {

@@ -46,6 +46,7 @@ PATH_PARAMETERS: Final[Mapping[str, Any]] = {
     "offset": Natural,
     "broker": Annotated[int, Range(0, INT32_MAX)],
     "transaction": Annotated[str, Size(1, 4_000)],
+    "link": Annotated[str, Size(1, 1_000)],
     "user": Annotated[str, Size(1, 1_000)],
 }
 

@@ -18,6 +18,7 @@ from raftkafka.console.throughput import Rate
 from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE
+from raftkafka.model.rights import AclOperation, AclResourceType
 
 PAGE_MAX: Final = 1_000
 
@@ -74,6 +75,8 @@ class TopicDescription:
     name: str
     id: str
     internal: bool
+    read_only: Annotated[bool, Says("a link copies the topic, and has not promoted it")]
+    link: Annotated[str | None, Says("the link of a read-only topic; null without DESCRIBE on the cluster")]
     partitions: tuple[PartitionState, ...]
     configs: Annotated[tuple[ConfigValue, ...], Says("empty without DESCRIBE_CONFIGS on the topic")]
 
@@ -135,10 +138,14 @@ async def get_topic(call: Call[NoQuery, None]) -> TopicDescription:
                 size_bytes=sizes.get(TopicPartition(topic.name, index), {}).get(each.leader),
             )
         )
+    view = context.broker.view
+    link = view.mirrored_by(topic.name)
     return TopicDescription(
         name=topic.name,
         id=topic.topic_id.hex(),
         internal=topic.is_internal,
+        read_only=link is not None,
+        link=link if view.offers(AclOperation.DESCRIBE, AclResourceType.CLUSTER) else None,
         partitions=tuple(partitions),
         configs=config_values(await context.broker.configs(topic.name) or ()),
     )

@@ -13,6 +13,7 @@ const PLACES = {
   p: ["/map", "nav.map"],
   c: ["/groups", "nav.groups"],
   x: ["/transactions", "nav.transactions"],
+  k: ["/links", "nav.links"],
   d: ["/upkeep", "nav.upkeep"],
   r: ["/reassign", "nav.reassign"],
   e: ["/election", "nav.election"],

@@ -1,6 +1,6 @@
 // One topic: its partitions, replicas, history, settings and consumer groups.
 
-import { button, card, countTile, groupPath, head, replicas, sizeTile, tabs, tile } from "../components/parts.js";
+import { button, card, countTile, groupPath, head, linkPath, replicas, sizeTile, tabs, tile } from "../components/parts.js";
 import { bytes, number } from "../format.js";
 import { configColumns, editConfig } from "../components/configs.js";
 import { del, get, patch, segment } from "../api.js";
@@ -28,22 +28,27 @@ export async function open({ root, params, query, signal, title }) {
     say(t("configs.saved", { name: row.name }));
     line.refresh();
   })) });
+  const mirrored = h("div.maybe");
+  const write = button(t("produce.action"), () => produce(name, topic.partitions.length), { "data-key": "n" });
+  const grow = button(t("grow.action"), () => growTopics([name], topic.partitions.length));
   let topic = null;
   const line = await keepFresh(signal, async () => {
     topic = await get(base, {}, signal);
     partitions.setRows(topic.partitions);
     configs.setRows(topic.configs);
     put(tiles, tilesOf(topic));
+    put(mirrored, topic.read_only ? readOnly(topic.link) : null);
+    write.disabled = grow.disabled = topic.read_only;
   }, { touches: (topics) => topics === null || topics === undefined || topics.includes(name) });
   put(root, head(name, {
     trail: [[t("nav.topics"), "/topics"]],
     actions: [
-      button(t("produce.action"), () => produce(name, topic.partitions.length), { "data-key": "n" }),
+      write,
       button(t("topic.messages"), () => go("/messages", { topic: name })),
-      button(t("grow.action"), () => growTopics([name], topic.partitions.length)),
+      grow,
       button(t("reassign.action"), () => go("/reassign", { topics: name })),
       button(t("delete"), () => confirmByName({
-        title: t("topic.delete"), text: t("topic.delete.text", { count: topic.partitions.length }), name, label: t("type_name"), action: t("delete"),
+        title: t("topic.delete"), text: t("topic.delete.text", { count: topic.partitions.length }) + (topic.read_only ? ` ${t("topic.delete.mirrored")}` : ""), name, label: t("type_name"), action: t("delete"),
         run: async () => {
           await del(base, { confirm: name });
           say(t("topic.deleted", { name }));
@@ -51,11 +56,16 @@ export async function open({ root, params, query, signal, title }) {
         },
       }), { kind: "danger" }),
     ],
-  }), line, tiles, card(t("topic.card"), tabs([
+  }), line, mirrored, tiles, card(t("topic.card"), tabs([
     ["partitions", t("partitions"), () => partitions.element],
     ["configs", t("configs"), () => configs.element],
     ["groups", t("topic.groups"), () => readers(name, signal)],
   ], { chosen: query.tab, onChoose: (tab) => remember({ tab }) }), { inside: false, note: topic.id }));
+}
+
+/** `link` is null for a user who may not see links. */
+function readOnly(link) {
+  return h("div.problem.denied", {}, t("topic.read_only"), link === null ? null : [" ", h("a", { href: linkPath(link) }, t("topic.link", { name: link }))]);
 }
 
 function tilesOf({ partitions }) {
