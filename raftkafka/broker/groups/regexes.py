@@ -81,7 +81,7 @@ def compile_plain_regex(regex: str) -> Callable[[bytes], object]:
     Raises:
         ApiError: INVALID_REGULAR_EXPRESSION.
     """
-    fullmatch: Callable[[bytes], object] = _compiled(regex, _PLAIN_MEMORY_BYTES, regex).fullmatch
+    fullmatch: Callable[[bytes], object] = _compiled(f"(?s){regex}", _PLAIN_MEMORY_BYTES, regex).fullmatch
     return fullmatch
 
 

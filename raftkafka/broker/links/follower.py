@@ -32,11 +32,13 @@ _log = logging.getLogger("raftkafka.links")
 
 INTERVAL_S: Final = 1.0
 SLOW_INTERVAL_S: Final = 5.0
-REST_MAX_S: Final = 15.0
-REST_FACTOR: Final = 4
+REST_MAX_S: Final = 5.0
+REST_FACTOR: Final = 3
 """A loop rests this many times as long as its last round took, so a large source cannot keep the controller busy."""
 PROBLEMS_MAX: Final = 10
 MEASURE_S: Final = 2.0
+AWAY_S: Final = 15.0
+"""A description does not wait for a source that has been silent for this long."""
 
 
 class Follower:
@@ -81,12 +83,15 @@ class Follower:
         return await in_slices(decide.topics_of, self.site.store.image, self.link.name, *states)
 
     async def _repeat(self, part: str, work: Callable[[], Awaitable[list[str]]], interval_s: float) -> None:
+        rest_s = interval_s
         while True:
-            began, rest_s = self._now(), interval_s
+            began = self._now()
             try:
                 problems = await work()
                 rest_s = min(max(interval_s, REST_FACTOR * (self._now() - began)), REST_MAX_S)
             except ApiError as error:
+                # A wrong password must not fill the source's log.
+                rest_s = interval_s if error.code.retriable else min(2 * rest_s, REST_MAX_S)
                 problems = [error.message if error.code is ErrorCode.NETWORK_EXCEPTION else str(error)]
             for problem in problems[:PROBLEMS_MAX]:
                 if problem not in self.problems.get(part, ()):
@@ -97,7 +102,7 @@ class Follower:
     async def measure(self) -> None:
         """Bring the lag up to date, as far as both sides answer at once."""
         topics = await self.mirrors(MirrorState.COPYING, MirrorState.PROMOTING)
-        if topics and self.remote.silent_s < REST_MAX_S:
+        if topics and self.remote.silent_s < AWAY_S:
             with suppress(ApiError, TimeoutError):
                 async with asyncio.timeout(MEASURE_S):
                     await self.progress.read_source_ends(await self.remote.metadata([t.name for t in topics]), topics)

@@ -39,6 +39,15 @@ SEALED_S: Final = 3.0
 LAST_OFFSETS_S: Final = 2.0
 """How long a promotion by force tries to get offsets from a source that has answered lately."""
 NOTES_MAX: Final = 100
+_FINAL: Final = frozenset(
+    {
+        ErrorCode.NOT_CONTROLLER,
+        ErrorCode.POLICY_VIOLATION,
+        ErrorCode.RESOURCE_NOT_FOUND,
+        ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
+    }
+)
+"""Any other error may pass. A broker of the source that is starting even refuses logins."""
 
 
 class Promotion:
@@ -64,7 +73,7 @@ class Promotion:
                     await (self._force() if self._request.force else self._attempt())
                 return await in_slices(self._report, await self._chosen())
             except ApiError as error:
-                if error.code is ErrorCode.NOT_CONTROLLER or not error.code.retriable or isinstance(error, _FinalError):
+                if error.code in _FINAL or isinstance(error, _FinalError):
                     raise
                 if self._now() >= deadline or self._is_outdated():
                     return PromoteLinkResponse(waiting_for=error.message)
@@ -129,7 +138,7 @@ class Promotion:
             try:
                 self._notes += await work()
             except ApiError as error:
-                if error.code.retriable:
+                if error.code is not ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
                     raise
                 self._notes.append(str(error))
 

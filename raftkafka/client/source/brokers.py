@@ -40,7 +40,7 @@ class Brokers:
             broker = self._order[0] if node_id is None else f"broker {node_id}"
             self._order.append(self._order.pop(0))
             raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, f"{broker} has no metadata yet")
-        cluster = await self._options.run(partial(_cluster, response))
+        cluster = await self._options.run(partial(_cluster, response, topics))
         if node_id is None:
             self._list({number: Address(*each) for number, each in cluster.brokers.items()})
         return cluster
@@ -86,11 +86,16 @@ class Brokers:
         return self._connections[address]
 
 
-def _cluster(response: wire.Message) -> SourceCluster:
+def _cluster(response: wire.Message, asked: Collection[str] | None) -> SourceCluster:
+    """It has exactly the topics that were asked for, whatever the broker has listed."""
+    topics = {each["name"]: _topic(each) for each in sliced(response["topics"]) if each["name"]}
+    if asked is not None:
+        omitted = ErrorCode.LEADER_NOT_AVAILABLE
+        topics = {each: topics.get(each) or SourceTopic(name=each, error_code=omitted) for each in sliced(asked)}
     return SourceCluster(
         cluster_id=response["cluster_id"] or "",
         brokers={each["node_id"]: (each["host"], each["port"]) for each in response["brokers"]},
-        topics={each["name"]: _topic(each) for each in sliced(response["topics"])},
+        topics=topics,
     )
 
 

@@ -40,7 +40,7 @@ class OtherCluster(Logs):
             response = await self._ask_any(wire.DESCRIBE_CONFIGS, resources=resources)
             found |= dict.fromkeys(some, ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, "the broker omits its configs"))
             found |= await self._options.run(partial(_configs, response))
-        return found
+        return {name: found[name] for name in names}
 
     async def groups(self, node_id: int) -> dict[str, SourceGroup]:
         response = _checked(await self._of(node_id).request(wire.LIST_GROUPS), f"broker {node_id} cannot list groups")
@@ -78,7 +78,7 @@ class OtherCluster(Logs):
             found.update({each: missing for each in names if each not in found})
 
         await asyncio.gather(*[ask(*key, names) for key, names in by_coordinator.items()])
-        return found
+        return {name: found[name] for name in groups}
 
     async def _offsets_of(self, broker: BrokerConnection, names: list[str], *, require_stable: bool) -> _Committed:
         if await broker.serves(wire.OFFSET_FETCH_OF_MANY):

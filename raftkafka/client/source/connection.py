@@ -25,6 +25,7 @@ from raftkafka.model.frozen import frozen
 from raftkafka.wire.kafka import client as wire
 
 _CONNECT_TIMEOUT_S_MAX: Final = 5.0
+_THROTTLE_S_MAX: Final = 60.0
 
 _T = TypeVar("_T")
 
@@ -89,7 +90,7 @@ class BrokerConnection:
                 raise _not_served(self.address, api)
             async with self._guarded(self._options.timeout_s):
                 response = await self._exchange(api, **fields)
-        self._quiet_until = now() + (response.get("throttle_time_ms") or 0) / 1000
+        self._quiet_until = now() + min((response.get("throttle_time_ms") or 0) / 1000, _THROTTLE_S_MAX)
         return response
 
     def close(self) -> None:
@@ -124,6 +125,8 @@ class BrokerConnection:
             raise
 
     async def _connect(self) -> None:
+        if not 0 < self.address.port < 1 << 16 or not self.address.host.isprintable():
+            raise ProtocolError("that is no address")
         if not self._is_closed:
             frames = partial(Frames, keeps_buffer=self._keeps_buffer)
             self._open = await names.connect(frames, *self.address, tls=self._options.security.tls)

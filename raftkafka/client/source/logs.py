@@ -76,9 +76,10 @@ class Logs(Brokers):
     ) -> dict[Place, Received | ApiError]:
         topics = await self._options.run(partial(fetch_topics, rows))
         response = await leader.request(wire.FETCH, topics=topics, min_bytes=1, max_bytes=RESPONSE_BYTES, **fields)
-        if response["error_code"] or not (response["topics"] or response["throttle_time_ms"]):
+        listed = await self._options.run(partial(received, response, {}))
+        found = {place: listed[place] for place in rows if place in listed}
+        if response["error_code"] or not (found or response["throttle_time_ms"] > 0):
             raise ApiError(response["error_code"] or ErrorCode.NETWORK_EXCEPTION, f"{leader.address} refuses a fetch")
-        found = await self._options.run(partial(received, response, {}))
         return {place: _refusal(place, each.error_code) if each.error_code else each for place, each in found.items()}
 
     async def _of_leaders(
@@ -106,8 +107,7 @@ class Logs(Brokers):
                 missing = ApiError(ErrorCode.THROTTLING_QUOTA_EXCEEDED, f"broker {node_id} has not answered in full")
             except ApiError as error:
                 answers, missing = {}, error
-            found.update(dict.fromkeys(epochs, missing))
-            found.update(answers)
+            found.update({place: answers.get(place, missing) for place in epochs})
 
         await self._options.run(sort)
         await asyncio.gather(*[ask_one(*each) for each in by_leader.items()])

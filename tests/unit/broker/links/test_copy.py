@@ -1,0 +1,108 @@
+"""What a copy appends, skips and refuses, on a real log."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from raftkafka.broker.links.copy import Copy, last_batch
+from raftkafka.metadata.links import Mirror
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.ports.source import Received
+from raftkafka.record.build import encode_records
+from raftkafka.record.header import iter_headers, read_header
+from raftkafka.record.rewrite import emptied
+
+
+def batch(offset, *values):
+    return bytes(encode_records([(b"k", each, 1_000, ()) for each in values], base_offset=offset))
+
+
+class Copying:
+    def __init__(self, world, partition):
+        self.world, self.partition, self.log = world, partition, partition.log
+        partition.set_mirror(Mirror(link="l"))
+
+    async def begin(self, source_start=0):
+        self.copy = Copy(self.partition, self.partition.mirror, lambda: 1_000)
+        last = await last_batch(self.partition)
+        self.copy.begin(last and read_header(last), source_epoch=0, source_start=source_start)
+
+    async def take(self, *batches, start=0, end=1 << 50):
+        self.copy.take(Received(ErrorCode.NONE, end, start, memoryview(bytearray(b"".join(batches)))))
+        await self.world.until(lambda: self.partition.high_watermark == self.log.log_end_offset)
+
+    @property
+    def asks_for(self):
+        return self.copy.wanted(1).offset
+
+
+@pytest.fixture
+async def copying(world):
+    world.start_brokers(1)
+    world.run()
+    made = Copying(world, await world.leading("orders", 1))
+    await made.begin()
+    return made
+
+
+async def test_batches_keep_their_offsets_and_a_cut_one_is_left_out(copying):
+    await copying.take(batch(0, b"a", b"b"), batch(7, b"c"), batch(8, b"d")[:-1])
+    stored = await copying.log.read_cold(0, max_bytes=1 << 20, end=8)
+    assert bytes(stored.records)[16:].endswith(batch(7, b"c")[16:])
+    assert [(each.base_offset, each.partition_leader_epoch) for _, each in iter_headers(stored.records)] == [
+        (0, 0),
+        (7, 0),
+    ]
+    assert copying.asks_for == 8
+
+
+async def test_a_new_copy_goes_on_only_after_the_source_has_repeated_the_last_batch(copying):
+    await copying.take(batch(0, b"a", b"b"))
+    await copying.begin()
+    await copying.take(start=1)
+    assert (copying.asks_for, copying.copy.follow_start()) == (1, False)
+    await copying.take(batch(0, b"a", b"b"), batch(2, b"c"), start=1)
+    assert (copying.asks_for, copying.copy.follow_start(), copying.log.log_start_offset) == (3, True, 1)
+
+
+@pytest.mark.parametrize("theirs", [batch(0, b"a", b"x"), batch(1, b"b"), batch(0, b"a", b"b", b"c")])
+async def test_other_records_at_a_copied_offset_change_nothing(copying, theirs):
+    await copying.take(batch(0, b"a", b"b"))
+    await copying.begin()
+    await copying.take(theirs, batch(3, b"d"), start=1)
+    assert "other records" in copying.copy.divergence
+    assert (copying.log.log_end_offset, copying.copy.follow_start()) == (2, False)
+
+
+async def test_a_last_batch_that_the_source_has_compacted_is_no_difference(copying):
+    copying.log.reconfigure(replace(copying.log.config, cleanup_policy="compact"))
+    await copying.take(first := batch(0, b"a", b"b"))
+    await copying.begin()
+    await copying.take(bytes(emptied(read_header(first))), batch(2, b"c"))
+    await copying.begin()
+    await copying.take(batch(5, b"d"))
+    assert (copying.copy.divergence, copying.asks_for) == (None, 6)
+
+
+async def test_a_damaged_batch_is_not_stored(copying):
+    with pytest.raises(ApiError, match="CORRUPT_MESSAGE"):
+        await copying.take(batch(0, b"a")[:-1] + b"\xff")
+    assert copying.log.log_end_offset == 0
+
+
+async def test_the_log_may_start_within_a_batch_at_a_very_high_offset(copying):
+    start = 20_000_000_000
+    await copying.begin(start)
+    while copying.asks_for == start:
+        await copying.take(batch(start - 1, b"deleted", b"first"), start=start)
+        copying.copy.follow_start()
+    assert (copying.log.log_start_offset, copying.log.log_end_offset) == (start, start + 1)
+
+
+async def test_a_copy_of_an_earlier_mark_appends_nothing(copying):
+    copying.partition.set_mirror(Mirror(link="l", epoch=1))
+    with pytest.raises(ApiError):
+        await copying.take(batch(0, b"a"))
+    assert copying.log.log_end_offset == 0
