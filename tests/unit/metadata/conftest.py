@@ -50,6 +50,7 @@ from raftkafka.model.ids import (
 from raftkafka.model.zookeeper.acl import OPEN_ACL, Acl, Identity
 from raftkafka.model.zookeeper.modes import CreateMode
 from raftkafka.model.zookeeper.ops import Check, Create, Delete, Multi, SetAcl, SetData
+from tests.unit.metadata.link_commands import link_commands
 from tests.unit.metadata.soundness import check
 
 
@@ -248,6 +249,7 @@ znode_commands = st.one_of(
 
 commands = st.one_of(
     znode_commands,
+    link_commands,
     st.builds(
         ChangeKafkaNodes,
         change=st.builds(

@@ -1,10 +1,11 @@
-"""The invariants that the docstrings of `raftkafka.metadata.image` and `znodes.tree` name, as assertions."""
+"""The invariants that the docstrings of `raftkafka.metadata.image`, `mirroring` and `znodes.tree` name, as assertions."""
 
 from __future__ import annotations
 
 from raftkafka.metadata.election import Rules
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.znodes.tree import Znodes, is_reapable, path_of, size_of
+from raftkafka.model.api.links import LinkState
 from raftkafka.model.ids import NO_NODE
 from raftkafka.model.zookeeper import paths
 
@@ -12,6 +13,7 @@ from raftkafka.model.zookeeper import paths
 def check(image: Image) -> None:
     """The invariants that `image` names."""
     check_tree(image.znodes)
+    check_links(image)
     assert {topic.name: topic.topic_id for topic in image.topics.values()} == dict(image.topic_ids)
     for key, partition in image.partitions():
         rules = Rules.of(image.topics[key.topic_id].configs, image.defaults)
@@ -33,6 +35,18 @@ def check(image: Image) -> None:
         assert not partition.isr
         waiting = set(partition.replicas) - set(partition.emptied) if rules.unclean else partition.elr
         assert not any(map(image.is_active, waiting))
+
+
+def check_links(image: Image) -> None:
+    """The invariant that `mirroring` names, and what a snapshot relies on."""
+    assert all(name == link.name for name, link in image.links.items())
+    assert image.copied_rights.keys() <= image.links.keys()
+    assert all(each.acls or each.quotas for each in image.copied_rights.values())
+    for topic in image.topics.values():
+        if topic.is_mirrored:
+            assert image.links[topic.mirror.link].state is not LinkState.PROMOTED
+        elif topic.mirror is not None:
+            assert topic.mirror.link in ("", *image.links)
 
 
 def check_tree(tree: Znodes) -> None:

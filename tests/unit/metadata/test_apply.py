@@ -443,6 +443,8 @@ def _changes_cover_the_difference(before, after, changes):
     assert difference.topics_created <= changes.topics_created
     assert difference.topics_deleted <= changes.topics_deleted
     assert difference.cluster == changes.cluster
+    assert difference.links <= changes.links
+    assert difference.producer_ids == changes.producer_ids
 
 
 def _epochs_are_monotone(before, after, changes):

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from raftkafka.metadata import snapshot
 from raftkafka.metadata.command_codec import UnknownCommandError
-from raftkafka.metadata.commands import AlterBrokerConfigs, AlterClientQuotas, InitializeCluster
+from raftkafka.metadata.commands import AlterBrokerConfigs, AlterClientQuotas
 from raftkafka.metadata.image import ALL_BROKERS
 from raftkafka.metadata.znodes.commands import ChangeZnodes, CreateZkSession
 from raftkafka.model import cbor
@@ -19,7 +19,7 @@ from raftkafka.model.ids import NodeId
 from raftkafka.model.zookeeper.acl import READ_ACL
 from raftkafka.model.zookeeper.modes import CreateMode
 from raftkafka.model.zookeeper.ops import Create
-from tests.unit.metadata.conftest import Cluster
+from tests.unit.metadata.test_mirroring import linked
 
 VALUES: st.SearchStrategy[Any] = st.recursive(
     st.sampled_from([None, True, 0, 1, -1, 1 << 63, 0.5, "", "t", "/", "/a/b", b"", bytes(16)]),
@@ -31,10 +31,8 @@ VALUES: st.SearchStrategy[Any] = st.recursive(
 @cache
 def written() -> bytes:
     """An image with every kind of content."""
-    cluster = Cluster()
-    cluster.apply(InitializeCluster(cluster_id="c", feature_level=2))
-    for node_id in (1, 2, 3):
-        cluster.start(node_id, rack="r")
+    cluster = linked()
+    cluster.start(4, rack="r")
     cluster.create("t", (1, 2), (2, 3), configs={"retention.ms": "7"})
     cluster.fence(2)
     cluster.apply(AlterBrokerConfigs(node_id=ALL_BROKERS, configs={"log.retention.ms": "5"}))
