@@ -14,12 +14,16 @@ from tests.secure_cluster import AUTHORIZER
 
 
 class GuardedCluster(Cluster):
-    """The usual ports belong to the operator, who is anonymous. Users log in at `for_users`."""
+    """The usual ports belong to the operator, who is anonymous. Users log in at `for_users`.
+
+    `other` is an empty node of another cluster. It is the only source that the rounds' requests for links name.
+    """
 
     def __init__(self, directory, nodes, source=None):
         """`source` is a checkout from which the nodes run, instead of this one."""
         super().__init__(directory, nodes, {})
         self._source = source
+        self.other = Cluster(directory / "other", 1, {})
         self.for_users = {place.node_id: self.more_ports().client for place in self.places}
         for place in self.places:
             settings = {
@@ -39,6 +43,21 @@ class GuardedCluster(Cluster):
                 "transaction.state.log.num.partitions": "3",
             }
             self.configure(place.node_id, settings)
+
+    def start(self, *node_ids):
+        super().start(*node_ids)
+        if not self.other.is_running(1):
+            self.other.start()
+
+    async def ready(self, *node_ids):
+        await super().ready(*node_ids)
+        await self.other.ready()
+
+    def close(self):
+        try:
+            super().close()
+        finally:
+            self.other.close()
 
     def command_prefix(self, node_id):
         return () if self._source is None else ("env", f"PYTHONPATH={self._source}", "PYTHONSAFEPATH=1")

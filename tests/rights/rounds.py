@@ -17,7 +17,7 @@ from tests.rights.values import Values
 
 REFUSED_ON_CLUSTER = 31
 REFUSALS = {29, 30, REFUSED_ON_CLUSTER, 53, 403}
-DISRUPTIVE = re.compile("delete|abort|InitProducerId|EndTxn|Markers|JoinGroup|LeaveGroup", re.IGNORECASE)
+DISRUPTIVE = re.compile("delete|abort|InitProducerId|EndTxn|Markers|JoinGroup|LeaveGroup|Promote", re.IGNORECASE)
 """These requests come last, or the others would find little to work on."""
 TRIES = {"Produce": 12, "Fetch": 6, "ShareFetch": 9, "CreateTopics": 6}
 """Requests with many variants are sent more often than the others."""
@@ -32,7 +32,7 @@ class Round:
     def __init__(self, cluster, operator, seed, *, acls=None):
         """`acls` replaces the random ACLs: a function of the scene."""
         self._rng = rng = random.Random(seed)
-        self.scene = scene = Scene(operator, rng, cluster.node_ids)
+        self.scene = scene = Scene(operator, rng, cluster.node_ids, cluster.other.bootstrap)
         drawn = Rights.drawn(rng, scene.user, scene.names, scene.prefixes)
         self.rights = drawn if acls is None else Rights(scene.user, acls(scene))
         self._callers = {
@@ -59,7 +59,9 @@ class Round:
         finally:
             await asyncio.gather(*[each.close() for callers in self._callers.values() for each in callers])
         self._judge_audit_log()
-        await self.scene.delete_topics([key[1] for key in await self.scene.facts() if key[0] == "topic"])
+        left = await self.scene.facts()
+        await self.scene.delete_topics([key[1] for key in left if key[0] == "topic"])
+        await self.scene.delete_links([key[1] for key in left if key[0] == "link"])
 
     async def _standing_still(self):
         scene, rng = self.scene, self._rng

@@ -13,6 +13,7 @@ from raftkafka.model.api import (  # fmt: skip
     consumer_groups,
     group_members,
     groups,
+    links,
     offsets,
     produce,
     producers,
@@ -47,7 +48,7 @@ def batch(value, producer=(-1, -1, -1)):
 class Scene:
     """All names contain `tag`, and no name is part of another. `secrets` maps each secret to its spellings."""
 
-    def __init__(self, operator, rng, nodes):
+    def __init__(self, operator, rng, nodes, link_source):
         self._operator, self._rng = operator, rng
         self.nodes = nodes
         self.tag = tag = f"{rng.getrandbits(32):08x}"
@@ -56,6 +57,9 @@ class Scene:
         self.groups += [f"team-{tag}-workers", f"audit-{tag}-queue"]
         self.transactions = [f"copier-{tag}-one"]
         self.user, self.other_user = f"alice-{tag}", f"bob-{tag}"
+        self.link, self.other_link = f"standby-{tag}", f"move-{tag}"
+        """The operator creates the first, and the user may create the second."""
+        self.link_settings = links.LinkSettings(bootstrap_servers=link_source, topics=(f"far-{tag}-.*",))
         self.prefixes = {
             "TOPIC": [f"shop-{tag}-", f"staff-{tag}-", "s"],
             "GROUP": [f"team-{tag}-", f"audit-{tag}-"],
@@ -98,6 +102,8 @@ class Scene:
         if share_groups.ShareGroupHeartbeat.api_key in self._api_keys:
             await self._create_share_groups(*self.groups[3:])
         await self._begin_transaction(self.transactions[0], self.topics[1:])
+        if links.CreateLink.api_key in self._api_keys:
+            await self._create_link()
 
     async def _add_users(self):
         salted = salted_password(ScramMechanism.SHA_256, PASSWORD, b"salt", 4096)
@@ -204,6 +210,16 @@ class Scene:
         for topic in written:
             await self._write(topic, batch(b"pending", (*self.producer, 0)), transactional_id=name)
 
+    async def _create_link(self):
+        self._secret("link", self.link, text=self.link)
+        self._secret("link pattern", self.link, text=self.link_settings.topics[0])
+        access = links.SourceAccess(user="link", password=self._secret("link password", self.link))
+        await self._operator.one(links.CreateLink(name=self.link, settings=self.link_settings, access=access))
+
+    async def delete_links(self, names):
+        for name in names:
+            await self._operator.one(links.DeleteLink(name=name))
+
     async def set_acls(self, wanted):
         """Replace all ACLs, and wait until every node has them."""
         await self._operator.one(acls.DeleteAcls(filters=(AclFilter(),), timeout_ms=TIMEOUT_MS))
@@ -295,4 +311,7 @@ class Scene:
             found["user", each.user] = each.credential_infos
         for each in (await ask(quotas.DescribeClientQuotas(components=()))).entries:
             found["quota", each.entity] = each.values
+        if links.DescribeLinks.api_key in self._api_keys:
+            for each in (await self._operator.one(links.DescribeLinks())).links:
+                found["link", each.name] = each.state, each.settings
         return found | {("broker config", name): value for name, value in await self._configs(4, ["", "1"])}

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import uuid
+from dataclasses import replace
 from typing import Any, NamedTuple
 
+from raftkafka.model.api.links import SourceAccess
 from raftkafka.model.api.upkeep import UpkeepAction
 from raftkafka.model.zookeeper.ops import Delete
 from tests.rights.scene import BROKER_CONFIG, LONG_MS, MECHANISM, PASSWORD, TOPIC_CONFIG, batch
@@ -91,6 +93,7 @@ BY_ACTION = {
     ],
     "POST /upkeep": [{"action": each, "brokers": (NO_SUCH_NODE,)} for each in ("drain", "remove")],
     "POST /upkeep/plan": [{"action": "balance", "brokers": ()}, {"action": "drain"}, {"action": "remove"}],
+    "PromoteLink": {"topics": (), "quiet_ms": 0, "wait_ms": 100},
     "UnregisterBroker": {"broker_id": NO_SUCH_NODE},
     "AlterClientQuotas": {"key": "producer_byte_rate", "value": 1e9},
     "AlterUserScramCredentials": {"mechanism": 1},
@@ -118,10 +121,21 @@ class Values:
         self._fixed = CONSTANTS | (rng.choice(own) if isinstance(own, list) else own)
         if action == "POST /login":
             self._fixed |= {"token": None, "user": scene.user, "password": PASSWORD}
+        if "link" in action.lower():
+            self._fixed |= self._link_fields()
         self._topic, self._group = rng.choice(topics), rng.choice(groups)
         self._is_broker = rng.random() < 0.3
         self._is_member = rng.random() < 0.5
         self._in_transaction = rng.random() < 0.5
+
+    def _link_fields(self):
+        """Servers and token URLs are never generated, because the nodes would connect to them."""
+        rng, scene = self._rng, self._scene
+        name = scene.other_link if self._action == "CreateLink" else scene.link
+        settings = replace(scene.link_settings, throttled_rate=rng.randrange(10**9))
+        fields = {"name": name, "link": name, "settings": settings, "access": SourceAccess()}
+        optional = {"DescribeLinks": ["name"], "CheckLink": ["settings"], "AlterLink": ["settings", "access"]}
+        return fields | {each: None for each in optional.get(self._action, ()) if rng.random() < 0.6}
 
     def of(self, shape, name="", parent=""):
         if (fixed := self._fixed.get(name, UNKNOWN)) is not UNKNOWN:
