@@ -1,6 +1,6 @@
 """Copies the partitions that this node leads for one link: finds their leaders at the source, and hands them to fetchers.
 
-Layer 3. A copy that fails comes back here, and is verified again when it is handed out (L4).
+Layer 3. A copy that fails comes back here, and is verified again when it is handed out (L7).
 """
 
 from __future__ import annotations

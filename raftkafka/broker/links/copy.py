@@ -3,7 +3,7 @@
 Layer 3. The log is its only lasting state. Invariants:
 
 - L1: batches keep their offsets and bytes.
-- L4: after any change of leader on either side, nothing is appended or deleted before the source has returned this log's
+- L7: after any change of leader on either side, nothing is appended or deleted before the source has returned this log's
   last batch, or has shown that retention or compaction has removed it.
 """
 

@@ -3,8 +3,8 @@
 Layer 3. The topics are first sealed, so that their logs end for good, and opened only if the leaders that have reported
 those ends still lead. Invariants:
 
-- L2: without force, each log then has all records of the source, and each group the source's last offsets.
-- L5: no transaction of the source stays open, and new producer ids lie above all of the source's.
+- L3, L4: without force, each log then has all records of the source, and each group the source's last offsets.
+- L6, L9: no transaction of the source stays open, and new producer ids lie above all of the source's.
 """
 
 from __future__ import annotations

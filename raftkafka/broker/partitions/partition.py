@@ -225,7 +225,7 @@ class Partition:
             self._forget_foreign_producers()
 
     def _forget_foreign_producers(self) -> None:
-        """A producer of this cluster may have the id of one that wrote at the source (L5). Every new leader repeats
+        """A producer of this cluster may have the id of one that wrote at the source (L9). Every new leader repeats
         this, because its table derives from the log.
         """
         promoted, index = self._promoted, self.topic_partition.partition

@@ -237,7 +237,7 @@ class MirroredTopic:
 
 @frozen
 class DescribedLink:
-    """`lag` is the sum over the topics that are not promoted, or -1. `silent_ms` is the time since the source last
+    """`lag` is the sum over the topics that are being copied, or -1. `silent_ms` is the time since the source last
     answered this controller, or since the controller began to ask. `problems` are those of the link as a whole.
     """
 
