@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from raftkafka.cli.client_properties import ClientProperties
 from raftkafka.client.connection.stores import anchors_of, keys_of
-from raftkafka.client.connection.tls import _issued_by, client_context, client_context_of, in_use, trust
+from raftkafka.client.connection.tls import client_context, client_context_of, in_use, issued_by, trust
 from raftkafka.model.settings.tls import KEYS, StoreSettings, TlsSettings, tls_of
 from raftkafka.model.text_files import text_of
 
@@ -76,7 +76,7 @@ def source_tls_trusting(
     keys = keys_of(settings) if settings.keystore.is_given else []
     # What OpenSSL refuses is reported here, where the message can name the file.
     client_context_of(trusting[0], keys, anchors)
-    chosen = in_use(_issued_by(anchors, keys) or keys)[:1]
+    chosen = in_use(issued_by(anchors, keys) or keys)[:1]
     return SourceTls(
         anchors=tuple(anchors),
         key=b"".join([(each.key or b"") + each.chain for each in chosen]),

@@ -16,6 +16,7 @@ from raftkafka.cli.link import documents, report
 from raftkafka.cli.link.source import Source, source_options, throttle_option
 from raftkafka.cli.options import Command, bootstrap_option, json_option, timeout_option
 from raftkafka.cli.output import as_json, line, printable, say
+from raftkafka.model.errors import ApiError, ErrorCode
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
@@ -93,7 +94,8 @@ def status(name: str | None, partitions: bool, bootstrap_server: str, timeout_ms
 def alter(name: str, bootstrap_server: str, timeout_ms: int, json: bool, **options: Any) -> None:
     """Change the servers, credentials, patterns or throttle of a link.
 
-    Only what is given changes. A pattern option replaces the whole list, and '' empties it.
+    Only what is given changes. A pattern option replaces the whole list, and '' empties it. If the link logs
+    in, new servers need --from-config too.
     """
     source = Source(**options)
     if not source.is_given:
@@ -136,7 +138,7 @@ def resume(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> Non
     type=_MILLISECONDS,
     default=1_000,
     show_default=True,
-    help="How long the source must have taken no writes.",
+    help="How long the source must have taken no writes and no new group offsets.",
 )
 @click.option(
     "--wait-ms",
@@ -198,7 +200,12 @@ def delete(name: str, delete_topics: bool, bootstrap_server: str, timeout_ms: in
 
     Promoted topics, group offsets, ACLs and quotas stay.
     """
-    _ask(bootstrap_server, timeout_ms, lambda admin: admin.delete_link(name, delete_topics=delete_topics))
+    try:
+        _ask(bootstrap_server, timeout_ms, lambda admin: admin.delete_link(name, delete_topics=delete_topics))
+    except ApiError as error:
+        if error.code is not ErrorCode.POLICY_VIOLATION or delete_topics:
+            raise
+        raise ApiError(error.code, f"{error.message} (--delete-topics)") from error
     _print_done(name, "deleted", json)
 
 

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
         CheckLinkResponse,
         CreateLinkResponse,
         DescribedLink,
-        MirroredPartition,
+        MirroredTopic,
         PromoteLinkResponse,
     )
 
@@ -79,7 +79,7 @@ def _losses(promotion: PromoteLinkResponse) -> str:
     ]
     if unknown := missing.count(-1):
         parts.append(f"the source's end is unknown for {counted(unknown, 'partition')}")
-    return "; ".join([*parts, "whatever the source took after its last answer is missing"])
+    return "; ".join(parts)
 
 
 def _row(link: DescribedLink) -> tuple[object, ...]:
@@ -104,11 +104,7 @@ def _show_topics(link: DescribedLink, with_partitions: bool) -> None:
     if with_partitions:
         table(
             ("TOPIC", "PARTITION", "STATE", "END-OFFSET", "SOURCE-END-OFFSET", "LAG"),
-            [
-                (topic.name, each.partition, topic.state.name.lower(), *_offsets(each))
-                for topic in link.topics
-                for each in topic.partitions
-            ],
+            [row for each in link.topics for row in _partition_rows(each)],
         )
     else:
         table(
@@ -130,8 +126,12 @@ def _settings(link: DescribedLink) -> Iterator[str]:
     yield f"throttle: {f'{settings.throttled_rate} bytes/s' if settings.throttled_rate else 'none'}"
 
 
-def _offsets(partition: MirroredPartition) -> list[str]:
-    return [_number(each) for each in (partition.end_offset, partition.source_end_offset, partition.lag)]
+def _partition_rows(topic: MirroredTopic) -> Iterator[tuple[object, ...]]:
+    state = topic.state.name.lower()
+    for each in topic.partitions:
+        yield topic.name, each.partition, state, *map(_number, (each.end_offset, each.source_end_offset, each.lag))
+    if not topic.partitions:
+        yield topic.name, "-", state, "-", "-", "-"
 
 
 def _number(number: int) -> str:

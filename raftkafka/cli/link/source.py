@@ -67,6 +67,8 @@ class Source:
             for name, value in fields.items()
             if value is not None and value != ()
         }
+        if self._changes.get("topics") == ():
+            raise click.BadParameter("an empty pattern selects no topic", param_hint="--topics")
         self._protocol: str | None = None
         self.access: SourceAccess | None = None
         """None without a properties file."""

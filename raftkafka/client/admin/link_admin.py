@@ -148,7 +148,7 @@ class LinkAdministration(ControllerCalls):
             if response.waiting_for is None:
                 return response
             if clock() >= deadline:
-                text = f"Link {name} is not promoted after {timeout_ms / 1000:g} s: {response.waiting_for}"
+                text = f"link {name!r} is not promoted after {timeout_ms / 1000:g} s: {response.waiting_for}"
                 raise ApiError(ErrorCode.REQUEST_TIMED_OUT, text)
             if on_wait is not None:
                 on_wait(response.waiting_for)

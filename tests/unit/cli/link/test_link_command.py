@@ -166,6 +166,7 @@ def test_the_simple_changes(admin, rk, line, action, expected):
         ("create old --from k:1 --from-config missing", 1, "missing: No such file"),
         ("create old --from SSL://k:1 --from-config login", 1, "login:1: security.protocol: differs from the SSL://"),
         ("create old --from k:1 --throttle -1", 2, "--throttle"),
+        ("alter old --topics ''", 2, "--topics: an empty pattern"),
         ("alter old", 2, "nothing to change"),
         ("alter old --from SSL://k:1", 2, "link old uses PLAINTEXT"),
     ],
@@ -183,6 +184,11 @@ def test_a_refusal_is_one_line(admin, rk):
     assert rk("create old --from k:1") == (1, "", "rk: SASL_AUTHENTICATION_FAILED: k:1 refuses the login\n")
 
 
+def test_a_refused_deletion_names_its_option(admin, rk):
+    admin.delete_link.side_effect = ApiError(ErrorCode.POLICY_VIOLATION, "delete them with it")
+    assert rk("delete old") == (1, "", "rk: POLICY_VIOLATION: delete them with it (--delete-topics)\n")
+
+
 def test_status_shows_problems_in_full_and_topics_on_request(rk):
     assert rk("status")[1].splitlines() == [
         "LINK  STATE   SOURCE  TOPICS  GROUPS  LAG      LAST-ANSWER",
@@ -193,7 +199,7 @@ def test_status_shows_problems_in_full_and_topics_on_request(rk):
     ]
     lines = {" ".join(each.split()) for each in rk("status old")[1].splitlines()}
     assert {"topics: .* except tmp.*", "ACLs: not copied", "orders copying 1 3", "gone stopped 2 unknown"} <= lines
-    assert "orders 0 copying 7 10 3" in " ".join(rk("status old --partitions")[1].split())
+    assert "orders 0 copying 7 10 3 gone - stopped - - -" in " ".join(rk("status old --partitions")[1].split())
 
 
 def test_status_as_json_has_null_for_what_is_unknown(rk):
@@ -230,10 +236,7 @@ def test_a_forced_promotion_reports_what_may_be_missing(admin, rk):
         "TOPIC  PARTITION  END-OFFSET  MISSING  ABORTED-TRANSACTIONS",
         "a      0          4           6        0",
         "a      1          4           unknown  1",
-        (
-            "the source had at least 6 offsets more; the source's end is unknown for 1 partition; "
-            "whatever the source took after its last answer is missing"
-        ),
+        "the source had at least 6 offsets more; the source's end is unknown for 1 partition",
     ]
     document = json.loads(rk("promote old --force --json")[1])
     assert (document["forced"], [each["missing"] for each in document["partitions"]]) == (True, [6, None])
