@@ -1,0 +1,125 @@
+"""Writes data of feature level 8: two clusters of one node that are killed while they follow a third.
+
+One has its link in a Raft snapshot, and the other in its journal. The source is archived too, because only a login there
+shows that the stored credentials are readable. A link stores the address of its source, so the source returns to its port.
+
+`freeze` runs it with the code of a release: `python -m tests.compatibility.fill_links DIRECTORY`.
+"""
+
+import asyncio
+import random
+import sys
+from contextlib import ExitStack
+from pathlib import Path
+
+from raftkafka.cli.up.layout import HOST
+from raftkafka.client import Admin, Producer
+from raftkafka.model.api.links import LinkSettings, MirrorState, SourceAccess
+from raftkafka.model.api.quotas import QuotaAlteration, QuotaEntityPart, QuotaOperation
+from raftkafka.model.rights import AclBinding, AclOperation, AclResourceType
+from tests.clusters import Cluster, eventually
+
+SOURCE, FOLLOWERS = "source", ("snapshot", "journal")
+LINK, USER, PASSWORD = "standby", "link", "frozen password"
+SECRET = "5e" * 32
+PORTS = range(28_100, 29_000)
+"""For the source. Other tests use lower ports, and the kernel gives out higher ones."""
+PROPERTIES = {
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users": f"User:ANONYMOUS;User:{USER}",
+    "log.retention.ms": "-1",
+    "offsets.topic.num.partitions": "1",
+}
+STATES = {"copying": MirrorState.COPYING, "promoted": MirrorState.PROMOTED, "stopped": MirrorState.STOPPED}
+VALUES = [b"first", b"second", b"third"]
+AFTER_PROMOTION = b"written here"
+COPIED_ACL, OWN_ACL = [
+    AclBinding(
+        resource_type=AclResourceType.TOPIC, resource_name="copying", principal=user, operation=AclOperation.READ
+    )
+    for user in ("User:theirs", "User:ours")
+]
+QUOTA_ENTITY = (QuotaEntityPart(entity_type="user", entity_name="theirs"),)
+QUOTA = QuotaOperation(key="producer_byte_rate", value=1_000_000.0)
+
+
+def settings(port: int) -> LinkSettings:
+    return LinkSettings(
+        bootstrap_servers=f"{HOST}:{port}", topics=(*STATES,), excluded_groups=("local-.*",), throttled_rate=1 << 33
+    )
+
+
+def configure(cluster: Cluster, name: str, directory: Path, port: int) -> None:
+    """The node keeps its data in `directory`, and the source takes logins at `port`."""
+    secret = cluster.directory / "cluster.secret"
+    secret.write_text(SECRET, encoding="ascii")
+    own = {"log.dirs": str(directory / f"node-{name}"), "cluster.secret.file": str(secret)}
+    if name == SOURCE:
+        own["listeners"] = f"PLAINTEXT://{cluster.bootstrap},SASL_PLAINTEXT://{HOST}:{port}"
+    if name == "snapshot":
+        own["metadata.log.max.record.entries.between.snapshots"] = "2"
+    cluster.configure(1, PROPERTIES | own)
+
+
+async def fill_source(source: Cluster) -> None:
+    async with Admin(source.bootstrap) as admin, Producer(source.bootstrap) as producer:
+        await admin.set_password(USER, PASSWORD)
+        await admin.create_acls([COPIED_ACL])
+        await admin.alter_client_quotas([QuotaAlteration(entity=QUOTA_ENTITY, operations=(QUOTA,))])
+        for topic in STATES:
+            await admin.create_topic(topic, num_partitions=1)
+            for value in VALUES:
+                await producer.send_and_wait(topic, value)
+
+
+async def follow(cluster: Cluster, port: int) -> None:
+    async with Admin(cluster.bootstrap) as admin, Producer(cluster.bootstrap) as producer:
+        await admin.create_acls([OWN_ACL])
+        access = SourceAccess(sasl_mechanism="SCRAM-SHA-256", user=USER, password=PASSWORD)
+        await admin.create_link(LINK, settings(port), access)
+
+        async def has_everything() -> bool:
+            [link] = await admin.describe_links()
+            return (len(link.topics), link.lag, link.acl_count, link.quota_count) == (len(STATES), 0, 1, 1)
+
+        await eventually(has_everything, "the link has copied the source")
+        await admin.promote_link(LINK, ["promoted"])
+        await producer.send_and_wait("promoted", AFTER_PROMOTION)
+
+
+async def settle(cluster: Cluster) -> None:
+    async with Admin(cluster.bootstrap) as admin:
+
+        async def has_stopped() -> bool:
+            [link] = await admin.describe_links()
+            return {each.name: each.state for each in link.topics} == STATES
+
+        await eventually(has_stopped, "the topic is stopped")
+        for number in range(10):  # enough entries for another snapshot
+            await admin.create_topic(f"later-{number}", num_partitions=1)
+
+
+async def main(directory: Path) -> None:
+    port = random.choice(PORTS)
+    with ExitStack() as running:
+        clusters = []
+        for name in (SOURCE, *FOLLOWERS):
+            clusters.append(cluster := Cluster(directory / name, 1, {}))
+            running.callback(cluster.close)
+            configure(cluster, name, directory, port)
+            cluster.start()
+            await cluster.ready()
+        source, *followers = clusters
+        await fill_source(source)
+        await asyncio.gather(*[follow(each, port) for each in followers])
+        async with Admin(source.bootstrap) as admin:
+            await admin.delete_topics(["stopped"])
+            await admin.create_topic("stopped", num_partitions=1)
+        await asyncio.gather(*map(settle, followers))
+        for each in followers:
+            each.kill(1)
+        await source.stop()
+
+
+if __name__ == "__main__":
+    asyncio.run(main(Path(sys.argv[1])))
