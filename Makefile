@@ -111,7 +111,7 @@ conformance-kazoo: $(VENV)/.installed-dev ## kazoo's own tests against the ZooKe
 bench: $(VENV)/.installed ## throughput and latency on this machine
 	@$(BIN)/python -m benchmarks
 
-sim: $(VENV)/.installed-dev ## the cluster in a simulator; SEED=n replays one, SEEDS=n JOBS=m run many, SCENARIO=transactions, upkeep, groups or shares, REPORT=file counts them
+sim: $(VENV)/.installed-dev ## the cluster in a simulator; SEED=n replays one, SEEDS=n JOBS=m run many, SCENARIO=transactions, upkeep, groups, shares or links, REPORT=file counts them
 	@$(BIN)/python -m tests.simulation $(if $(SEED),--seed $(SEED),--seeds $(or $(SEEDS),20) --first $(or $(FIRST),1) --jobs $(or $(JOBS),1)) \
 		$(if $(SECONDS_OF_FAULTS),--seconds $(SECONDS_OF_FAULTS)) $(if $(FAULTS),--faults $(FAULTS)) $(if $(WITHOUT),--without $(WITHOUT)) \
 		$(if $(SCENARIO),--scenario $(SCENARIO)) $(if $(STORY),--story $(STORY)) $(if $(REPORT),--report $(REPORT))
@@ -157,7 +157,7 @@ test-pythons: $(VENV)/.installed ## a core of the tests on every available Pytho
 test-alerts: $(VENV)/.installed-dev ## break a cluster so that each alert fires and resolves; ALERTS="..." selects some
 	@$(BIN)/python -m tests.alerts.run $(ALERTS)
 
-test-runbooks: $(VENV)/.installed-dev ## every command of every page in ops/runbooks, against clusters of real processes
+test-runbooks: $(VENV)/.installed-dev jars-kafka-4.4 jars-mirror-4.3 ## every command of every page in ops/runbooks, against clusters of real processes; needs Java 17
 	$(call pytest,tests/runbooks,$(PARALLEL))
 
 test-upgrade: $(VENV)/.installed-dev ## a rolling upgrade from the first release and back, with clients running

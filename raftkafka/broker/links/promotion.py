@@ -178,9 +178,11 @@ class Promotion:
         await self._retried(partial(self._settle, sealed))
         await self._open(sealed)
         self._group_count = len(follower.groups)
+        silent_s = follower.remote.silent_s
+        ago = f", at least {silent_s:.0f} s ago," if silent_s >= LAST_OFFSETS_S else ""
         self._notes = [
-            f"the source has not answered for at least {follower.remote.silent_s:.0f} s",
-            "records that the source took after its last answer are missing here, and groups may read some records again",
+            f"records that the source takes or took after its last answer{ago} are missing here",
+            "groups may read some records again",
             *[f"topic {t.name!r} was stopped: {t.mirror.reason}" for t in topics if t.mirror and t.mirror.reason],
         ]
         if any(row.final and row.final.aborted_transactions for row in self._led.values()):
@@ -242,7 +244,7 @@ class Promotion:
             final = self._led[key].final if key in self._led else None
             aborted = 0 if final is None else final.aborted_transactions
             missing = 0
-            if self._request.force:
+            if self._request.force and (key in self._led or not self._led):
                 known = source_ends.get(key, -1)
                 missing = -1 if known < 0 or topic.mirror.reason else max(0, known - (end - aborted))
             rows.append(

@@ -43,14 +43,18 @@ class ControllerCalls(ABC):
     ) -> _Response: ...
 
     async def _ask_controller(
-        self, request: Request, kind: type[_Answer], *, ability: str, work_s: float = 0
+        self, request: Request, kind: type[_Answer], *, ability: str, right: str = "", work_s: float = 0
     ) -> _Answer:
-        """`ability` names what earlier releases lack. `work_s` is the time that the controller may need. Raises ApiError."""
+        """`ability` names what earlier releases lack, and `right` the operation on the cluster that a refusal names.
+        `work_s` is the time that the controller may need. Raises ApiError.
+        """
         # The bootstrap server may be a broker that leaves, so keep the list of the other brokers current.
         self._router.request_update()
         try:
             response = await self._read(request, kind, _retried, work_s=work_s)
         except ApiError as error:
+            if right and error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+                raise ApiError(error.code, f"Your user lacks the right {right} on this cluster.") from error
             if error.code is not ErrorCode.UNSUPPORTED_VERSION:
                 raise
             text = f"This broker runs a release that cannot {ability}. Upgrade it first."

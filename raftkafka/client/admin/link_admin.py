@@ -54,7 +54,7 @@ class LinkAdministration(ControllerCalls):
         if settings is None and not name:
             raise ValueError("either settings or the name of a link must be given")
         request = CheckLink(name=name, settings=settings, access=access or SourceAccess())
-        return await self._ask_controller(request, CheckLinkResponse, ability=_ABILITY, work_s=_SOURCE_S)
+        return await self._ask_controller(request, CheckLinkResponse, ability=_ABILITY, right="Alter", work_s=_SOURCE_S)
 
     async def create_link(
         self, name: str, settings: LinkSettings, access: SourceAccess | None = None
@@ -66,7 +66,9 @@ class LinkAdministration(ControllerCalls):
         from raftkafka.model.api.links import CreateLink, CreateLinkResponse, SourceAccess
 
         request = CreateLink(name=name, settings=settings, access=access or SourceAccess())
-        return await self._ask_controller(request, CreateLinkResponse, ability=_ABILITY, work_s=_SOURCE_S)
+        return await self._ask_controller(
+            request, CreateLinkResponse, ability=_ABILITY, right="Alter", work_s=_SOURCE_S
+        )
 
     async def alter_link(
         self, name: str, *, settings: LinkSettings | None = None, access: SourceAccess | None = None
@@ -98,7 +100,7 @@ class LinkAdministration(ControllerCalls):
         await self.describe_links(name)
         try:
             request = DeleteLink(name=name, deletes_topics=delete_topics)
-            return await self._ask_controller(request, DeleteLinkResponse, ability=_ABILITY)
+            return await self._ask_controller(request, DeleteLinkResponse, ability=_ABILITY, right="Alter")
         except ApiError as error:
             # The link existed a moment ago, so an attempt whose response was lost has removed it.
             if error.code is not ErrorCode.RESOURCE_NOT_FOUND:
@@ -112,7 +114,7 @@ class LinkAdministration(ControllerCalls):
         from raftkafka.model.api.links import DescribeLinks, DescribeLinksResponse
 
         request = DescribeLinks(name=name, include_partitions=include_partitions)
-        return (await self._ask_controller(request, DescribeLinksResponse, ability=_ABILITY)).links
+        return (await self._ask_controller(request, DescribeLinksResponse, ability=_ABILITY, right="Describe")).links
 
     async def promote_link(
         self,
@@ -144,7 +146,9 @@ class LinkAdministration(ControllerCalls):
             wait_ms = max(0, min(_WAIT_MS, round((deadline - clock()) * 1000)))
             request = PromoteLink(name=name, topics=names, force=force, quiet_ms=quiet_ms, wait_ms=wait_ms)
             work_s = _SOURCE_S + wait_ms / 1000
-            response = await self._ask_controller(request, PromoteLinkResponse, ability=_ABILITY, work_s=work_s)
+            response = await self._ask_controller(
+                request, PromoteLinkResponse, ability=_ABILITY, right="Alter", work_s=work_s
+            )
             if response.waiting_for is None:
                 return response
             if clock() >= deadline:
@@ -158,4 +162,4 @@ class LinkAdministration(ControllerCalls):
         from raftkafka.model.api.links import AlterLinkResponse
 
         work_s = 0 if request.settings is None and request.access is None else _SOURCE_S
-        return await self._ask_controller(request, AlterLinkResponse, ability=_ABILITY, work_s=work_s)
+        return await self._ask_controller(request, AlterLinkResponse, ability=_ABILITY, right="Alter", work_s=work_s)

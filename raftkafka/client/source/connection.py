@@ -143,6 +143,8 @@ class BrokerConnection:
         except ConfigurationError as error:
             raise UnusableServerError(ErrorCode.SASL_AUTHENTICATION_FAILED, str(error)) from error
         offered = await self._exchange(wire.SASL_HANDSHAKE, mechanism=login.mechanism)
+        if offered["error_code"] is ErrorCode.ILLEGAL_SASL_STATE:
+            raise UnusableServerError(ErrorCode.SASL_AUTHENTICATION_FAILED, f"{self.address} does not use SASL")
         login.check_offered(SaslHandshakeResponse(**offered))
         exchange = login.exchange()
         message: bytes | None = next(exchange)
@@ -173,6 +175,8 @@ class BrokerConnection:
 
     @property
     def _security_hint(self) -> str:
+        if self._options.security.tls is not None:
+            return f"check that it expects TLS, and the client certificate of {self._options.security_option}"
         return f"if it expects TLS or a login, use {self._options.security_option}"
 
     def _explained(self, error: Exception) -> ApiError:

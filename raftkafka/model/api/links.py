@@ -6,7 +6,7 @@ from __future__ import annotations
 
 from dataclasses import field
 from enum import IntEnum
-from typing import ClassVar, Final
+from typing import Annotated, ClassVar, Final
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import ErrorCode
@@ -228,7 +228,7 @@ class MirroredTopic:
     """
 
     name: str
-    state: MirrorState
+    state: Annotated[MirrorState, "0 copying, 1 stopped, 2 promoting, 3 forcing or 4 promoted"]
     partition_count: int
     lag: Size = -1
     problem: str | None = None
@@ -242,7 +242,7 @@ class DescribedLink:
     """
 
     name: str
-    state: LinkState
+    state: Annotated[LinkState, "0 active, 1 paused or 2 promoted"]
     settings: LinkSettings
     source_cluster_id: str
     security_protocol: str = "PLAINTEXT"
