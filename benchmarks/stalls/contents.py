@@ -246,7 +246,7 @@ def forget(scene: Scene, contents: Iterable[str]) -> None:
         scene.present -= {"records", "groups"}
 
 
-async def _patiently(fill: Step, scene: Scene) -> None:
+async def patiently(fill: Step, scene: Scene) -> None:
     """Filling is not measured, and on a busy machine a commit may time out."""
     while True:
         try:
@@ -269,6 +269,6 @@ async def arrange(scene: Scene, *, needs: Iterable[str], without: str | None) ->
         scene.present ^= {"wide"}
     for name, fill in FILL.items():
         if name in wanted - scene.present:
-            await _patiently(fill, scene)
+            await patiently(fill, scene)
             scene.present.add(name)
     await scene.links("kafka", scene.crowd)

@@ -30,6 +30,9 @@ TICK_S: Final = 0.001
 IDLE_S: Final = 0.0002
 """A tick that uses less processor time holds only the probe's own work."""
 QUIET_TICKS: Final = 30
+LATE_TICKS: Final = 5
+LATE_S: Final = 0.15
+"""On a busy machine ticks are late, and QUIET_TICKS would never fit between two rounds of a link. Fewer ticks then do."""
 SAMPLE_S: Final = 0.004
 PORT_FILE: Final = "probe.port"
 CLOCK_FILE: Final = "clock.ahead.ms"
@@ -39,7 +42,7 @@ class Meter:
     """One measurement. It also samples the main thread's stack, to say where the longest turn was spent."""
 
     def __init__(self) -> None:
-        self.quiet_ticks = 0
+        self.disturb()
         self._longest_s = self._total_s = self._collecting_s = self._collected_s = self._collection_began_s = 0.0
         self._samples: list[str] = []
         self._longest_samples: list[str] = []
@@ -54,6 +57,14 @@ class Meter:
         self.skip()
         self._timer = asyncio.get_running_loop().call_later(TICK_S, self._tick)
 
+    @property
+    def is_quiet(self) -> bool:
+        is_late = time.monotonic() - self._disturbed_s >= LATE_S
+        return self._quiet_ticks >= (LATE_TICKS if is_late else QUIET_TICKS)
+
+    def disturb(self) -> None:
+        self._quiet_ticks, self._disturbed_s = 0, time.monotonic()
+
     def skip(self) -> None:
         """Leave out the time since the last reading."""
         self._thread_s, self._process_s = time.thread_time(), time.process_time()
@@ -64,9 +75,9 @@ class Meter:
         if turn_s > self._longest_s:
             self._longest_s, self._longest_samples, self._collected_s = turn_s, self._samples, self._collecting_s
         if used_s < IDLE_S:
-            self.quiet_ticks += 1
+            self._quiet_ticks += 1
         else:
-            self.quiet_ticks = 0
+            self.disturb()
             self._total_s += used_s
             self._all_samples.update(self._samples)
         self.skip()
@@ -155,16 +166,16 @@ class ProbedNode(Node):
     async def order_settle(self) -> None:
         """Wait for the work that follows a response, such as opening logs."""
         meter = self._meter
-        meter.quiet_ticks = 0
+        meter.disturb()
         while True:
             await asyncio.sleep(10 * TICK_S)
-            if meter.quiet_ticks >= QUIET_TICKS:
+            if meter.is_quiet:
                 meter.read()
                 is_pending = any(self.parts.reconciler.is_pending(key) for key, _ in self.image.partitions())
                 meter.skip()
                 if not is_pending:
                     return
-                meter.quiet_ticks = 0
+                meter.disturb()
 
     async def order_end(self) -> dict[str, Any]:
         return self._meter.end()

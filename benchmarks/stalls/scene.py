@@ -106,6 +106,9 @@ class Scene:
         settings = {"offsets.topic.num.partitions": shards, "transaction.state.log.num.partitions": shards}
         self.node = ProbedProcess(1, directory, None, settings)
         self.second = ProbedProcess(2, directory, self.node, settings)
+        self.directory = directory
+        self.source: Scene | None = None
+        """The cluster that a link follows. Only the rows of links start it, and it is not measured."""
         self.present: set[str] = set()
         """The names of the `contents` that the node has now."""
         self.topic_ids: dict[str, bytes] = {}
@@ -125,6 +128,8 @@ class Scene:
         self.operator = await NativeLink.open(self.node.port, self.topic_ids)
 
     def stop(self) -> None:
+        if self.source is not None:
+            self.source.stop()
         self.disconnect()
         for node in self.running():
             node.kill()

@@ -10,6 +10,7 @@ from benchmarks.stalls.rows import (
     groups,
     http,
     jobs,
+    mirrors,
     nodes,
     records,
     replication,
@@ -34,4 +35,5 @@ _APIS: Final = (
     http,
 )
 _ROWS: Final = [row for module in (*_APIS, jobs, topics, replication, upkeep) for row in module.ROWS]
-ROWS: Final = sorted(_ROWS, key=lambda row: "wide" in row.needs)
+ROWS: Final = sorted(_ROWS, key=lambda row: "wide" in row.needs) + mirrors.ROWS
+"""The rows of links come last, because they leave a link running."""
