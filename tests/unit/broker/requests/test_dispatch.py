@@ -41,6 +41,7 @@ async def dispatch(world) -> Dispatch:
         transactions=world.transactions,
         shares=SimpleNamespace(table=None, sessions=None, descriptions=None),
         fetch_memory=None,
+        copiers=None,
         verifier=SimpleNamespace(),
         producer_ids=SimpleNamespace(),
         throttles=SimpleNamespace(leader=None),
