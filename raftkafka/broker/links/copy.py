@@ -16,7 +16,7 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.metadata.links import Mirror
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_OFFSET, Offset, TimestampMs
-from raftkafka.model.slices import pause
+from raftkafka.model.slices import pause, sliced
 from raftkafka.ports.source import Place, Received, Wanted
 from raftkafka.record.copying import SPAN_MAX, filler, is_filler, is_same_batch, pieces
 from raftkafka.record.header import BatchHeader, read_header
@@ -88,6 +88,8 @@ class Copy:
         try:
             for piece in pieces(received.records, self.leader_epoch):
                 new = self._after_overlap(piece)
+                if new and log.log_end_offset < self.source_start:
+                    self._abort_in_gap(min(read_header(new).base_offset, self.source_start))
                 if self.divergence is not None or (new and not self._bridge_to(read_header(new).base_offset)):
                     break
                 if new:
@@ -105,6 +107,8 @@ class Copy:
             return False
         partition, start = self.partition, self.source_start
         # If the source has records, the first of them moves the end. Its batch may begin below the start.
+        if start == self.source_end:
+            self._abort_in_gap(start)
         if partition.log.log_end_offset < start == self.source_end and self._bridge_to(start - 1):
             self._append(filler(start - 1, self.leader_epoch))
         return not self.is_over and partition.raise_log_start(Offset(min(start, partition.high_watermark)))
@@ -123,6 +127,18 @@ class Copy:
             piece = piece[theirs.batch_size :]
         self.is_verified = self.is_verified or bool(piece)
         return piece
+
+    def _abort_in_gap(self, gap_end: int) -> None:
+        """End the open transactions in the free offsets below `gap_end`, which the source has deleted.
+
+        Their markers may have been there, and the last stable offset would never move again. Their records are about to
+        fall below the log start. A transaction that goes on at the source begins here again with its next batch.
+        """
+        partition = self.partition
+        for producer_id in sliced(partition.log.producers.open_producers()):
+            if partition.log.log_end_offset >= gap_end or self.is_over:
+                return
+            partition.abort_copied(producer_id, self._now_ms())
 
     def _bridge_to(self, offset: int) -> bool:
         """Bring the log end near enough to `offset` for an append there. False if that takes more rounds."""
