@@ -127,6 +127,7 @@ sim-bugs-others: $(VENV)/.installed-dev
 	@$(BIN)/python -m tests.simulation.upkeep.mutations --jobs $(or $(JOBS),1)
 	@$(BIN)/python -m tests.simulation.consumer_groups.mutations --jobs $(or $(JOBS),1)
 	@$(BIN)/python -m tests.simulation.shares.mutations --jobs $(or $(JOBS),1)
+	@$(BIN)/python -m tests.simulation.links.mutations --jobs $(or $(JOBS),1)
 
 sim-raft: $(VENV)/.installed-dev ## Raft alone in a simulator; SEEDS=n, and half as many with voter changes; FIRST=n
 	@RAFTKAFKA_RAFT_SEEDS=$(or $(SEEDS),100) RAFTKAFKA_RAFT_FIRST_SEED=$(or $(FIRST),0) $(BIN)/python -m pytest -q -n auto tests/simulation/raft/test_faults.py

@@ -14,6 +14,7 @@ from raftkafka.model.api.links import MirrorState
 from raftkafka.model.topics import OFFSETS_TOPIC
 from tests.simulation.links import checks
 from tests.simulation.links.history import Batch, Content, Ending, Line, LinkHistory, Promotion, Read, Written
+from tests.simulation.links.mutations import detect
 from tests.simulation.links.run import simulate
 from tests.simulation.links.sites import Plot
 from tests.simulation.transactions.history import Ended, Outcome, TxnHistory
@@ -110,6 +111,18 @@ def test_a_short_run_copies_promotes_and_writes() -> None:
     assert outcome.violations == []
     assert outcome.actions["records copied"]
     assert outcome.acknowledged
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", [1, 2, 3])
+def test_a_transaction_ends_although_the_source_has_deleted_its_marker(seed: int) -> None:
+    plot = Plot(1, 1, Ending.HASTY, outlasts_retention=True)
+    assert simulate(seed, faults_s=1.0, faults=("reset",), plot=plot).violations == []
+
+
+@pytest.mark.long
+def test_a_deliberate_bug_is_found() -> None:
+    assert "L1" in detect("copy_no_markers", 5).invariants
 
 
 @pytest.mark.long

@@ -38,7 +38,9 @@ def test_there_are_at_least_twenty() -> None:
     assert len(MUTATIONS) >= 20
 
 
-@pytest.mark.parametrize("module", ["", "transactions.", "upkeep.", "consumer_groups.", "shares.", "zookeeper_"])
+@pytest.mark.parametrize(
+    "module", ["", "transactions.", "upkeep.", "consumer_groups.", "shares.", "links.", "zookeeper_"]
+)
 def test_every_bug_still_fits_the_code(module: str) -> None:
     """A bug replaces code by its name, and the search for all bugs runs only in some CI runs."""
     for mutation in import_module(f"tests.simulation.{module}mutations").MUTATIONS.values():

@@ -31,9 +31,10 @@ def _cleanly_promoted(history: LinkHistory) -> Iterator[tuple[Promotion, Place, 
                 yield promotion, place, line
 
 
-def _from_source(line: Line) -> list[Batch]:
-    """Without the batches that hold nothing, and the aborts that a promotion by force may have written."""
+def _from_source(line: Line, deleted_below: int) -> list[Batch]:
+    """Without empty batches, and the aborts that the target may have written in a gap or for a promotion by force."""
     batches = [each for each in copied(line) if each.records or each.commits is not None]
+    batches = [each for each in batches if each.commits is not False or each.next_offset > deleted_below]
     while batches and batches[-1].commits is False and batches[-1].state is MirrorState.FORCING:
         batches.pop()
     return batches
@@ -46,7 +47,7 @@ def _removable(history: LinkHistory, place: Place, batches: list[Batch]) -> set[
 
 def same_batches(history: LinkHistory) -> Iterator[str]:
     for place, line in _copies(history):
-        ours = _from_source(line)
+        ours = _from_source(line, history.deleted_below.get(place, 0))
         faults = [next(_differences(history, place, ours, each), None) for each in history.source[place] or [Line()]]
         if all(faults):
             yield f"L1: {place}: {faults[-1]}"
@@ -154,6 +155,7 @@ def reads_agree(history: LinkHistory) -> Iterator[str]:
 
 
 def own_writes_once(history: LinkHistory) -> Iterator[str]:
+    yield from (f"L9: {each}" for each in history.refused)
     stored = {place: records_of(line.batches) for place, line in _copies(history)}
     counts = Counter(value for records in stored.values() for value in records.values())
     yield from (f"L9: {value!r} is stored {n} times" for value, n in counts.items() if n > 1 and value.startswith(_OWN))

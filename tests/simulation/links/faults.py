@@ -41,6 +41,9 @@ class SiteFaults(Faults):
     def release(self, node: SimNode) -> None:
         self._down_until[node.node_id] = self.world.loop.now
 
+    def kill_one(self) -> None:
+        self._kill()
+
     def end_site(self) -> None:
         """All nodes are killed or lose power, and the caller has stopped `run` and `supervise`."""
         for node in self.world.nodes.values():

@@ -9,8 +9,8 @@ from raftkafka.metadata.image import Image
 from raftkafka.model.api.links import DescribedLink, MirrorState
 from raftkafka.model.topics import OFFSETS_TOPIC
 from tests.simulation.links.history import Line, Place
-from tests.simulation.links.lines import commits_of, has_diverged
-from tests.simulation.links.sites import EVENTS, Sites, places_of
+from tests.simulation.links.lines import commits_of, decided, has_diverged
+from tests.simulation.links.sites import EVENTS, LEDGER, Sites, places_of
 from tests.simulation.links.source_operator import CONFIG
 from tests.simulation.world import World
 
@@ -62,6 +62,12 @@ def lacking(sites: Sites, link: DescribedLink) -> Iterator[str]:
             for key, offset in offsets[0].items():
                 if key[1] == place and offsets[1].get(key) != min(offset, end):
                     yield f"{key} is at {offsets[1].get(key)}, and at the source at {offset}"
+
+
+def has_open_transaction(sites: Sites) -> bool:
+    """In the target's copy."""
+    lines = [line for place in places_of(sites.target, LEDGER) for line in sites.history.target.get(place, ())]
+    return any(decided(each.batches)[1] for each in lines)
 
 
 def _latest_offsets(lines: list[Line]) -> dict[tuple[str, Place], int]:

@@ -106,6 +106,8 @@ class LinkHistory:
     """The topics that the target has stopped at any time, with the reason."""
     promotions: list[Promotion] = field(default_factory=list)
     written: list[Written] = field(default_factory=list)
+    refused: list[str] = field(default_factory=list)
+    """The writes that the target refused because of their sequence number or epoch."""
     transactions: TxnHistory = field(default_factory=TxnHistory)
     """Those of the target's clients."""
     new_producer_ids: list[int] = field(default_factory=list)

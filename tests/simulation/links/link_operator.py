@@ -40,15 +40,16 @@ class LinkOperator:
     async def meddle(self, until: float) -> None:
         """Pause or throttle the link for a while, so that it falls behind."""
         sites, random = self._sites, self._random
-        while (left_s := until - sites.now) > (pause_s := random.expovariate(0.5)):
+        while (left_s := until - sites.now) > (pause_s := random.expovariate(0.6)):
             await asyncio.sleep(pause_s)
             with contextlib.suppress(RaftKafkaError):
-                if random.random() < 0.6:
+                if random.random() < 0.5:
                     sites.did("pauses")
                     await self.admin.pause_link(LINK)
                 else:
                     sites.did("throttles")
-                    await self.admin.alter_link(LINK, settings=replace(self._settings, throttled_rate=1_500))
+                    slow = replace(self._settings, throttled_rate=random.choice([200, 1_000]))
+                    await self.admin.alter_link(LINK, settings=slow)
             await asyncio.sleep(min(random.uniform(0.1, 1.5), left_s - pause_s))
             if sites.now < until or random.random() < 0.5:
                 await insist(self.release)

@@ -19,7 +19,7 @@ from tests.simulation.links.faults import DESTROY_DATA, SiteFaults
 from tests.simulation.links.history import Ending
 from tests.simulation.links.link_operator import LinkOperator
 from tests.simulation.links.readers import Reader
-from tests.simulation.links.sites import EVENTS, FRAIL, LEDGER, Sites, insist, places_of
+from tests.simulation.links.sites import EVENTS, FRAIL, LEDGER, LINK, Sites, insist, places_of
 from tests.simulation.links.source_operator import SourceOperator
 from tests.simulation.links.writers import OF_TARGET, Idempotent
 from tests.simulation.world import World
@@ -125,7 +125,18 @@ class Scenario:
 
     async def _meddle(self, creating: asyncio.Task[None], until: float) -> None:
         await asyncio.shield(creating)
-        await self._link.meddle(until)
+        sites = self.sites
+        if not sites.plot.outlasts_retention:
+            await self._link.meddle(until)
+            return
+        await asyncio.sleep(self.random.uniform(0, max(0.0, until - sites.now)))
+        while sites.now < until + 2 and not following.has_open_transaction(sites):
+            await asyncio.sleep(0.01)
+        await insist(lambda: self._link.admin.pause_link(LINK))
+        await self._close([LEDGER])
+        await asyncio.sleep(0.1)
+        for place in places_of(sites.source, LEDGER):
+            await self._source.delete_below(place, sites.source_end(place))
 
     async def _start_clients(self) -> list[asyncio.Task[None]]:
         """Return the target's producers."""
@@ -135,8 +146,8 @@ class Scenario:
         own_shop = writers.transactional(sites, target, self._random(), f"{OF_TARGET}-shop")
         await asyncio.gather(self._source.set_up(), shop.init(), own_shop.init())
         await asyncio.gather(theirs.init(), ours.init())
-        sites.actions["runs with equal producer ids"] = int(
-            bool({theirs.producer_id, shop.producer[0]} & {ours.producer_id, own_shop.producer[0]})
+        sites.actions["equal producer ids"] = len(
+            {theirs.producer_id, shop.producer[0]} & {ours.producer_id, own_shop.producer[0]}
         )
         self._of_source = [
             self._start(writers.produce(sites, theirs, self._random())),
@@ -221,7 +232,10 @@ class Scenario:
     async def _take_over(self, own: list[asyncio.Task[None]]) -> None:
         """Write to every partition, sometimes with new leaders, and read everything."""
         sites, target, history = self.sites, self.sites.target, self.sites.history
-        if self.random.random() < 0.3:
+        if self.random.random() < 0.4:
+            # A new leader derives its producers from a log that has those of both clusters.
+            await asyncio.sleep(self.random.choice([0.0, 0.5]))
+            self._target_faults.kill_one()
             self._strike(self._target_faults)
             await asyncio.sleep(1.0)
             self._heal()

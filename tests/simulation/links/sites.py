@@ -51,18 +51,22 @@ class Plot(NamedTuple):
     has_acls: bool = False
     compacts_transactions: bool = False
     promotes_a_topic_first: bool = False
+    outlasts_retention: bool = False
+    """The link is paused within a transaction, and the source deletes its marker meanwhile."""
 
 
 def some_plot(random: Random) -> Plot:
     source_nodes, target_nodes = random.choices([(3, 3), (1, 3), (3, 1)], [3, 4, 3])[0]
+    compacts_transactions = random.random() < 0.3
     return Plot(
         source_nodes=source_nodes,
         target_nodes=target_nodes,
         ending=random.choice(list(Ending)),
         doomed=random.choices([None, SCRATCH, FRAIL], [6, 1.5, 2.5 * (source_nodes > 1)])[0],
         has_acls=random.random() < 0.3,
-        compacts_transactions=random.random() < 0.3,
+        compacts_transactions=compacts_transactions,
         promotes_a_topic_first=random.random() < 0.3,
+        outlasts_retention=not compacts_transactions and random.random() < 0.15,
     )
 
 

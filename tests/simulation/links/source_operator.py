@@ -15,6 +15,7 @@ from raftkafka.model.api.quotas import QuotaAlteration, QuotaEntityPart, QuotaOp
 from raftkafka.model.errors import ErrorCode, RaftKafkaError
 from raftkafka.model.rights import AclBinding, AclFilter, AclOperation, AclResourceType
 from tests.simulation.links.faults import SiteFaults
+from tests.simulation.links.history import Place
 from tests.simulation.links.sites import EVENTS, FRAIL, LATE, LEDGER, SCRATCH, Sites, admin_of, insist, places_of
 from tests.simulation.links.writers import Idempotent
 
@@ -78,7 +79,10 @@ class SourceOperator:
         """In a topic with transactions, this may remove the beginning of one."""
         sites, random = self._sites, self._random
         place = random.choice(places_of(sites.source, *({EVENTS, LEDGER} - sites.history.compacted)))
-        offset = random.choice([sites.source_end(place), random.randint(0, sites.source_end(place))])
+        await self.delete_below(place, random.choice([end := sites.source_end(place), random.randint(0, end)]))
+
+    async def delete_below(self, place: Place, offset: int) -> None:
+        sites = self._sites
         sites.history.deleted_below[place] = max(offset, sites.history.deleted_below.get(place, 0))
         sites.did("deletions of records", f"{place} below {offset}")
         with contextlib.suppress(RaftKafkaError):

@@ -15,6 +15,7 @@ from random import Random
 from typing import Final
 
 from raftkafka.client import TopicPartition
+from raftkafka.model.api.groups import KEY_TYPE_TRANSACTION
 from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.api.producers import InitProducerId
 from raftkafka.model.errors import ErrorCode, RaftKafkaError
@@ -32,7 +33,13 @@ KEYS: Final = 6
 GROUPS: Final = ("readers", "auditors")
 OF_TARGET: Final = "own"
 """The names of the target's producers, and so their values, begin with this."""
-_FINAL: Final = (E.NONE, E.POLICY_VIOLATION, E.OUT_OF_ORDER_SEQUENCE_NUMBER, E.INVALID_PRODUCER_EPOCH)
+_FINAL: Final = (
+    E.NONE,
+    E.POLICY_VIOLATION,
+    E.OUT_OF_ORDER_SEQUENCE_NUMBER,
+    E.INVALID_PRODUCER_EPOCH,
+    E.DUPLICATE_SEQUENCE_NUMBER,
+)
 
 
 class Idempotent:
@@ -48,11 +55,12 @@ class Idempotent:
         self.producer_id = -1
 
     async def init(self) -> None:
-
+        """Ask the coordinator of the transactions. It has the first block of ids in both clusters."""
         while self.producer_id < 0:
-            answer = await insist(lambda: self._links.ask(self._links.any_node(), InitProducerId()))
-            self.producer_id = answer.producer_id
-            await asyncio.sleep(0.02)
+            with contextlib.suppress(RaftKafkaError):
+                if (node_id := await self._links.coordinator("any", KEY_TYPE_TRANSACTION)) >= 0:
+                    self.producer_id = (await self._links.ask(node_id, InitProducerId())).producer_id
+            await asyncio.sleep(0.05)
 
     async def write(self, place: Place) -> tuple[E, Written]:
         random, now_ms = self._random, int(self._world.client_clock.now_ms())
@@ -136,13 +144,13 @@ async def abandon(sites: Sites, client: Client) -> None:
 
 
 async def commit(sites: Sites, random: Random) -> None:
-    """Mostly commit the end of a log, which the target does not have yet."""
+    """Mostly commit the end of a log, which the target does not have yet. Kafka also accepts offsets beyond it."""
     async with admin_of(sites.source, random) as admin:
         while sites.open_topics:
             if places := places_of(sites.source, random.choice(sites.open_topics)):
                 place, group = random.choice(places), random.choice(GROUPS)
                 end = sites.source_end(place)
-                offsets = {TopicPartition(*place): random.choice([end, end, random.randint(0, end)])}
+                offsets = {TopicPartition(*place): random.choices([end, random.randint(0, end), end + 5], [6, 3, 1])[0]}
                 with sites.using(place[0]):
                     await insist(lambda: admin.alter_consumer_group_offsets(group, offsets))  # noqa: B023
             await asyncio.sleep(random.expovariate(4))
@@ -165,7 +173,7 @@ async def write_here(sites: Sites, producer: Idempotent, place: Place) -> E:
     elif code is E.POLICY_VIOLATION:
         sites.actions["writes refused"] += 1
     else:
-        sites.history.unexpected.append(f"producer {producer.producer_id} gets {code.name} from the target's {place}")
+        sites.history.refused.append(f"producer {producer.producer_id} gets {code.name} from {place}")
     return code
 
 
