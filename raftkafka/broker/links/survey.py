@@ -95,7 +95,7 @@ class Survey:
         absent = [each for each in follower.selection.named_topics if each not in cluster.topics]
         for each in (await follower.remote.metadata(absent)).topics.values():
             if each.error_code is ErrorCode.TOPIC_AUTHORIZATION_FAILED:
-                self._refused(each.name, ApiError(each.error_code), "Describe")
+                self._refused(each.name, ApiError(each.error_code), "Read")  # it implies Describe
             elif "." not in each.name or not topics:
                 self._note("topic", "does not exist at the source, and follows once it does", topic=each.name)
         if not topics and not absent:
@@ -136,7 +136,7 @@ class Survey:
             filled = [each for each in sliced(places) if starts[each] != ends[each]]
             for place in sliced(filled + places):
                 if isinstance(start := starts[place], ApiError):
-                    self._refused(place[0], start, "Describe")
+                    self._refused(place[0], start, "Read")
                 else:
                     firsts.setdefault(place[0], place)
             chosen = [*firsts.values(), *filled[:SAMPLES_MAX]]
@@ -164,6 +164,11 @@ class Survey:
         for name, group in reading.groups.items():
             if group.kind == "share" and name in reading.offsets:
                 self._note("group", "only the start offsets of a share group move, not its delivery counts", group=name)
+        with_configs = [name for name in reading.offsets if reading.groups[name].kind != "classic"]
+        for name, configs in (await self._source.configs(ResourceType.GROUP, with_configs)).items():
+            if isinstance(configs, ApiError) and configs.code is ErrorCode.GROUP_AUTHORIZATION_FAILED:
+                text = "the link's user lacks the right DescribeConfigs, so no group configs follow"
+                self._note("rights", text, group=name)
         return sum(any(topic in topics for topic, _ in each) for each in reading.offsets.values())
 
     async def _acls(self) -> list[str]:
