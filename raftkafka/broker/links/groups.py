@@ -31,7 +31,8 @@ from raftkafka.ports.source import GroupOffsets, SourceCluster, SourceGroup
 
 PURPOSE: Final = "copied offsets"
 COPY_TIMEOUT_S: Final = 10.0
-OFFSETS_PER_REQUEST: Final = 2_000
+ROWS_PER_REQUEST: Final = 1_000
+"""Groups, topics and offsets together. A request is encoded in one turn of the loop."""
 RESEND_S: Final = 30.0
 """Unchanged offsets are sent again after this time, in case their group was deleted here."""
 
@@ -199,9 +200,9 @@ def _by_coordinator(image: Image, groups: Sequence[CopiedGroup]) -> dict[NodeId,
         leader = topic.partitions[partition_of(group.group_id, len(topic.partitions))].leader
         if leader not in image.brokers:
             continue
-        if counts.get(leader, OFFSETS_PER_REQUEST) >= OFFSETS_PER_REQUEST:
+        if counts.get(leader, ROWS_PER_REQUEST) >= ROWS_PER_REQUEST:
             by_node.setdefault(leader, []).append([])
             counts[leader] = 0
         by_node[leader][-1].append(group)
-        counts[leader] += sum([len(each.partitions) for each in group.topics])
+        counts[leader] += 1 + sum([1 + len(each.partitions) for each in group.topics])
     return by_node
