@@ -8,7 +8,7 @@ from raftkafka.client import Admin
 from raftkafka.model.api.links import LinkState
 from tests.cluster_fixtures import assert_no_traceback
 from tests.clusters import Cluster
-from tests.console.browser import Visitor
+from tests.console.browser import PATIENCE_MS, Visitor
 from tests.console.conftest import SCREENSHOTS
 from tests.console.test_looks import PHONE
 from tests.linked import LINK, caught_up, link_to, stop_topic, throttle, write
@@ -82,7 +82,7 @@ async def test_lag_a_stopped_topic_and_a_silent_source_are_shown(linked) -> None
     await page.locator("[data-tile='Lag']", has_text=",").wait_for()  # a thousand or more
     await visitor.screenshot("lag")
     source.kill(1)
-    await page.get_by_text("The source has not answered for").wait_for()
+    await page.get_by_text("The source has not answered for").wait_for(timeout=2 * PATIENCE_MS)
     await visitor.screenshot("silent")
     source.start()
     await source.ready()

@@ -35,7 +35,7 @@ _HEALTH: Final = Row(
             "The time since the source last answered the controller. The lag is as old as this answer.",
             _RUNBOOK,
             unit="s",
-            steps=warn_and_bad_from(10, 30),
+            steps=warn_and_bad_from(20, 30),
             no_data="no active links",
         ),
         stat(

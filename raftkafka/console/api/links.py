@@ -78,7 +78,7 @@ class LinkDescription:
     copies: LinkSelection
     throttle_bytes_per_s: int | None
     total: Annotated[int, Says("the number of topics that match the search")]
-    topics: Annotated[tuple[LinkTopic, ...], Says("those with a problem first, then by name")]
+    topics: Annotated[tuple[LinkTopic, ...], Says("stopped ones first, then those with a problem, then by name")]
 
 
 async def list_links(call: Call[NoQuery, None]) -> Links:
@@ -122,7 +122,7 @@ def summary(link: DescribedLink) -> LinkSummary:
 
 def description(link: DescribedLink, query: LinkQuery) -> LinkDescription:
     wanted, settings = query.search.lower(), link.settings
-    found = {(each.problem is None, each.name): each for each in sliced(link.topics) if wanted in each.name.lower()}
+    found = {_rank(each): each for each in sliced(link.topics) if wanted in each.name.lower()}
     page = sliced_sort(list(found))[query.offset : query.offset + query.limit]
     return LinkDescription(
         link=summary(link),
@@ -138,6 +138,10 @@ def description(link: DescribedLink, query: LinkQuery) -> LinkDescription:
         total=len(found),
         topics=tuple([_topic(found[each]) for each in sliced(page)]),
     )
+
+
+def _rank(topic: MirroredTopic) -> tuple[bool, bool, str]:
+    return topic.state is not MirrorState.STOPPED, topic.problem is None, topic.name
 
 
 def _topic(topic: MirroredTopic) -> LinkTopic:

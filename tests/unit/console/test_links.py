@@ -18,8 +18,8 @@ LINK = link(
 def test_topics_with_a_problem_come_first_and_an_unknown_lag_is_null():
     found = description(LINK, LinkQuery())
     assert [(each.name, each.state, each.lag) for each in found.topics] == [
-        ("c", "copying", 9),
         ("z", "stopped", None),
+        ("c", "copying", 9),
         ("Ab", "promoted", None),
         ("b", "copying", 4),
     ]
