@@ -27,7 +27,7 @@ class LinkSummary:
     source: Annotated[str, Says("the bootstrap servers of the source")]
     source_cluster_id: str
     security_protocol: str
-    lag: Annotated[int | None, Says("the offsets that are not copied yet; null if that of any topic is unknown")]
+    lag: Annotated[int | None, Says("the offsets not copied yet, without stopped topics; null if that is unknown")]
     silent_ms: Annotated[int, Says("the time since the source last answered the controller")]
     topic_count: int
     stopped_topic_count: int
