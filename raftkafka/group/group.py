@@ -14,7 +14,7 @@ from raftkafka.group.classic import ClassicMembership
 from raftkafka.group.consumer.membership import ConsumerMembership
 from raftkafka.group.effects import GroupLimits, GroupState, Now
 from raftkafka.group.offsets import NO_TOPICS, CommittedOffsets, Place
-from raftkafka.group.records import CommittedOffset, GroupLogRecord, GroupRecord, OffsetRecord
+from raftkafka.group.records import COPIED_EPOCH, CommittedOffset, GroupLogRecord, GroupRecord, OffsetRecord
 from raftkafka.group.share.membership import ShareMembership
 from raftkafka.model.api.committed_offsets import (
     OffsetDelete,
@@ -28,7 +28,7 @@ from raftkafka.model.api.committed_offsets import (
 from raftkafka.model.api.groups import DescribedGroup, DescribedMember, ListedGroup
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import NO_TIMESTAMP, GroupId, PartitionIndex
+from raftkafka.model.ids import NO_EPOCH, NO_TIMESTAMP, GroupId, PartitionIndex
 from raftkafka.model.slices import sliced
 
 _E = ErrorCode
@@ -218,6 +218,6 @@ def _fetched(
     return OffsetFetchPartitionResponse(
         partition=partition,
         committed_offset=value.offset,
-        committed_leader_epoch=value.leader_epoch,
+        committed_leader_epoch=NO_EPOCH if value.leader_epoch == COPIED_EPOCH else value.leader_epoch,
         metadata=value.metadata,
     )

@@ -41,6 +41,10 @@ FLEXIBLE_VERSION: Final = 4
 _MEMBER_MIN_BYTES: Final = 15  # in version 4; 18 in version 0
 
 
+COPIED_EPOCH: Final = LeaderEpoch(-2)
+"""The leader epoch of an offset that a link has brought. The source's epochs mean nothing here, so clients see none."""
+
+
 @frozen
 class CommittedOffset:
     """`commit_timestamp_ms` uses the coordinator's clock. `expire_timestamp_ms` appears only in records from Kafka

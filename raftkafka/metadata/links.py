@@ -11,7 +11,7 @@ from raftkafka.model.api.links import LinkSettings, LinkState, MirrorState
 from raftkafka.model.api.quotas import QuotaEntityPart
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import NO_TOPIC_ID, Offset, ProducerId, TopicId
+from raftkafka.model.ids import NO_TOPIC_ID, Offset, ProducerId, TimestampMs, TopicId
 from raftkafka.model.rights import AclBinding
 
 LINKS_MAX: Final = 100
@@ -62,6 +62,8 @@ class Mirror:
     reason: str = ""
     end_offsets: tuple[Offset, ...] = ()
     foreign_ids_below: ProducerId = ProducerId(0)
+    taken_over_ms: TimestampMs = TimestampMs(0)
+    """When an ordinary topic got the mark. What groups had committed until then gives way to the source's offsets."""
 
     @property
     def is_promoted(self) -> bool:

@@ -59,7 +59,8 @@ def set_mirror(draft: Draft, _: RaftIndex, command: SetMirror) -> ErrorCode:
     epochs = command.leader_epochs
     if epochs and epochs != tuple([each.leader_epoch for each in draft.partitions(command.topic_id)]):
         return ErrorCode.FENCED_LEADER_EPOCH
-    draft.set_mirror(command.topic_id, command.mirror)
+    mirror = command.mirror if topic.is_mirrored else replace(command.mirror, taken_over_ms=draft.time_ms)
+    draft.set_mirror(command.topic_id, mirror)
     return ErrorCode.NONE
 
 

@@ -139,8 +139,12 @@ class Source(Protocol):
     async def coordinator(self, group: str) -> int: ...
 
     async def committed(
-        self, groups: Mapping[str, SourceGroup], *, require_stable: bool = False
-    ) -> dict[str, GroupOffsets | ApiError]: ...
+        self, groups: Mapping[str, SourceGroup], *, stable_in: Collection[str] = ()
+    ) -> dict[str, GroupOffsets | ApiError]:
+        """A group fails while a transaction may change its offsets in the topics `stable_in`. With such topics, the
+        undecided offsets of the others are left out.
+        """
+        ...
 
     async def acls(self) -> list[AclBinding]: ...
 

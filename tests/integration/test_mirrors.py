@@ -262,6 +262,35 @@ async def test_a_group_that_has_read_here_is_not_moved_back(sites):
     assert [each for each in notes if "'moved'" in each]
 
 
+async def test_only_what_a_client_commits_on_the_mirror_is_kept_from_going_back(sites):
+    await sites.write(sites.there, "a", "b", "c")
+    await sites.link()
+    await sites.promote()
+    await sites.admin.delete_link("l")
+    await sites.admin.delete_records({T0: 3})
+    await sites.admin.alter_consumer_group_offsets("from before", {T0: 3})
+    await sites.link()
+    await sites.admin.alter_consumer_group_offsets("assigned", {T0: 3})
+    for group in ("from before", "assigned"):
+        await sites.source.alter_consumer_group_offsets(group, {T0: 1})
+
+    await sites.promote()
+
+    assert [await sites.here.committed(each) for each in ("from before", "assigned")] == [{T0: 1}, {T0: 3}]
+
+
+async def test_a_transaction_on_other_topics_does_not_hold_up_a_promotion(sites):
+    await sites.there.create_topic("other")
+    await sites.source.alter_consumer_group_offsets("g", {T0: 0})
+    producer = await sites.producer(sites.there, transactional_id="app")
+    await producer.begin_transaction()
+    consumer = await sites.stack.enter_async_context(Consumer(bootstrap_servers=sites.there.bootstrap, group_id="g"))
+    consumer.assign([other := TopicPartition("other", 0)])
+    await producer.send_offsets_to_transaction({other: 0}, consumer)
+    await sites.link()
+    assert (await sites.promote("t")).group_count == 1
+
+
 async def test_a_share_group_keeps_its_start_offset_and_configs(sites):
     await sites.write(sites.there, "a", "b", "c")
     await sites.source.alter_share_group_offsets("workers", {T0: 2})

@@ -13,12 +13,14 @@ from typing import Final
 
 from raftkafka.model.context import ANONYMOUS, RequestContext
 from raftkafka.model.rights import AclBinding, AclOperation, AclPermission, AclResourceType, PatternType
+from raftkafka.model.slices import sliced
 
 AUDIT_LOG: Final = logging.getLogger("raftkafka.audit")
 
 REPEATED_AFTER_S: Final = 60.0
 """A denied client may retry in a tight loop, so identical refusals are logged only once per interval."""
 REMEMBERED_MAX: Final = 10_000
+ACLS_PER_AUDIT_LINE: Final = 200
 FIELD_LENGTH_MAX: Final = 255
 """Clients choose the names in a refusal, so longer ones are cut."""
 
@@ -39,6 +41,12 @@ def audit(event: str, context: RequestContext, **fields: object) -> None:
         **fields,
     }
     AUDIT_LOG.info("%s", json.dumps(line, ensure_ascii=True))
+
+
+def audit_acls(event: str, context: RequestContext, acls: list[AclBinding], **fields: object) -> None:
+    """Write as many lines as the ACLs need. May pause."""
+    for first in sliced(range(0, len(acls), ACLS_PER_AUDIT_LINE)):
+        audit(event, context, **fields, acls=[described(each) for each in acls[first : first + ACLS_PER_AUDIT_LINE]])
 
 
 def described(acl: AclBinding) -> dict[str, str]:

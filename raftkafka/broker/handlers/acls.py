@@ -6,9 +6,8 @@ Layer 3. The response to a change is delayed until this broker's own image shows
 from __future__ import annotations
 
 import asyncio
-from typing import Final
 
-from raftkafka.broker.access.audit import audit, described
+from raftkafka.broker.access.audit import audit_acls
 from raftkafka.broker.handlers.forwarding import forward
 from raftkafka.broker.handlers.metadata import APPLY_WAIT_S
 from raftkafka.broker.membership.controller_channel import ControllerChannel
@@ -30,9 +29,6 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.rights import AclBinding
 from raftkafka.model.settings.values import AuthorizerSettings
-from raftkafka.model.slices import sliced
-
-ACLS_PER_AUDIT_LINE: Final = 200
 
 
 class AclsHandler:
@@ -93,12 +89,8 @@ class AclsHandler:
 
 
 async def _audit(event: str, context: RequestContext, acls: list[AclBinding]) -> None:
-    def write() -> None:
-        for first in sliced(range(0, len(acls), ACLS_PER_AUDIT_LINE)):
-            audit(event, context, acls=[described(each) for each in acls[first : first + ACLS_PER_AUDIT_LINE]])
-
     # The change is made, so it is logged in full even if its client disconnects.
-    await asyncio.shield(in_slices(write))
+    await asyncio.shield(in_slices(audit_acls, event, context, acls))
 
 
 def routes(services: Services) -> Routes:

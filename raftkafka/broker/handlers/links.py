@@ -7,12 +7,13 @@ from __future__ import annotations
 
 from typing import Any, Final, get_args
 
+from raftkafka.broker.access.audit import audit
 from raftkafka.broker.handlers.controller import NodesOnly
 from raftkafka.broker.handlers.forwarding import FORWARD_TIMEOUT_MAX_S, forward
 from raftkafka.broker.links.coordinating import OffsetCopier
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.model.api import response_of
-from raftkafka.model.api.links import DescribeLinks, LinkRequest
+from raftkafka.model.api.links import AlterLink, CreateLink, DeleteLink, DescribeLinks, LinkRequest, PromoteLink
 from raftkafka.model.api.mirrors import CopyOffsets, CopyOffsetsResponse, DescribeMirrors, DescribeMirrorsResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -30,7 +31,7 @@ class LinksHandler:
 
     async def forward(self, context: RequestContext, request: LinkRequest) -> Any:
         kind: Any = response_of(type(request))
-        return await forward(
+        response = await forward(
             self._channel,
             context,
             request,
@@ -40,6 +41,9 @@ class LinksHandler:
             # Responses keep their order, and a promotion may wait for seconds.
             purpose=LINK_STATES if isinstance(request, DescribeLinks) else LINK_CHANGES,
         )
+        if not response.error_code and not context.is_node:
+            _audit(context, request, response)
+        return response
 
     async def describe_mirrors(self, context: RequestContext, request: DescribeMirrors) -> DescribeMirrorsResponse:
         self._nodes.demand(context, request, request.broker_id)
@@ -48,6 +52,20 @@ class LinksHandler:
     async def copy_offsets(self, context: RequestContext, request: CopyOffsets) -> CopyOffsetsResponse:
         self._nodes.demand(context, request, request.broker_id)
         return await self._offsets.copy(request)
+
+
+def _audit(context: RequestContext, request: LinkRequest, response: Any) -> None:
+    match request:
+        case CreateLink():
+            audit("link created", context, link=request.name, source=request.settings.bootstrap_servers)
+        case AlterLink():
+            source = request.settings and request.settings.bootstrap_servers
+            fields = {"source": source, "paused": request.is_paused, "new_credentials": request.access is not None}
+            audit("link altered", context, link=request.name, **fields)
+        case PromoteLink() if response.waiting_for is None:
+            audit("link promoted", context, link=request.name, topics=request.topics, force=request.force)
+        case DeleteLink():
+            audit("link deleted", context, link=request.name, with_topics=request.deletes_topics)
 
 
 def _explained(error: ApiError) -> str:

@@ -37,6 +37,8 @@ def mirrored_configs(theirs: Mapping[str, SourceConfig], ours: LogSettings) -> t
     for name, (given, is_own) in sorted(theirs.items()):
         value = ",".join(dict.fromkeys(given.replace(" ", "").split(","))) if name == "cleanup.policy" else given
         differs = name in _INHERITED and value != str(getattr(ours, _INHERITED[name]))
+        if name == "min.insync.replicas":  # a move must not weaken acks=all
+            differs = value.isdecimal() and len(value) < 10 and int(value) > ours.min_insync_replicas
         if follows(name) and (is_own or differs):
             if (wrong := why_invalid(name, value) or why_not_together({**configs, name: value})) is None:
                 configs[name] = value

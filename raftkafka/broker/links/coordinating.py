@@ -15,16 +15,16 @@ from raftkafka.broker.groups.shard import GroupShard
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.dispatch import error_of
 from raftkafka.broker.turns import in_slices
-from raftkafka.group.classic import ClassicMembership
 from raftkafka.group.consumer.values import FIRST_EPOCH
 from raftkafka.group.group import Group
+from raftkafka.group.records import COPIED_EPOCH, CommittedOffset
 from raftkafka.group.share.membership import ShareMembership
+from raftkafka.metadata.links import Mirror
 from raftkafka.model.api import Response
 from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetCommitPartition, OffsetCommitTopic
 from raftkafka.model.api.mirrors import CopiedGroup, CopiedOffset, CopiedTopic, CopyOffsets, CopyOffsetsResponse
 from raftkafka.model.api.share_groups import AlterShareGroupOffsets, NewStartOffset, NewStartOffsetsTopic
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import NO_EPOCH
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.ports.clock import Clock
 from raftkafka.share import snapshot
@@ -62,19 +62,15 @@ class OffsetCopier:
             return error.code, None
 
     def _commit(self, shard: GroupShard, group: Group | None, copied: CopiedGroup) -> tuple[ErrorCode, _Outcome]:
-        had_members = group is not None and (
-            not isinstance(group.membership, ClassicMembership) or group.membership.generation > 0
-        )
         renew_before_ms = (
             self._clock.now_ms() - shard.parts.node.settings.offsets_retention_ms // RENEWALS_PER_RETENTION
         )
         code, topics = ErrorCode.NONE, []
         for topic in sliced(copied.topics):
-            name, rows = self._name_of(topic), []
+            (name, mirror), rows = self._marked(topic), []
             for each in sliced_rows(topic.partitions):
                 own = None if group is None else group.offsets.get(name, each.partition)
-                # A link stores no leader epoch, because those of the source mean nothing here. Most clients do.
-                if own is not None and own.offset > each.offset and (had_members or own.leader_epoch != NO_EPOCH):
+                if own is not None and own.offset > each.offset and _is_progress(own, mirror):
                     code = ErrorCode.NON_EMPTY_GROUP
                 elif (
                     group is None
@@ -92,7 +88,7 @@ class OffsetCopier:
         plan = self._groups.plan_commit(commit, lambda *_: ErrorCode.NONE)
         encoded = shard.log.encoded(plan.records)
         for topic in copied.topics:
-            self._name_of(topic)  # once more, after the pauses
+            self._marked(topic)  # once more, after the pauses
         return code, self._groups.shard_of(copied.group_id).commit(commit, plan, encoded)
 
     def _reset(self, shard: GroupShard, group: Group | None, copied: CopiedGroup) -> tuple[ErrorCode, _Outcome]:
@@ -114,22 +110,30 @@ class OffsetCopier:
                 elif own != each.offset or not had_members:
                     rows.append(NewStartOffset(partition=each.partition, start_offset=each.offset))
             if rows:
-                topics.append(NewStartOffsetsTopic(topic_name=self._name_of(topic), partitions=tuple(rows)))
+                topics.append(NewStartOffsetsTopic(topic_name=self._marked(topic)[0], partitions=tuple(rows)))
         if not topics:
             return code, None
         return code, shard.share_states.reset(AlterShareGroupOffsets(group_id=copied.group_id, topics=tuple(topics)))
 
-    def _name_of(self, copied: CopiedTopic) -> str:
-        """Raises ApiError unless this node has the mark that the controller has acted on."""
+    def _marked(self, copied: CopiedTopic) -> tuple[str, Mirror]:
+        """The name and the mark. Raises ApiError unless this node has the mark that the controller has acted on."""
         topic = self._store.image.topics.get(copied.topic_id)
         if topic is None or topic.mirror is None or topic.mirror.epoch != copied.mirror_epoch:
             raise ApiError(ErrorCode.UNKNOWN_TOPIC_ID)
         if any(each.partition >= len(topic.partitions) for each in copied.partitions):
             raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-        return topic.name
+        return topic.name, topic.mirror
+
+
+def _is_progress(own: CommittedOffset, mirror: Mirror) -> bool:
+    """Whether a client has committed it here while the topic was mirrored."""
+    return own.leader_epoch != COPIED_EPOCH and own.commit_timestamp_ms > mirror.taken_over_ms
 
 
 def _committed(copied: CopiedOffset) -> OffsetCommitPartition:
     return OffsetCommitPartition(
-        partition=copied.partition, committed_offset=copied.offset, committed_metadata=copied.metadata
+        partition=copied.partition,
+        committed_offset=copied.offset,
+        committed_leader_epoch=COPIED_EPOCH,
+        committed_metadata=copied.metadata,
     )

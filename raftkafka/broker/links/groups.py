@@ -7,7 +7,7 @@ high watermark, and its own offset once the copy has passed it.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Final, NamedTuple
 
@@ -65,7 +65,7 @@ class Groups:
         """The groups that have offsets here through this link."""
         return len(self._sent)
 
-    async def read(self, cluster: SourceCluster, *, require_stable: bool = False) -> Reading:
+    async def read(self, cluster: SourceCluster, *, stable_in: Collection[str] = ()) -> Reading:
         """The selected groups with their offsets."""
         source, groups = self._remote.source, dict[str, SourceGroup]()
         gaps: list[ApiError] = []
@@ -97,7 +97,7 @@ class Groups:
                 if error.code is ErrorCode.GROUP_AUTHORIZATION_FAILED:
                     self._known.pop(name, None)
                 gaps.append(error)
-        found = await source.committed(groups, require_stable=require_stable)
+        found = await source.committed(groups, stable_in=stable_in)
         return await in_slices(self._note, groups, found, gaps)
 
     def _note(self, groups: dict[str, SourceGroup], found: _Read, gaps: list[ApiError]) -> Reading:

@@ -182,7 +182,7 @@ class Promotion:
         ago = f", at least {silent_s:.0f} s ago," if silent_s >= LAST_OFFSETS_S else ""
         self._notes = [
             f"records that the source takes or took after its last answer{ago} are missing here",
-            "groups may read some records again",
+            "groups may read some records again, or may have read records whose results are missing here",
             *[f"topic {t.name!r} was stopped: {t.mirror.reason}" for t in topics if t.mirror and t.mirror.reason],
         ]
         if any(row.final and row.final.aborted_transactions for row in self._led.values()):

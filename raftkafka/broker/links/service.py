@@ -25,7 +25,6 @@ from raftkafka.model.api.links import (
     AlterLink,
     AlterLinkResponse,
     CheckLink,
-    CheckLinkResponse,
     CreateLink,
     CreateLinkResponse,
     DeleteLink,
@@ -160,7 +159,8 @@ class Links:
     async def _create(self, site: Site, request: CreateLink) -> CreateLinkResponse:
         link = self._new_link(request.name, request.settings, request.access)
         decide.create_link(site.store.image, link)  # refuses a bad name before the source is asked
-        found: CheckLinkResponse = await self._examined(link, Survey.run)
+        existing: list[str] = []
+        found = await self._examined(link, lambda survey: survey.run(existing))
         response = CreateLinkResponse(
             source_cluster_id=found.source_cluster_id,
             topic_count=found.topic_count,
@@ -173,9 +173,14 @@ class Links:
         link = replace(link, source_cluster_id=found.source_cluster_id)
         await site.commit(lambda image: decide.create_link(image, link))
         self._confirm(link.name in self._followers)
+        follower = self._followers[link.name]
         with suppress(ApiError, TimeoutError):  # the follower goes on, and reports what fails
             async with asyncio.timeout(FIRST_TOPICS_S):
-                await self._followers[link.name].follow_topics(continues_logs=True)
+                await follower.follow_topics(continues_logs=True)
+        for name in existing:
+            # Only this request takes over a topic with records, so the client must repeat it.
+            if not decide.has_mirror(site.store.image, link.name, name):
+                raise ApiError(ErrorCode.REQUEST_TIMED_OUT, f"topic {name!r} is not taken over yet; repeat the command")
         return response
 
     async def _alter(self, site: Site, request: AlterLink) -> AlterLinkResponse:

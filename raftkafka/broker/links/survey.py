@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection, Sequence
+from collections.abc import AsyncIterator, Collection, Sequence
+from contextlib import asynccontextmanager
 from typing import Final
 
 from raftkafka.broker.links.configs import mirrored_configs
@@ -13,15 +14,17 @@ from raftkafka.metadata.decide import copied_rights
 from raftkafka.metadata.decide import links as decide
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.api.links import CheckLinkResponse, LinkFinding
-from raftkafka.model.api.offsets import EARLIEST, LATEST
+from raftkafka.model.api.offsets import EARLIEST
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced
 from raftkafka.ports.source import SourceCluster, SourceTopic
 
 NAMES_SHOWN: Final = 20
 SAMPLE_BYTES: Final = 32 << 10
-SAMPLES_MAX: Final = 500
-"""Beyond one partition of each topic, at most this many are searched for old formats."""
+SAMPLES_AT_ONCE: Final = 32
+FORMATS_S: Final = 3.0
+GROUPS_S: Final = 6.0
+_NOWHERE: Final = 1 << 62
 _NONE: Final = ErrorCode.NONE
 _OLD_FORMAT: Final = (
     "records in a format before Kafka 0.11 cannot be kept byte for byte; they are converted, with the same offsets"
@@ -48,16 +51,21 @@ class Survey:
             raise ApiError(ErrorCode.INVALID_REQUEST, f"{servers} is this cluster, and a cluster cannot follow itself")
         return cluster
 
-    async def run(self) -> CheckLinkResponse:
-        """Raises ApiError."""
+    async def run(self, existing: list[str] | None = None) -> CheckLinkResponse:
+        """`existing` receives the selected topics that this cluster has too. Raises ApiError."""
         cluster = await self.reach()
         topics = await in_slices(self._follower.topics.selected, cluster)
+        if existing is not None:
+            existing += [each.name for each in topics if each.name in self._follower.site.store.image.topic_ids]
         group_count = 0
         await asyncio.gather(*[self._broker(cluster, each) for each in sorted(cluster.brokers)])
         if not self._found:
             await self._topics(cluster, topics)
-            await self._logs(cluster, topics)
-            group_count = await self._groups(cluster, {each.name for each in topics})
+            await self._reading_rights(cluster, topics)
+            async with self._in_time(FORMATS_S, "format", "not all logs could be searched for old formats in time"):
+                await self._formats(cluster, topics)
+            async with self._in_time(GROUPS_S, "group", "not all groups could be examined in time"):
+                group_count = await self._groups(cluster, {each.name for each in topics})
             await self._users(await self._acls())
             await self._quotas()
         findings = [
@@ -75,6 +83,15 @@ class Survey:
     def _note(self, kind: str, text: str, code: ErrorCode = _NONE, **subject: str) -> None:
         noun, name = next(iter(subject.items()), ("", ""))
         self._found.setdefault((kind, text, code, noun), {})[name] = None
+
+    @asynccontextmanager
+    async def _in_time(self, seconds: float, kind: str, text: str) -> AsyncIterator[None]:
+        """A large or distant source must not prevent its link by a search that only informs."""
+        try:
+            async with asyncio.timeout(seconds):
+                yield
+        except TimeoutError:
+            self._note(kind, text)
 
     def _refused(self, topic: str, error: ApiError, right: str) -> None:
         if error.code is ErrorCode.TOPIC_AUTHORIZATION_FAILED:
@@ -118,35 +135,34 @@ class Survey:
                     continue
                 for refusal in mirrored_configs(configs, site.live.log)[1]:
                     self._note("config", f"a config is left out: {refusal}", topic=name)
+                if configs.get("remote.storage.enable", ("",))[0] == "true":
+                    self._note(
+                        "config", "has tiered storage; its whole history is copied to the disks here", topic=name
+                    )
                 version = configs.get("message.format.version")
                 if version is not None and version.value.startswith(("0.8", "0.9", "0.10")):
                     self._note("format", _OLD_FORMAT, topic=name)
 
         await in_slices(examine)
 
-    async def _logs(self, cluster: SourceCluster, topics: Sequence[SourceTopic]) -> None:
-        """A fetch shows the right to read. Formats only rise, so the oldest batch of a log has its oldest format."""
+    async def _reading_rights(self, cluster: SourceCluster, topics: Sequence[SourceTopic]) -> None:
+        """A fetch beyond the end of a log shows the right to read, and returns no records."""
+        wanted = {(each.name, 0): (_NOWHERE, 1) for each in topics}
+        for (name, _), found in (await self._source.first_batches(cluster, wanted)).items():
+            if isinstance(found, ApiError) and found.code is not ErrorCode.OFFSET_OUT_OF_RANGE:
+                self._refused(name, found, "Read")
+
+    async def _formats(self, cluster: SourceCluster, topics: Sequence[SourceTopic]) -> None:
+        """Formats only rise, so the oldest batch of a log has its oldest format."""
         places = [(each.name, index) for each in topics for index in range(len(each.leaders))]
-        starts, ends = await asyncio.gather(
-            *[self._source.offsets(cluster, places, each) for each in (EARLIEST, LATEST)]
-        )
-
-        def sample() -> dict[tuple[str, int], tuple[int, int]]:
-            firsts: dict[str, tuple[str, int]] = {}
-            filled = [each for each in sliced(places) if starts[each] != ends[each]]
-            for place in sliced(filled + places):
-                if isinstance(start := starts[place], ApiError):
-                    self._refused(place[0], start, "Read")
-                else:
-                    firsts.setdefault(place[0], place)
-            chosen = [*firsts.values(), *filled[:SAMPLES_MAX]]
-            return {each: (start, SAMPLE_BYTES) for each in chosen if isinstance(start := starts[each], int)}
-
-        for (name, _), first in (await self._source.first_batches(cluster, await in_slices(sample))).items():
-            if isinstance(first, ApiError) and first.code is not ErrorCode.OFFSET_OUT_OF_RANGE:
-                self._refused(name, first, "Read")
-            elif isinstance(first, tuple) and first.is_converted:
-                self._note("format", _OLD_FORMAT, topic=name)
+        starts = await self._source.offsets(cluster, places, EARLIEST)
+        places.sort(key=lambda each: each[1])  # one partition of each topic first
+        for at in range(0, len(places), SAMPLES_AT_ONCE):
+            some = places[at : at + SAMPLES_AT_ONCE]
+            wanted = {each: (start, SAMPLE_BYTES) for each in some if isinstance(start := starts[each], int)}
+            for (name, _), first in (await self._source.first_batches(cluster, wanted)).items():
+                if isinstance(first, tuple) and first.is_converted:
+                    self._note("format", _OLD_FORMAT, topic=name)
 
     async def _groups(self, cluster: SourceCluster, topics: Collection[str]) -> int:
         follower = self._follower

@@ -8,18 +8,20 @@ from functools import partial
 from typing import Final
 
 from raftkafka.broker.links.configs import mirrored_configs
-from raftkafka.broker.links.progress import Key, Progress
+from raftkafka.broker.links.progress import Key, Progress, places_of
 from raftkafka.broker.links.remote import Remote
 from raftkafka.broker.links.selection import Selection
 from raftkafka.broker.links.site import Site
 from raftkafka.broker.turns import in_slices
-from raftkafka.metadata.commands import Command
+from raftkafka.metadata.commands import AlterTopicConfigs, Command
 from raftkafka.metadata.decide import links as decide
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.model.api.configs import ResourceType
+from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID, TopicId
 from raftkafka.model.slices import sliced
+from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.ports.source import Place, SourceCluster, SourceConfig, SourceTopic
 from raftkafka.record.copying import is_same_batch
 from raftkafka.record.header import BatchHeader, read_header
@@ -37,6 +39,7 @@ class Topics:
     def __init__(self, site: Site, remote: Remote, selection: Selection, progress: Progress) -> None:
         self.refusals: dict[str, ApiError] = {}
         self.config_problems: dict[str, str] = {}
+        self.sees_offsets_topic = False
         self._site = site
         self._remote = remote
         self._selection = selection
@@ -57,6 +60,7 @@ class Topics:
         Raises:
             ApiError: the source or the controller has failed.
         """
+        self.sees_offsets_topic = OFFSETS_TOPIC in cluster.topics
         new, grown = await in_slices(self._changes, cluster)
         refusals = await self.conflicts(cluster, new, continues_logs=continues_logs)
         new = [each for each in new if each.name not in refusals]
@@ -64,11 +68,20 @@ class Topics:
             some = new[at : at + TOPICS_PER_DECISION]
             configs = await self._remote.source.configs(ResourceType.TOPIC, [each.name for each in some])
             await self._site.commit(partial(self._created, some, configs, refusals))
-        if grown:
+        image = self._site.store.image
+        doubted = await self._doubted([ours for each in grown if (ours := image.topic_by_name(each.name))])
+        if grown := [each for each in grown if each.name not in doubted]:
             await self._site.commit(partial(self._grown, grown, refusals))
         for name in refusals.keys() - self.refusals.keys():
             _log.warning("link %s: topic %s cannot follow: %s", self._name, name, refusals[name].message)
         self.refusals = refusals
+
+    async def _doubted(self, topics: Sequence[Topic]) -> set[str]:
+        """The topics that the source may have created again. Without an id, only their leaders here can tell."""
+        without_id = [each for each in topics if each.mirror and each.mirror.source_topic_id == NO_TOPIC_ID]
+        led = await self._progress.ask_leaders(without_id) if without_id else {}
+        places = await in_slices(places_of, without_id)
+        return {place[0] for place, key in places.items() if key not in led or not led[key].is_verified}
 
     def _changes(self, cluster: SourceCluster) -> tuple[list[SourceTopic], list[SourceTopic]]:
         new, grown, image = [], [], self._site.store.image
@@ -99,7 +112,9 @@ class Topics:
             else:
                 existing.append(ours)
         led = await self._progress.ask_leaders(existing, is_final=continues_logs) if existing else {}
+        by_name = {each.name: each for each in existing}
         lasts: dict[Place, BatchHeader] = {}
+        emptied: dict[Place, int] = {}
         for ours in existing:
             for state in ours.partitions:
                 key: Key = ours.topic_id, state.index
@@ -108,8 +123,15 @@ class Topics:
                     refusals.setdefault(ours.name, ApiError(ErrorCode.LEADER_NOT_AVAILABLE, text))
                 elif row.final is not None and row.final.last_batch:
                     lasts[ours.name, state.index] = read_header(row.final.last_batch)
+                elif continues_logs and 0 < row.log_start_offset == row.high_watermark:
+                    emptied[ours.name, state.index] = row.high_watermark
                 elif row.high_watermark > 0:
                     refusals[ours.name] = _exists(ours, "with other data")
+        for place, end in (await self._remote.source.offsets(cluster, emptied, LATEST)).items():
+            if isinstance(end, ApiError) or end < emptied[place]:
+                refusals[place[0]] = (
+                    end if isinstance(end, ApiError) else _exists(by_name[place[0]], "with higher offsets")
+                )
         wanted = {place: (each.last_offset, each.batch_size) for place, each in lasts.items()}
         for place, first in (await self._remote.source.first_batches(cluster, wanted)).items():
             if isinstance(first, ApiError) and first.code is not ErrorCode.OFFSET_OUT_OF_RANGE:
@@ -117,7 +139,7 @@ class Topics:
             elif not isinstance(first, tuple) or not is_same_batch(
                 lasts[place], read_header(first.header), compacts=False
             ):
-                refusals[place[0]] = _exists(image.topics[image.topic_ids[place[0]]], "with other data")
+                refusals[place[0]] = _exists(by_name[place[0]], "with other data")
         self._checked = {each.name: each.topic_id for each in existing}
         return refusals
 
@@ -165,14 +187,20 @@ class Topics:
             # Afterwards, so that the configs of a topic that was created again do not pass for those of the old one.
             cluster = await self._remote.metadata(names)
             unread |= {name: each for name, each in configs.items() if isinstance(each, ApiError)}
-            plan = partial(self._reconfigured, some, cluster, configs)
-            if await in_slices(list, plan(self._site.store.image)):
-                await self._site.commit(plan)
+            commands = await in_slices(list, self._reconfigured(some, cluster, configs, self._site.store.image))
+            ids = {each.topic_id for each in commands}
+            changed = [each for each in some if each.topic_id in ids]
+            doubted = await self._doubted(changed)
+            unread |= {
+                each: ApiError(ErrorCode.LEADER_NOT_AVAILABLE, f"topic {each!r} is being verified") for each in doubted
+            }
+            if changed := [each for each in changed if each.name not in doubted]:
+                await self._site.commit(partial(self._reconfigured, changed, cluster, configs))
         return unread
 
     def _reconfigured(
         self, topics: Sequence[Topic], cluster: SourceCluster, configs: _Configs, image: Image
-    ) -> Iterator[Command]:
+    ) -> Iterator[AlterTopicConfigs]:
         for topic in sliced(topics):
             ours, theirs, found = image.topics.get(topic.topic_id), cluster.topics.get(topic.name), configs[topic.name]
             self.config_problems.pop(topic.name, None)

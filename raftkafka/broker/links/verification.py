@@ -141,18 +141,19 @@ async def check_same_ends(follower: Follower, cluster: SourceCluster, sealed: Se
 
 
 async def read_groups(follower: Follower, cluster: SourceCluster) -> Reading:
-    """The offsets of all groups, apart from those that the link's user may not read."""
+    """The offsets of all groups that the link's user may read. Those in the topics of `cluster` are decided."""
     if not follower.link.settings.groups:
         return Reading({}, {}, {}, [])
-    before = await follower.remote.metadata([OFFSETS_TOPIC])
-    reading = await follower.groups.read(cluster, require_stable=True)
+    # Kafka before 2.8 creates this topic if it is asked for by name.
+    wanted = [OFFSETS_TOPIC] if follower.topics.sees_offsets_topic else []
+    before = (await follower.remote.metadata(wanted)).topics
+    reading = await follower.groups.read(cluster, stable_in=cluster.topics)
     for error in [*reading.gaps, *reading.refusals.values()]:
         if error.code is not ErrorCode.GROUP_AUTHORIZATION_FAILED:
             raise not_yet(str(error))
     # No broker lists a group whose coordinator is away. This shows only to a user that may describe the topic.
-    coordinators = before.topics[OFFSETS_TOPIC]
-    is_led = all(each.node_id in cluster.brokers for each in coordinators.leaders)
-    if not is_led or (await follower.remote.metadata([OFFSETS_TOPIC])).topics[OFFSETS_TOPIC] != coordinators:
+    is_led = all(one.node_id in cluster.brokers for each in before.values() for one in each.leaders)
+    if not is_led or (await follower.remote.metadata(wanted)).topics != before:
         raise not_yet("a group coordinator of the source is not available")
     return reading
 

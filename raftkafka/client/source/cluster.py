@@ -59,7 +59,7 @@ class OtherCluster(Logs):
         self._listed[found["node_id"]] = Address(found["host"], found["port"])
         return int(found["node_id"])
 
-    async def committed(self, groups: Mapping[str, SourceGroup], *, require_stable: bool = False) -> _Committed:
+    async def committed(self, groups: Mapping[str, SourceGroup], *, stable_in: Collection[str] = ()) -> _Committed:
         found: _Committed = {}
         by_coordinator: dict[tuple[int, bool], list[str]] = {}
         for name, group in groups.items():
@@ -71,7 +71,7 @@ class OtherCluster(Logs):
                     if are_share_groups:
                         found.update(await self._start_offsets(self._of(node_id), some))
                     else:
-                        found.update(await self._offsets_of(self._of(node_id), some, require_stable=require_stable))
+                        found.update(await self._offsets_of(self._of(node_id), some, stable_in))
                 missing = ApiError(ErrorCode.NOT_COORDINATOR, f"broker {node_id} has not answered in full")
             except ApiError as error:
                 missing = error
@@ -80,20 +80,20 @@ class OtherCluster(Logs):
         await asyncio.gather(*[ask(*key, names) for key, names in by_coordinator.items()])
         return {name: found[name] for name in groups}
 
-    async def _offsets_of(self, broker: BrokerConnection, names: list[str], *, require_stable: bool) -> _Committed:
+    async def _offsets_of(self, broker: BrokerConnection, names: list[str], stable_in: Collection[str]) -> _Committed:
         if await broker.serves(wire.OFFSET_FETCH_OF_MANY):
             wanted = [{"group_id": each, "topics": None} for each in names]
-            response = await broker.request(wire.OFFSET_FETCH_OF_MANY, groups=wanted, require_stable=require_stable)
+            response = await broker.request(wire.OFFSET_FETCH_OF_MANY, groups=wanted, require_stable=bool(stable_in))
             groups = response["groups"]
         else:
-            ask = partial(broker.request, wire.OFFSET_FETCH, topics=None, require_stable=require_stable)
+            ask = partial(broker.request, wire.OFFSET_FETCH, topics=None, require_stable=bool(stable_in))
             groups = [{**await ask(group_id=each), "group_id": each} for each in names]
-        return await self._options.run(partial(_committed, groups, "name", "committed_offset"))
+        return await self._options.run(partial(_committed, groups, "name", "committed_offset", stable_in))
 
     async def _start_offsets(self, broker: BrokerConnection, names: list[str]) -> _Committed:
         wanted = [{"group_id": each, "topics": None} for each in names]
         response = await broker.request(wire.DESCRIBE_SHARE_GROUP_OFFSETS, groups=wanted)
-        return await self._options.run(partial(_committed, response["groups"], "topic_name", "start_offset"))
+        return await self._options.run(partial(_committed, response["groups"], "topic_name", "start_offset", ()))
 
     async def acls(self) -> list[AclBinding]:
         response = await self._ask_any(
@@ -150,7 +150,7 @@ def _offsets_problem(group: str) -> str:
     return f"cannot read the offsets of group {group!r}"
 
 
-def _committed(groups: list[wire.Message], topic_key: str, offset_key: str) -> _Committed:
+def _committed(groups: list[wire.Message], topic_key: str, offset_key: str, stable_in: Collection[str]) -> _Committed:
     found: _Committed = {}
     for group in sliced(groups):
         problem = _offsets_problem(group["group_id"])
@@ -159,6 +159,7 @@ def _committed(groups: list[wire.Message], topic_key: str, offset_key: str) -> _
                 (topic[topic_key], each["partition"]): (each[offset_key], each.get("metadata") or "")
                 for topic in _checked(group, problem)["topics"]
                 for each in sliced(topic["partitions"])
+                if each["error_code"] is not ErrorCode.UNSTABLE_OFFSET_COMMIT or topic[topic_key] in stable_in
                 if _checked(each, problem)[offset_key] >= 0
             }
         except ApiError as error:

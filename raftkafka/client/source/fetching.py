@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import partial
-from typing import Any
+from typing import Any, Final
 
 from raftkafka.client.source.connection import BrokerConnection, Runs
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -13,6 +13,10 @@ from raftkafka.model.slices import sliced
 from raftkafka.ports.source import Place, Received, Wanted
 from raftkafka.replica.fetch_session import next_epoch
 from raftkafka.wire.kafka import client as wire
+
+FETCHES_WITHOUT_SESSION: Final = 8
+"""A session takes one of the broker's slots for minutes after its connection has closed, so a short stream begins none."""
+_NO_SESSION: Final = -1
 
 
 class SessionStream:
@@ -30,6 +34,7 @@ class SessionStream:
         self._without_id = 0
         self._session_id = self._epoch = 0
         self._api = wire.FETCH
+        self._fetches = 0
 
     def want(self, place: Place, wanted: Wanted) -> None:
         # A broker serves a full request in its order, so a partition that has just been served goes last.
@@ -51,6 +56,7 @@ class SessionStream:
         if api is not self._api:
             self._api, self._epoch = api, 0
         epoch, self._epoch = self._epoch, 0  # any failure ends the session
+        self._fetches += 1
         fields = await self._run(partial(self._request, epoch, max_wait_ms))
         response = await self._connection.request(api, min_bytes=1, max_bytes=max_bytes, **fields)
         if epoch and response["error_code"]:
@@ -80,7 +86,7 @@ class SessionStream:
         return {
             "max_wait_ms": max_wait_ms,
             "session_id": self._session_id,
-            "session_epoch": epoch,
+            "session_epoch": epoch if self._fetches > FETCHES_WITHOUT_SESSION else _NO_SESSION,
             "topics": fetch_topics(changed),
             "forgotten": [{"name": key[0], "topic_id": key[1], "partitions": each} for key, each in dropped.items()],
         }

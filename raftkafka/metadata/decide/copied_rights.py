@@ -24,7 +24,7 @@ from raftkafka.model.api.quotas import (
     QuotaOperation,
 )
 from raftkafka.model.errors import ApiError
-from raftkafka.model.rights import AclBinding, AclPermission
+from raftkafka.model.rights import AclBinding, AclPermission, AclResourceType, PatternType
 from raftkafka.model.slices import sliced
 
 NOTED_PER_COMMAND: Final = 50
@@ -32,9 +32,13 @@ NOTED_PER_COMMAND: Final = 50
 
 
 def follow_acls(image: Image, link: str, theirs: Sequence[AclBinding], refusals: list[str]) -> Iterator[Command]:
-    """An ACL that this cluster had before stays its own. Denials are added first and removed last."""
+    """Every ACL of the source is the link's, even if it was here before: a standby must lose a revoked right. Denials are
+    added first and removed last.
+    """
     copied, wanted = image.copied_rights.get(link, NOTHING_COPIED).acls, dict[AclBinding, None]()
     for acl in sliced(theirs):
+        if _is_promoted(image, acl):
+            continue
         if (why := why_not_acl(acl)) is None:
             wanted[acl] = None
         else:
@@ -44,14 +48,30 @@ def follow_acls(image: Image, link: str, theirs: Sequence[AclBinding], refusals:
         refusals.append(f"no new ACLs follow, because this cluster takes at most {ACLS_MAX}")
         new = []
     gone = [each for each in sliced(copied) if each not in wanted]
-    yield from _noted(link, "acls", [each for each in sliced(new) if each not in copied], are_copied=True)
+    yield from _noted(
+        link,
+        "acls",
+        [each for each in sliced(wanted) if each not in copied and (new or each in image.acls)],
+        are_copied=True,
+    )
     for permission in (AclPermission.DENY, AclPermission.ALLOW):
         yield from [AddAcl(acl=each) for each in sliced(new) if each.permission_type == permission]
+    others = [each.acls for name, each in image.copied_rights.items() if name != link]
+    dropped = [
+        each for each in sliced(gone) if not _is_promoted(image, each) and not any(each in one for one in others)
+    ]
     for permission in (AclPermission.ALLOW, AclPermission.DENY):
         yield from [
-            RemoveAcl(acl=each) for each in sliced(gone) if each.permission_type == permission and each in image.acls
+            RemoveAcl(acl=each) for each in sliced(dropped) if each.permission_type == permission and each in image.acls
         ]
     yield from _noted(link, "acls", gone, are_copied=False)
+
+
+def _is_promoted(image: Image, acl: AclBinding) -> bool:
+    """The ACLs that name a promoted topic are this cluster's. Its writers may then be locked out at the source."""
+    is_literal = (acl.resource_type, acl.pattern_type) == (AclResourceType.TOPIC, PatternType.LITERAL)
+    topic = image.topic_by_name(acl.resource_name) if is_literal else None
+    return topic is not None and topic.mirror is not None and topic.mirror.is_promoted
 
 
 def follow_quotas(image: Image, link: str, theirs: Sequence[DescribedQuota], refusals: list[str]) -> Iterator[Command]:
@@ -71,7 +91,7 @@ def follow_quotas(image: Image, link: str, theirs: Sequence[DescribedQuota], ref
         count = len(commands)
         for change in changes:  # one by one, so that a quota that this cluster lacks does not hold back the others
             commands += _altered(image, subject, change, refusals)
-        if len(commands) > count and subject not in copied:
+        if subject not in copied and (before or len(commands) > count):
             new.append(subject)
     yield from _noted(link, "quotas", new, are_copied=True)
     yield from commands

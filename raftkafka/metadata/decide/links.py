@@ -187,7 +187,7 @@ def grow(
         yield from decision.commands
 
 
-def reconfigure(topic: Topic, configs: Mapping[str, str]) -> Iterator[Command]:
+def reconfigure(topic: Topic, configs: Mapping[str, str]) -> Iterator[AlterTopicConfigs]:
     changes: dict[str, str | None] = {name: None for name in topic.configs if follows(name) and name not in configs}
     changes |= {name: value for name, value in configs.items() if topic.configs.get(name) != value}
     if changes:
