@@ -13,7 +13,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from raftkafka.cli.up.layout import HOST
-from raftkafka.client import Admin, Producer
+from raftkafka.client import Admin, Producer, TopicPartition
 from raftkafka.model.api.links import LinkSettings, MirrorState, SourceAccess
 from raftkafka.model.api.quotas import QuotaAlteration, QuotaEntityPart, QuotaOperation
 from raftkafka.model.rights import AclBinding, AclOperation, AclResourceType
@@ -28,10 +28,12 @@ PROPERTIES = {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users": f"User:ANONYMOUS;User:{USER}",
     "log.retention.ms": "-1",
+    "offsets.retention.minutes": str(100 * 365 * 24 * 60),
     "offsets.topic.num.partitions": "1",
 }
 STATES = {"copying": MirrorState.COPYING, "promoted": MirrorState.PROMOTED, "stopped": MirrorState.STOPPED}
 VALUES = [b"first", b"second", b"third"]
+GROUP, READ, OFFSET = "readers", TopicPartition("copying", 0), 2
 AFTER_PROMOTION = b"written here"
 COPIED_ACL, OWN_ACL = [
     AclBinding(
@@ -70,6 +72,11 @@ async def fill_source(source: Cluster) -> None:
             await admin.create_topic(topic, num_partitions=1)
             for value in VALUES:
                 await producer.send_and_wait(topic, value)
+        await admin.alter_consumer_group_offsets(GROUP, {READ: OFFSET})
+
+
+async def committed(admin: Admin) -> dict[TopicPartition, int]:
+    return {key: each.offset for key, each in (await admin.list_consumer_group_offsets(GROUP)).items()}
 
 
 async def follow(cluster: Cluster, port: int) -> None:
@@ -80,7 +87,8 @@ async def follow(cluster: Cluster, port: int) -> None:
 
         async def has_everything() -> bool:
             [link] = await admin.describe_links()
-            return (len(link.topics), link.lag, link.acl_count, link.quota_count) == (len(STATES), 0, 1, 1)
+            counts = len(link.topics), link.lag, link.acl_count, link.quota_count
+            return counts == (len(STATES), 0, 1, 1) and await committed(admin) == {READ: OFFSET}
 
         await eventually(has_everything, "the link has copied the source")
         await admin.promote_link(LINK, ["promoted"])

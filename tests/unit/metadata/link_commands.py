@@ -71,6 +71,7 @@ _mirrors = st.builds(
     reason=_text,
     end_offsets=_some(st.sampled_from([-1, 0, 1 << 40])),
     foreign_ids_below=_producer_ids,
+    taken_over_ms=st.sampled_from([0, 1 << 41]),
 )
 _topics = st.builds(
     CreateTopic,

@@ -19,6 +19,7 @@ from raftkafka.metadata.commands import (
     DeleteTopic,
     InitializeCluster,
     NoteCopiedRights,
+    NoteTime,
     RemoveLink,
     SetLink,
     SetMirror,
@@ -95,6 +96,17 @@ def test_a_promoted_topic_keeps_its_ends_when_its_link_is_removed():
     assert cluster.image.topics[TOPIC_ID].mirror == replace(PROMOTION.mirror, link="", epoch=2)
     assert (cluster.image.links, cluster.image.copied_rights) == ({}, {})
     assert snapshot.decode(snapshot.encode(cluster.image)) == cluster.image
+
+
+def test_a_topic_that_is_taken_over_notes_the_time_once():
+    cluster = linked()
+    topic_id = cluster.create("b", (1,))
+    first = Mirror(link="east")
+    cluster.apply(NoteTime(time_ms=7), SetMirror(topic_id=topic_id, mirror=first))
+    taken = cluster.image.topics[topic_id].mirror
+    assert taken == replace(first, taken_over_ms=7)
+    cluster.apply(NoteTime(time_ms=9), SetMirror(topic_id=topic_id, mirror=replace(taken, epoch=1)))
+    assert cluster.image.topics[topic_id].mirror.taken_over_ms == 7
 
 
 def test_the_mark_survives_other_changes_of_its_topic():
