@@ -34,36 +34,51 @@ def pieces(records: memoryview, leader_epoch: int) -> Iterator[memoryview]:
     Raises:
         CorruptionError: the bytes are no batches.
     """
-    size, start, at, count, first = len(records), 0, 0, 0, 0
-    old = bytearray()
-    while at + _START.size <= size:
+    at = 0
+    while at + _START.size <= len(records):
+        offset, length, magic = _START.unpack_from(records, at)
+        if at + LENGTH_OVERHEAD + length > len(records):
+            return
+        if length < (_START.size - LENGTH_OVERHEAD if magic < MAGIC else BATCH_LENGTH_MIN):
+            raise CorruptionError(f"the batch at offset {offset} has only {length} bytes")
+        run = _converted_run if magic < MAGIC else _stamped_run
+        piece, used = run(records[at:], offset + SPAN_MAX // 2, leader_epoch)
+        yield piece
+        at += used
+
+
+def _stamped_run(records: memoryview, offset_limit: int, leader_epoch: int) -> tuple[memoryview, int]:
+    """The first piece, and the bytes that it has used. With small batches, this loop sets the speed of a link."""
+    read, stamp, size, at = _START.unpack_from, _EPOCH.pack_into, len(records), 0
+    stop = min(PIECE_BYTES, size - _START.size + 1)
+    for _ in range(PIECE_BATCHES):
+        offset, length, magic = read(records, at)
+        end = at + LENGTH_OVERHEAD + length
+        if end > size or magic < MAGIC or length < BATCH_LENGTH_MIN or offset >= offset_limit:
+            break
+        stamp(records, at + _EPOCH_AT, leader_epoch)
+        at = end
+        if at >= stop:
+            break
+    return records[:at], at
+
+
+def _converted_run(records: memoryview, offset_limit: int, leader_epoch: int) -> tuple[memoryview, int]:
+    """As `_stamped_run`, for the older formats."""
+    piece, size, at = bytearray(), len(records), 0
+    for _ in range(PIECE_BATCHES):
         offset, length, magic = _START.unpack_from(records, at)
         end = at + LENGTH_OVERHEAD + length
-        if end > size:
+        if end > size or magic >= MAGIC or end - at < _START.size or offset >= offset_limit:
             break
-        is_old = magic < MAGIC
-        if length < (_START.size - LENGTH_OVERHEAD if is_old else BATCH_LENGTH_MIN):
-            raise CorruptionError(f"the batch at offset {offset} has only {length} bytes")
-        if count and (
-            count >= PIECE_BATCHES
-            or at - start >= PIECE_BYTES
-            or offset - first >= SPAN_MAX // 2
-            or is_old != bool(old)
-        ):
-            yield memoryview(old) if old else records[start:at]
-            old, count = bytearray(), 0
-        if not count:
-            start, first = at, offset
-        if is_old:
-            position = len(old)
-            old += converted(bytes(records[at:end])).content
-            _EPOCH.pack_into(old, position + _EPOCH_AT, leader_epoch)
-            pause()
-        else:
-            _EPOCH.pack_into(records, at + _EPOCH_AT, leader_epoch)
-        at, count = end, count + 1
-    if count:
-        yield memoryview(old) if old else records[start:at]
+        position = len(piece)
+        piece += converted(bytes(records[at:end])).content
+        _EPOCH.pack_into(piece, position + _EPOCH_AT, leader_epoch)
+        pause()
+        at = end
+        if at >= PIECE_BYTES or at + _START.size > size:
+            break
+    return memoryview(piece), at
 
 
 def filler(offset: int, leader_epoch: int) -> bytes:

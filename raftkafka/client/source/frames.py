@@ -62,6 +62,8 @@ class Frames(asyncio.BufferedProtocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._fail(exc or EOFError())
+        # The failure's traceback may refer to this object, which would keep the buffer until the next full collection.
+        self._kept, self._target, self._filled, self._waiter = bytearray(), self._length, 0, None
 
     def _fail(self, error: BaseException) -> None:
         self.failure = self.failure or error
