@@ -66,7 +66,20 @@ def stolen_s() -> float:
 
 def resident_mb(pid: int) -> float:
     """Resident memory, private and shared (VmRSS), in megabytes of 10^6 bytes."""
+    return _status_mb(pid, "VmRSS")
+
+
+def peak_resident_mb(pid: int) -> float:
+    """The most resident memory since the start of the process, or since `reset_peak`."""
+    return _status_mb(pid, "VmHWM")
+
+
+def reset_peak(pid: int) -> None:
+    Path(f"/proc/{pid}/clear_refs").write_text("5")
+
+
+def _status_mb(pid: int, name: str) -> float:
     for line in Path(f"/proc/{pid}/status").read_text().splitlines():
-        if line.startswith("VmRSS:"):
+        if line.startswith(f"{name}:"):
             return int(line.split()[1]) * 1024 / 1e6
-    raise RuntimeError(f"no VmRSS in the status of process {pid}")
+    raise RuntimeError(f"no {name} in the status of process {pid}")

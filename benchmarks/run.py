@@ -49,6 +49,7 @@ SCENARIOS: Final = (
     "transactions",
     "rebalance",
     "queues",
+    "link",
     "fixture",
 )
 ON_DEMAND: Final = (
@@ -61,6 +62,7 @@ ON_DEMAND: Final = (
     "transactions",
     "rebalance",
     "queues",
+    "link",
     "fixture",
 )
 """The first two take many minutes. The others need Java and the jars from `make conformance`."""
@@ -114,7 +116,10 @@ def _arguments() -> argparse.Namespace:
     )
     parser.add_argument("--no-limits", action="store_true", help="do not measure the machine itself")
     parser.add_argument(
-        "--warm-up", type=float, default=TIME_MAX_S, help="most seconds for each workload and JVM in ceiling and queues"
+        "--warm-up",
+        type=float,
+        default=TIME_MAX_S,
+        help="most seconds for each workload and JVM in ceiling, queues and link",
     )
     ceiling = parser.add_argument_group("the scenario `ceiling`")
     ceiling.add_argument(

@@ -8,8 +8,8 @@ from typing import Final
 
 from benchmarks.figures import Figure
 
-PEERS: Final = {"apache_kafka": "Apache Kafka", "rabbitmq": "RabbitMQ"}
-"""The other brokers, by the key of their result in a figure's remarks."""
+PEERS: Final = {"apache_kafka": "Apache Kafka", "rabbitmq": "RabbitMQ", "mirror_maker": "MirrorMaker 2"}
+"""The other programs, by the key of their result in a figure's remarks."""
 _LAST_COLUMNS: Final = ("ratio (range)", "target", "brokers' cores", "client's cores", "share of limit")
 
 

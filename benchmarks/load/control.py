@@ -12,7 +12,7 @@ from pathlib import Path
 from struct import iter_unpack, pack, unpack, unpack_from
 from typing import Final, TypeVar
 
-from benchmarks.load.script import Leaders, frame, text
+from benchmarks.load.script import PARTITION_FETCH_BYTES, Leaders, frame, text
 
 TIMEOUT_S: Final = 120
 _T = TypeVar("_T")
@@ -48,14 +48,30 @@ class Control(ExitStack):
 
     def stored_records(self, topic: str, leaders: Leaders) -> int:
         """The sum of the high watermarks."""
-        total = 0
+        return sum(self.ends(topic, leaders).values())
+
+    def ends(self, topic: str, leaders: Leaders) -> dict[int, int]:
+        """The high watermark of each partition."""
+        ends = {}
         for port, partitions in leaders.items():
             body = pack(">ii", -1, 1) + text(topic) + pack(">i", len(partitions))
             response = self._ask(port, 2, 1, body + b"".join(pack(">iq", index, -1) for index in partitions))
-            for _, error, _, offset in iter_unpack(">ihqq", response[8 + len(text(topic)) :]):
+            for index, error, _, offset in iter_unpack(">ihqq", response[8 + len(text(topic)) :]):
                 _check("ListOffsets", error)
-                total += offset
-        return total
+                ends[index] = offset
+        return ends
+
+    def fetch(self, port: int, topic: str, index: int, offset: int) -> bytes:
+        """Batches from `offset` on. The last one may be cut off."""
+        body = (
+            pack(">iiiibi", -1, 0, 1, PARTITION_FETCH_BYTES, 0, 1)
+            + text(topic)
+            + pack(">iiqi", 1, index, offset, PARTITION_FETCH_BYTES)
+        )
+        response, at = self._ask(port, 1, 4, body), 12 + len(text(topic))
+        _, error, _, _, _, size = unpack_from(">ihqqii", response, at)
+        _check("Fetch", error)
+        return response[len(response) - size :]
 
     def new_producer(self) -> int:
         def ask() -> int:

@@ -81,10 +81,13 @@ class Load:
         with compilers_first(self._brokers.pids):
             return warm(compiler_cores, now=time.monotonic, time_max_s=time_max_s * len(self._brokers.pids))
 
-    def produce(self, seconds: float) -> Sample:
+    def create_topic(self, name: str) -> None:
+        self._topic, self._batches = name, 0
+        self._leaders = self._control.create(name, self._shape.partitions, self._brokers.topic_configs)
+
+    def produce(self, seconds: float, bytes_max: int = script.PRODUCED_BYTES_MAX) -> Sample:
         if not self._topic:
-            self._topic, self._batches = f"load-{time.monotonic_ns() // 1_000_000}", 0
-            self._leaders = self._control.create(self._topic, self._shape.partitions, self._brokers.topic_configs)
+            self.create_topic(f"load-{time.monotonic_ns() // 1_000_000}")
         steps = script.to_produce(
             self._topic,
             self._leaders,
@@ -92,6 +95,7 @@ class Load:
             codec=self._codec,
             seconds=seconds,
             new_producer=self._control.new_producer,
+            bytes_max=bytes_max,
         )
         sample, batches = self._run("produce", steps)
         self._batches += batches

@@ -53,7 +53,14 @@ def batch_of(shape: Shape, codec: str, producer_id: int = 0) -> bytes:
 
 
 def to_produce(
-    topic: str, leaders: Leaders, shape: Shape, *, codec: str, seconds: float, new_producer: Callable[[], int]
+    topic: str,
+    leaders: Leaders,
+    shape: Shape,
+    *,
+    codec: str,
+    seconds: float,
+    new_producer: Callable[[], int],
+    bytes_max: int = PRODUCED_BYTES_MAX,
 ) -> bytes:
     """Each connection is an idempotent producer with `acks=all`."""
     connections = []
@@ -62,7 +69,7 @@ def to_produce(
         slots = [pack(">ii", 0, len(batch)) + batch] * count
         head = pack(">hhii", -1, -1, 30_000, 1) + text(topic) + pack(">i", count)
         connections.append(_connection(port, leaders[port], frame(0, 7, head + b"".join(slots)), slots, tail_bytes=0))
-    limits = (round(seconds * 1_000), PRODUCED_BYTES_MAX, shape.in_flight)
+    limits = (round(seconds * 1_000), bytes_max, shape.in_flight)
     return _script(limits, shape, 16 + len(text(topic)), _checksum_terms(batch_of(shape, codec)), connections)
 
 
