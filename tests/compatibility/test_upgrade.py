@@ -14,9 +14,11 @@ import pytest
 
 from raftkafka.client import Admin, AlterableConfig, ApiError, ConfigResource, Consumer, ResourceType
 from raftkafka.client.connection.connection import Connection
+from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.api.share_groups import ShareGroupHeartbeat
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.features import CONSUMER_GROUPS, SHARE_GROUPS, SUPPORTED
+from raftkafka.model.features import CONSUMER_GROUPS, LINKS, SHARE_GROUPS, SUPPORTED
+from raftkafka.testing import Cluster as LocalCluster
 from tests.cluster_fixtures import assert_no_traceback
 from tests.clusters import PATIENCE_S, ROOT, Cluster, eventually
 from tests.compatibility.release import FIRST_RELEASE, HistoryMissingError, Release, release
@@ -174,7 +176,7 @@ async def check_consumer_groups_wait_for_their_level(cluster: Cluster, topic: st
 
 
 async def check_share_groups_wait_for_their_level(cluster: Cluster) -> None:
-    """Raises the level from the one before theirs to the highest."""
+    """Raises the level from the one before theirs to theirs."""
     letters = {"errors.deadletterqueue.group.enable": "true"}
     join = ShareGroupHeartbeat(group_id="queue", member_id="m", member_epoch=0, subscribed_topic_names=("dlq.queue",))
 
@@ -196,9 +198,24 @@ async def check_share_groups_wait_for_their_level(cluster: Cluster) -> None:
         assert await answers() == {ErrorCode.UNSUPPORTED_VERSION}
         with pytest.raises(ApiError, match=f"needs feature level {SHARE_GROUPS}"):
             await admin.create_topic("dlq.queue", num_partitions=1, configs=letters)
-        await run(f"rk cluster upgrade {SUPPORTED.highest} S", cluster)
+        await run(f"rk cluster upgrade {SHARE_GROUPS} S", cluster)
         await admin.create_topic("dlq.queue", num_partitions=1, configs=letters)
     await eventually(has_joined, "the coordinator takes the member")
+
+
+async def check_links_wait_for_their_level(cluster: Cluster) -> None:
+    """Raises the level from the one before theirs to the highest."""
+    async with LocalCluster(topics={"moved": 1}) as source, Admin(cluster.bootstrap) as admin:
+        settings = LinkSettings(bootstrap_servers=source.bootstrap)
+        for attempt in (lambda: admin.check_link(settings), lambda: admin.create_link("move", settings)):
+            with pytest.raises(ApiError, match=f"need feature level {LINKS}") as refused:
+                await attempt()
+            assert refused.value.code is ErrorCode.UNSUPPORTED_VERSION
+        assert await admin.describe_links() == ()
+        await run(f"rk cluster upgrade {SUPPORTED.highest} S", cluster)
+        await admin.create_link("move", settings)
+        promoted = await admin.promote_link("move", quiet_ms=0)
+        assert [each.topic for each in promoted.partitions] == ["moved"]
 
 
 def test_a_missing_commit_is_an_error_that_names_the_remedy() -> None:
@@ -229,11 +246,12 @@ async def test_nodes_are_upgraded_and_downgraded_one_by_one_under_load(mixed: Mi
         await check_consumer_groups_wait_for_their_level(mixed, new)
         await check_share_groups_wait_for_their_level(mixed)
         await mixed.refuses_old_release(3)
+        await check_links_wait_for_their_level(mixed)
         await asyncio.gather(first.more(), second.more())
         await asyncio.gather(first.end(), second.end())
 
     async with Admin(mixed.bootstrap) as admin:
-        assert await admin.list_topics() == ["dlq.queue", f"step-{len(steps) - 1}", new, old]
+        assert await admin.list_topics() == ["dlq.queue", "moved", f"step-{len(steps) - 1}", new, old]
     await mixed.stop()
     for topic in (old, new):
         mixed.assert_replicas_equal(topic, PARTITIONS)
